@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use std::io;
 
 use super::copy::Copied;
-use super::directory::{DataDirectory, Error};
+use super::directory::DataDirectory;
 use super::disk::{Disk, Folder};
+use super::error::Error;
 use super::foreign::refuse_foreign;
 use super::log::{Append, SEGMENT_LENGTH, Storage, state_of};
-use super::lost::{SetAside, is_of_log, name_before, remove_set_aside};
+use super::lost::{SetAside, name_before, remove_set_aside};
+use super::names::is_of_log;
 use super::scan::scan;
 use crate::codec::Malformed;
 use crate::entry::{DiskState, Record, Replay, Salvage};

@@ -14,8 +14,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
-use super::directory::Error;
-use super::scan::damaged;
+use super::error::{Error, damaged};
 use super::segment::{Check, check};
 use super::version::{FORMAT, format_of, is_read, magic};
 use crate::codec::{Malformed, Reader, Writer};

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
-use super::directory::Error;
 use super::disk::Disk;
+use super::error::Error;
+use super::names::{name_of, newest, segment_of, snapshot_name};
 use super::scan::scan;
-use super::segment::{name_of, segment_of};
-use super::snapshot::{newest, snapshot_name};
 use crate::entry::Replay;
 
 /// A piece of what storage holds.

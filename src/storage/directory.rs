@@ -1,6 +1,5 @@
 //! A replica's data directory, for one process at a time.
 
-use std::fmt;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
@@ -8,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 
-use super::disk::{Folder, is_unreadable, patiently};
-use super::log::is_full;
+use super::disk::{Folder, patiently};
+use super::error::Error;
 
 /// The file that one process at a time holds.
 pub(super) const LOCK: &str = "lock";
@@ -20,56 +19,6 @@ pub(super) const UNFINISHED_RESTORE: &str = "restore-unfinished";
 pub(crate) struct DataDirectory {
     path: PathBuf,
     _lock: File,
-}
-
-/// Why storage cannot be used.
-#[derive(Debug)]
-pub enum Error {
-    /// Another process holds the directory.
-    Locked {
-        /// The directory.
-        path: PathBuf,
-    },
-    /// The directory is another replica's, another cluster's, or of another format.
-    Foreign {
-        /// The file that says so.
-        path: PathBuf,
-        /// What it is and what it should be, for people.
-        detail: String,
-    },
-    /// The directory cannot be made or entered.
-    Unusable {
-        /// The directory.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// A file holds something else than what was written.
-    Damaged {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong with it, for people.
-        detail: String,
-    },
-    /// Reading, writing or syncing failed.
-    Failed {
-        /// What was being done.
-        doing: &'static str,
-        /// To which file.
-        path: PathBuf,
-        /// Why it failed.
-        source: io::Error,
-    },
-}
-
-impl Error {
-    /// Reading a file failed: it is damaged where the disk says that what it held cannot be read any more.
-    pub(super) fn of_reading(path: PathBuf, source: io::Error) -> Self {
-        if is_unreadable(&source) {
-            return Self::Damaged { path, detail: source.to_string() };
-        }
-        Self::Failed { doing: "reading", path, source }
-    }
 }
 
 impl DataDirectory {
@@ -190,35 +139,6 @@ fn create(path: &Path) -> io::Result<()> {
 /// Makes the names in a directory durable.
 fn sync_names(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Locked { path } => {
-                write!(f, "the data directory {} is in use by another process", path.display())
-            }
-            Self::Foreign { path, detail } => write!(f, "{}: {detail}", path.display()),
-            Self::Unusable { path, source } => {
-                write!(f, "the data directory {} cannot be used: {}", path.display(), why(source))
-            }
-            Self::Damaged { path, detail } => {
-                write!(f, "{} is damaged: {detail}", path.display())
-            }
-            Self::Failed { doing, path, source } => {
-                write!(f, "{doing} {} failed: {}", path.display(), why(source))
-            }
-        }
-    }
-}
-
-/// An error of the system's, and what to do about it if that is known.
-fn why(error: &io::Error) -> String {
-    if is_full(error) {
-        format!("{error}; free some space outside the data directory, then start again")
-    } else {
-        error.to_string()
-    }
 }
 
 #[cfg(test)]

@@ -1,11 +1,10 @@
 //! Folders that another version of FTQueue wrote, or another replica.
 
-use std::path::PathBuf;
-
-use super::directory::Error;
 use super::disk::Disk;
-use super::segment::{BadHeader, SEGMENT_HEADER_LEN, SEGMENT_MAGIC, SegmentHeader, segment_of};
-use super::snapshot::{SNAPSHOT_MAGIC, snapshot_of};
+use super::error::{Error, of_another};
+use super::names::{segment_of, snapshot_of};
+use super::segment::{BadHeader, SEGMENT_HEADER_LEN, SEGMENT_MAGIC, SegmentHeader};
+use super::snapshot::SNAPSHOT_MAGIC;
 
 /// Refuses a folder with a segment or snapshot whose header is whole and of another format or not of `owner`, whatever else
 /// is damaged or missing there: before anything in it is changed.
@@ -32,10 +31,4 @@ pub(super) fn refuse_foreign(disk: &impl Disk, owner: u64) -> Result<(), Error> 
         }
     }
     Ok(())
-}
-
-/// The file is of the log of another replica or cluster.
-pub(super) fn of_another(path: PathBuf) -> Error {
-    let detail = "it is of the log of another replica or cluster".to_owned();
-    Error::Foreign { path, detail }
 }

@@ -7,12 +7,13 @@ use std::io;
 use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-use super::directory::{DataDirectory, Error};
+use super::directory::DataDirectory;
 use super::disk::Disk as _;
+use super::error::Error;
 use super::foreign::refuse_foreign;
 use super::log::{SEGMENT_LENGTH, Storage};
-use super::segment::{SEGMENT_HEADER_LEN, SegmentHeader, name_of, segment_of};
-use super::snapshot::snapshot_of;
+use super::names::{name_of, segment_of, snapshot_of};
+use super::segment::{SEGMENT_HEADER_LEN, SegmentHeader};
 use super::version::{FORMAT, is_read, of_other_format};
 use crate::entry::Record;
 use crate::types::{Incarnation, ReplicaId};

@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 use std::io;
 
-use super::directory::Error;
 use super::disk::Disk;
+use super::error::{Error, is_full};
 use super::foreign::refuse_foreign;
-use super::lost::DISTRUSTED;
+use super::names::{AHEAD, DISTRUSTED, name_of};
 use super::rules::Rules;
 use super::scan::{Scan, scan};
 use super::segment::{
-    BATCH_HEADER_LEN, Check, Position, SEGMENT_HEADER_LEN, SegmentHeader, encode_batch, name_of,
+    BATCH_HEADER_LEN, Check, Position, SEGMENT_HEADER_LEN, SegmentHeader, encode_batch,
 };
 use super::snapshot::{self, Made, SnapshotFile, leaves_superseded, remove_superseded};
 use crate::entry::{DiskState, Record, Replacement, Replay, encode_record};
@@ -23,9 +23,6 @@ const SEGMENTS_PER_SNAPSHOT: u64 = 4;
 const SEGMENTS_FREE: u64 = 2;
 /// The most bytes of one batch's records.
 const MAX_BATCH: usize = 16 << 20;
-
-/// The file that says that acks run ahead of the disk: what a crash leaves then is not what was acked.
-pub(super) const AHEAD: &str = "acks-ahead-of-disk";
 
 /// A replica's log on a disk. After an error other than [`Append::Full`] it is of no use any more.
 #[derive(Debug)]
@@ -432,11 +429,6 @@ fn tidy(disk: &mut impl Disk, scan: &Scan) -> Result<(Position, Check), Error> {
     };
     tail().map_err(|source| Error::Failed { doing: "writing the end of", path, source })?;
     Ok((Position { segment, offset: length }, scan.chain))
-}
-
-/// Whether a write or a sync failed for want of room, which may come back.
-pub(super) fn is_full(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 const _: () = assert!(BATCH_HEADER_LEN + MAX_BATCH < u32::MAX as usize);

@@ -5,25 +5,17 @@
 
 use std::io;
 
-use super::directory::Error;
 use super::disk::Disk;
-use super::log::{AHEAD, Append, Storage};
-use super::segment::segment_of;
-use super::snapshot::is_snapshots;
+use super::error::Error;
+use super::log::{Append, Storage};
+use super::names::{DISTRUSTED, is_of_log};
 use crate::entry::Record;
 
-/// The file that says that what else there is is not to be trusted, until a new log says so.
-pub const DISTRUSTED: &str = "not-to-be-trusted";
 /// What the names of files begin with that were set aside.
 const SET_ASIDE: &str = "lost-";
 /// The files that say how far that has come: it was begun, and all of a log is aside.
 const BEGUN: &str = "setting-aside";
 const ENDED: &str = "set-aside";
-
-/// Whether a file is a part of what a replica's storage holds.
-pub(super) fn is_of_log(name: &str) -> bool {
-    segment_of(name).is_some() || is_snapshots(name) || name == AHEAD
-}
 
 impl<D: Disk> Storage<D> {
     /// Begins a log that says that what the disk held was lost. What is on it is set aside, unless something was before:

@@ -3,12 +3,13 @@
 //! ```text
 //! directory    the folder, for one process at a time
 //! incarnation  which life this is
-//! disk         what is asked of a disk
+//! disk         what is asked of a disk               error        why storage cannot be used
+//! names        what the log's files are called
 //! version      which format all files here have      foreign      folders of another one
 //! segment      the bytes of the log's files
 //! scan         reading them; torn tails and damage       rules   what records may follow each other
 //! log          appending to them
-//! snapshot     what they come to, in their place
+//! snapshot     what they come to, in their place     compact      making one
 //! lost         a disk that cannot be trusted        accept_loss  what is left of it, on an operator's word
 //! copy         what another replica's storage holds
 //! backup       a state in a file of its own            restore  a directory that begins with one
@@ -17,13 +18,16 @@
 
 mod accept_loss;
 mod backup;
+mod compact;
 mod copy;
 mod directory;
 mod disk;
+mod error;
 mod foreign;
 mod incarnation;
 mod log;
 mod lost;
+mod names;
 mod restore;
 mod rules;
 mod scan;
@@ -33,17 +37,18 @@ mod version;
 
 pub use accept_loss::{Found, Loss, find_loss};
 pub(crate) use backup::{BackupHeader, BackupReader, BackupWriter};
+pub use compact::make_snapshot;
 pub use copy::{Piece, read_copy, read_piece};
 pub(crate) use directory::DataDirectory;
-pub use directory::Error;
 pub use disk::Disk;
 pub use disk::Folder;
+pub use error::Error;
 pub(crate) use incarnation::Owner;
 pub(crate) use log::runs_ahead;
 pub use log::{Append, Recovered, SEGMENT_LENGTH, Storage};
-pub use lost::DISTRUSTED;
 pub use lost::remove_set_aside;
 pub(crate) use lost::{count_set_aside, distrust};
+pub use names::DISTRUSTED;
 pub(crate) use restore::restore;
 pub(crate) use scan::{Scan, scan};
-pub use snapshot::{Made, make_snapshot};
+pub use snapshot::Made;

@@ -1,14 +1,14 @@
 //! A data directory that begins with a state instead of with nothing.
 
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
-use super::directory::{DataDirectory, Error, LOCK, UNFINISHED_RESTORE};
+use super::directory::{DataDirectory, LOCK, UNFINISHED_RESTORE};
 use super::disk::{Disk as _, Folder};
+use super::error::Error;
 use super::incarnation::{Owner, is_of_incarnation};
 use super::log::{Append, SEGMENT_LENGTH, Storage};
-use super::lost::is_of_log;
+use super::names::is_of_log;
 use crate::entry::{Record, Replacement};
 
 /// Each ext4 file system has a folder of this name.

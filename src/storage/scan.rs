@@ -8,13 +8,13 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::directory::Error;
 use super::disk::Disk;
-use super::foreign::of_another;
+use super::error::{Error, damaged, of_another};
+use super::names::{name_of, newest, segment_of};
 use super::rules::Rules;
 use super::segment::{
     BATCH_HEADER_LEN, BATCH_MAGIC, BatchHeader, Check, Position, SEGMENT_HEADER_LEN, SegmentHeader,
-    check, name_of, segment_of,
+    check,
 };
 use super::snapshot::{self, SnapshotFile};
 use crate::codec::Reader;
@@ -133,7 +133,7 @@ fn begin(
         unborn: None,
         rules: Rules::default(),
     };
-    if let Some(segment) = snapshot::newest(names) {
+    if let Some(segment) = newest(names) {
         let (file, header, rules) = snapshot::read(disk, owner, segment, each)?;
         (scan.snapshot, scan.chain, scan.rules) = (Some(file), header.chain, rules);
     }
@@ -285,8 +285,4 @@ fn slice(bytes: &[u8], from: u64, to: u64) -> &[u8] {
     let length = bytes.len();
     let place = |offset: u64| usize::try_from(offset).unwrap_or(length).min(length);
     bytes.get(place(from)..place(to).max(place(from))).unwrap_or_default()
-}
-
-pub(super) fn damaged(path: &Path, detail: String) -> Error {
-    Error::Damaged { path: path.to_owned(), detail }
 }

@@ -16,8 +16,7 @@ use std::path::Path;
 
 use ring::digest::{Context, SHA256};
 
-use super::directory::Error;
-use super::scan::damaged;
+use super::error::{Error, damaged};
 use super::version::{format_of, is_read, magic, of_other_format};
 use crate::codec::{Malformed, Reader, Writer};
 
@@ -81,17 +80,6 @@ pub(super) struct BatchHeader {
     pub(super) records: Check,
     /// The header's own check: the next batch's chain.
     pub(super) check: Check,
-}
-
-/// A segment's file.
-pub(super) fn name_of(segment: u64) -> String {
-    format!("log-{segment:020}")
-}
-
-/// The segment of a file's name, if it is one's.
-pub(super) fn segment_of(name: &str) -> Option<u64> {
-    let number = name.strip_prefix("log-")?.parse().ok().filter(|number| *number > 0)?;
-    (name_of(number) == name).then_some(number)
 }
 
 /// The check of these bytes together.

@@ -16,19 +16,17 @@
 
 use std::io;
 
-use super::directory::Error;
 use super::disk::Disk;
+use super::error::{Error, damaged, is_full};
+use super::names::{UNFINISHED, is_unfinished, segment_of, snapshot_name, snapshot_of};
 use super::rules::Rules;
-use super::scan::{damaged, scan_before};
-use super::segment::{Check, SEGMENT_HEADER_LEN, SegmentHeader, check, segment_of};
+use super::segment::{Check, SEGMENT_HEADER_LEN, SegmentHeader, check};
 use super::version::magic;
 use crate::codec::{Malformed, Reader, Writer};
-use crate::entry::{Fold, MAX_PART, Replay};
+use crate::entry::{MAX_PART, Replay};
 
 pub(super) const SNAPSHOT_MAGIC: &[u8; 8] = &magic(*b"FTQSNAP");
 const PART_HEADER_LEN: usize = 4 + 16;
-/// What a name has while its file is written.
-const UNFINISHED: &str = ".new";
 /// How much is written between two syncs, in bytes. A sync of the log waits for what else is on its way to the disk.
 const SYNC_EVERY: u64 = 4 << 20;
 
@@ -39,22 +37,6 @@ pub(crate) struct SnapshotFile {
     pub(crate) segment: u64,
     /// Its length, in bytes.
     pub(crate) bytes: u64,
-}
-
-/// A snapshot's file's name.
-pub(super) fn snapshot_name(segment: u64) -> String {
-    format!("snapshot-{segment:020}")
-}
-
-/// The segment in a snapshot's file's name, if it is one's.
-pub(super) fn snapshot_of(name: &str) -> Option<u64> {
-    let number = name.strip_prefix("snapshot-")?.parse().ok().filter(|number| *number > 0)?;
-    (snapshot_name(number) == name).then_some(number)
-}
-
-/// The newest snapshot among these files.
-pub(super) fn newest(names: &[String]) -> Option<u64> {
-    names.iter().filter_map(|name| snapshot_of(name)).max()
 }
 
 /// What came of making a snapshot.
@@ -70,24 +52,6 @@ pub enum Made {
     },
     /// There is no room for it.
     Full,
-}
-
-/// Makes a snapshot of all records before segment `below`, which must be there: from the snapshot before and the segments
-/// since, which nobody writes to any more. `state` is empty. The log may be appended to meanwhile.
-///
-/// # Errors
-/// [`Error::Damaged`], [`Error::Foreign`], [`Error::Failed`].
-pub fn make_snapshot(
-    disk: &mut impl Disk,
-    owner: u64,
-    below: u64,
-    state: &mut impl Fold,
-) -> Result<Made, Error> {
-    let scan = scan_before(disk, owner, below, state)?;
-    assert!(scan.first() < below, "a snapshot covers more than the one before it");
-    let header = SegmentHeader { segment: below, owner, chain: scan.chain };
-    let mut encode = |each: &mut dyn FnMut(&[u8]) -> io::Result<()>| state.encode(each);
-    put(disk, &header, &scan.rules, &mut encode)
 }
 
 /// Gives all parts of a state to what it is given.
@@ -107,7 +71,7 @@ pub(super) fn put(
     };
     let bytes = match write(disk, &unfinished, header, rules, encode) {
         Ok(bytes) => bytes,
-        Err(error) if super::log::is_full(&error) => {
+        Err(error) if is_full(&error) => {
             let removed = disk.remove(&unfinished);
             return match removed {
                 Err(source) if source.kind() != io::ErrorKind::NotFound => {
@@ -156,15 +120,6 @@ pub(super) fn leaves_superseded(names: &[String], first: u64) -> bool {
         let number = segment_of(name).or_else(|| snapshot_of(name));
         number.is_some_and(|number| number < first) || is_unfinished(name)
     })
-}
-
-/// Whether a file is a snapshot's, finished or not.
-pub(super) fn is_snapshots(name: &str) -> bool {
-    snapshot_of(name).is_some() || is_unfinished(name)
-}
-
-fn is_unfinished(name: &str) -> bool {
-    name.strip_suffix(UNFINISHED).is_some_and(|name| snapshot_of(name).is_some())
 }
 
 /// A file that is written part by part.

@@ -7,7 +7,7 @@
 
 use std::path::Path;
 
-use super::directory::Error;
+use super::error::Error;
 
 /// The format of all that is in a data directory or a backup. It is raised whenever any byte there comes to mean something
 /// else, be it of a file's frame, a record, an operation or a part of the state: an older program refuses a newer format

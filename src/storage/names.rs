@@ -1,0 +1,52 @@
+//! The names of the log's files.
+
+/// The file that says that acks run ahead of the disk: what a crash leaves then is not what was acked.
+pub(super) const AHEAD: &str = "acks-ahead-of-disk";
+
+/// The file that says that what else there is is not to be trusted, until a new log says so.
+pub const DISTRUSTED: &str = "not-to-be-trusted";
+
+/// What a name has while its file is written.
+pub(super) const UNFINISHED: &str = ".new";
+
+/// A segment's file.
+pub(super) fn name_of(segment: u64) -> String {
+    format!("log-{segment:020}")
+}
+
+/// The segment of a file's name, if it is one's.
+pub(super) fn segment_of(name: &str) -> Option<u64> {
+    let number = name.strip_prefix("log-")?.parse().ok().filter(|number| *number > 0)?;
+    (name_of(number) == name).then_some(number)
+}
+
+/// A snapshot's file's name.
+pub(super) fn snapshot_name(segment: u64) -> String {
+    format!("snapshot-{segment:020}")
+}
+
+/// The segment in a snapshot's file's name, if it is one's.
+pub(super) fn snapshot_of(name: &str) -> Option<u64> {
+    let number = name.strip_prefix("snapshot-")?.parse().ok().filter(|number| *number > 0)?;
+    (snapshot_name(number) == name).then_some(number)
+}
+
+/// The newest snapshot among these files.
+pub(super) fn newest(names: &[String]) -> Option<u64> {
+    names.iter().filter_map(|name| snapshot_of(name)).max()
+}
+
+/// Whether a file is a snapshot's, finished or not.
+pub(super) fn is_snapshots(name: &str) -> bool {
+    snapshot_of(name).is_some() || is_unfinished(name)
+}
+
+/// Whether a file is a snapshot that was not written to its end.
+pub(super) fn is_unfinished(name: &str) -> bool {
+    name.strip_suffix(UNFINISHED).is_some_and(|name| snapshot_of(name).is_some())
+}
+
+/// Whether a file is a part of what a replica's storage holds.
+pub(super) fn is_of_log(name: &str) -> bool {
+    segment_of(name).is_some() || is_snapshots(name) || name == AHEAD
+}
