@@ -1,11 +1,13 @@
 //! Who may import whom. The table is that of ARCHITECTURE.md's modules; a new edge is a decision, made here.
 //! And which packages a git checkout shows to cargo.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Module, and which other modules of the crate it may name.
-const MAY_IMPORT: [(&str, &[&str]); 18] = [
+const MAY_IMPORT: &[(&str, &[&str])] = &[
+    ("text", &[]),
     ("types", &[]),
     ("planted", &[]),
     ("counters", &[]),
@@ -21,25 +23,54 @@ const MAY_IMPORT: [(&str, &[&str]); 18] = [
     ),
     ("storage", &["codec", "entry", "config", "types"]),
     ("proto", &[]),
+    ("callers", &["queue", "types"]),
+    ("tls", &["callers"]),
+    ("watched", &["callers", "tls"]),
     // Of the codec only what says that a backup's reading is to end.
     (
         "runtime",
         &[
             "replica", "entry", "storage", "queue", "wire", "codec", "config", "types", "proto",
-            "counters",
+            "counters", "callers", "tls", "watched",
         ],
     ),
-    ("metrics", &["runtime", "api"]),
-    ("api", &["runtime", "replica", "queue", "proto", "config", "types"]),
-    ("client", &["proto", "queue", "types"]),
+    ("metrics", &["runtime", "api", "callers", "tls", "watched"]),
+    (
+        "api",
+        &["runtime", "replica", "queue", "proto", "config", "types", "callers", "tls", "watched"],
+    ),
+    ("client", &["proto", "queue", "types", "callers", "tls", "watched"]),
     ("history", &["queue", "types"]),
     (
         "cli",
         &[
             "api", "metrics", "runtime", "replica", "storage", "queue", "wire", "config", "types",
-            "proto", "client", "history", "entry",
+            "proto", "client", "history", "entry", "callers", "tls", "watched",
         ],
     ),
+];
+
+/// What every module may import. Only builds for tests have `test_tools`.
+const FOR_ALL: [&str; 2] = ["text", "test_tools"];
+
+/// Each room of `src/replica`, and its doors: the files that other rooms may import.
+const DOORS: &[(&str, &[&str])] = &[
+    ("calls", &[]),
+    ("ring", &["commit", "messages", "order"]),
+    ("log", &["boundaries", "snapshot"]),
+    ("repair", &["handover", "nack"]),
+    ("detector", &["peers", "suspicion"]),
+    ("views", &["proposal"]),
+    ("catch_up", &["copying", "learner"]),
+    ("disk", &[]),
+    ("datagrams", &[]),
+];
+
+/// Imports that close a circle and still have to go.
+const KNOWN_CIRCLES: &[(&str, &str)] = &[
+    ("cli::backup_stream", "cli::backup"),
+    ("client::link", "client::connection"),
+    ("history::order", "history::work"),
 ];
 
 /// The names after `crate::` in a line of code.
@@ -60,8 +91,7 @@ fn check(path: &Path, module: &str, allowed: &[&str], wrong: &mut Vec<String>) {
         let text = fs::read_to_string(path).expect("a source file");
         for (number, line) in (1..).zip(text.lines()) {
             for name in imported(line) {
-                // Every module's tests may use the tools for tests, which no other build has.
-                if name != module && name != "test_tools" && !allowed.contains(&name) {
+                if name != module && !FOR_ALL.contains(&name) && !allowed.contains(&name) {
                     wrong.push(format!("{}:{number}: {module} imports {name}", path.display()));
                 }
             }
@@ -74,7 +104,7 @@ fn modules_import_only_what_they_may() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut wrong = Vec::new();
     let mut known: Vec<String> = ["lib", "main", "test_tools"].map(str::to_owned).to_vec();
-    for (module, allowed) in MAY_IMPORT {
+    for &(module, allowed) in MAY_IMPORT {
         known.push(module.to_owned());
         check(&source.join(module), module, allowed, &mut wrong);
         let file = source.join(format!("{module}.rs"));
@@ -99,6 +129,141 @@ fn a_line_names_the_modules_it_imports() {
     let names: Vec<&str> =
         imported("use crate::types::Seq; let x = crate::wire::open(); // crate::cli").collect();
     assert_eq!(names, ["types", "wire"]);
+}
+
+/// For each file of the crate, by its module's path, the files that it imports.
+type Imports = BTreeMap<String, BTreeSet<String>>;
+
+/// Adds the code of each file below a folder, without comments and tests, by its module's path.
+fn read_modules(folder: &Path, module: &str, found: &mut BTreeMap<String, String>) {
+    for entry in fs::read_dir(folder).expect("a folder of the package") {
+        let path = entry.expect("an entry").path();
+        let name = path.file_stem().expect("a name").to_string_lossy();
+        let inner = format!("{module}::{name}");
+        let inner = inner.trim_start_matches("::").trim_end_matches("::mod");
+        if name.ends_with("tests") {
+            continue;
+        }
+        if path.is_dir() {
+            read_modules(&path, inner, found);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = fs::read_to_string(&path).expect("a source file");
+            let lines = text.lines().take_while(|line| !line.ends_with("mod tests {"));
+            let code: Vec<_> = lines.filter_map(|line| line.split("//").next()).collect();
+            found.insert(inner.to_owned(), code.join("\n"));
+        }
+    }
+}
+
+/// The paths in a module's code, from the crate's root. A list in braces gives one path for each of its items.
+fn paths_in(module: &str, code: &str) -> Vec<String> {
+    let is_of_path = |letter: char| letter.is_alphanumeric() || "_:".contains(letter);
+    let (mut paths, mut lists) = (Vec::new(), Vec::<String>::new());
+    for piece in code.split_inclusive(|letter| !is_of_path(letter)) {
+        let word = piece.trim_end_matches(|letter| !is_of_path(letter));
+        let path = format!("{}{word}", lists.last().map_or("", String::as_str));
+        if piece.ends_with("::{") {
+            lists.push(path);
+            continue;
+        }
+        if piece.ends_with('}') {
+            lists.pop();
+        }
+        if !word.is_empty() && path.contains("::") {
+            let mut names: Vec<&str> = module.split("::").collect();
+            for name in path.split("::") {
+                match name {
+                    "crate" => names.clear(),
+                    "super" => drop(names.pop()),
+                    "self" => {}
+                    name => names.push(name),
+                }
+            }
+            paths.push(names.join("::"));
+        }
+    }
+    paths
+}
+
+/// What the modules import, except for the modules around them: a folder's files complete the types of its `mod.rs`.
+fn imports_of(modules: &BTreeMap<String, String>) -> Imports {
+    let is_within = |inner: &str, outer: &str| {
+        inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+    };
+    let file_of = |path: String| modules.keys().rfind(|module| is_within(&path, module));
+    let of = |(module, code): (&String, &String)| {
+        let files = paths_in(module, code).into_iter().filter_map(file_of);
+        (module.clone(), files.filter(|file| !is_within(module, file)).cloned().collect())
+    };
+    modules.iter().map(of).collect()
+}
+
+fn imports_of_the_crate() -> Imports {
+    let mut modules = BTreeMap::new();
+    read_modules(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "", &mut modules);
+    imports_of(&modules)
+}
+
+/// The files that import themselves through others.
+fn in_circles(imports: &Imports) -> Vec<&str> {
+    let reaches_itself = |start: &&String| {
+        let (mut reached, mut next) = (BTreeSet::new(), vec![*start]);
+        while let Some(file) = next.pop() {
+            next.extend(imports[file].iter().filter(|imported| reached.insert(*imported)));
+        }
+        reached.contains(start)
+    };
+    imports.keys().filter(reaches_itself).map(String::as_str).collect()
+}
+
+#[test]
+fn no_files_import_each_other() {
+    let mut imports = imports_of_the_crate();
+    for (file, imported) in &mut imports {
+        imported.retain(|other| !KNOWN_CIRCLES.contains(&(file, other)));
+    }
+    assert_eq!(in_circles(&imports), [""; 0], "move what they share to a file below them");
+}
+
+#[test]
+fn a_circle_is_found_however_its_imports_are_written() {
+    let modules = [
+        ("a", "use self::one::One;"),
+        ("a::one", "use super::{A, two::{self, Two}};"),
+        ("a::two", "fn two() { crate::b::three() }"),
+        ("b", "use crate::a::one;"),
+        ("beside", "use crate::b::three;"),
+    ];
+    let modules = modules.map(|(module, code)| (module.to_owned(), code.to_owned())).into();
+    assert_eq!(in_circles(&imports_of(&modules)), ["a::one", "a::two", "b"]);
+}
+
+#[test]
+fn rooms_are_entered_by_their_doors() {
+    fn room_and_file(module: &str) -> Option<(&str, &str)> {
+        module.strip_prefix("replica::")?.split_once("::")
+    }
+    let imports = imports_of_the_crate();
+    let mut entered = BTreeSet::new();
+    for (module, imported) in &imports {
+        let Some((room, _)) = room_and_file(module) else {
+            continue;
+        };
+        assert!(DOORS.iter().any(|(known, _)| *known == room), "{room} is not in DOORS");
+        let files = imported.iter().filter_map(|other| room_and_file(other));
+        entered.extend(files.filter(|(other, _)| *other != room));
+    }
+    let doors = DOORS.iter().flat_map(|(room, doors)| doors.iter().map(|door| (*room, *door)));
+    let doors: BTreeSet<_> = doors.collect();
+    let wrong: Vec<_> = entered.symmetric_difference(&doors).collect();
+    assert!(wrong.is_empty(), "imported by another room, or a door, but not both: {wrong:?}");
+}
+
+#[test]
+fn the_replica_fits_on_a_screen() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/replica");
+    let entries = fs::read_dir(folder).expect("src/replica").count();
+    assert!(entries <= 20, "src/replica has {entries} entries: put new files into a room");
 }
 
 /// Adds the packages that `cargo install --git` finds below a folder: it does not look into hidden folders or `target`.

@@ -1,12 +1,12 @@
 //! What goes into a replica and what comes out.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::copying::Copied;
 use crate::entry::{Record, Replacement};
 use crate::queue::{Executed, Operation};
 use crate::types::{Instant, ReplicaId};
@@ -127,6 +127,15 @@ pub enum Effect {
         /// on at least.
         sent: Option<Instant>,
     },
+}
+
+/// All of a copy, to be read.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Copied {
+    /// The snapshot: the first segment that it does not cover; 1 where there is none.
+    pub snapshot: u64,
+    /// The files by segment; 0 is the snapshot's own.
+    pub files: BTreeMap<u64, Vec<u8>>,
 }
 
 /// Why a replica did not answer a call with an executed operation.

@@ -7,159 +7,88 @@
 //! these can fail: what comes from outside and makes no sense is counted and dropped; a broken invariant panics. Time is
 //! an argument, jitter is seeded by one: the same events at the same times give the same effects, to the byte.
 //!
-//! One operation, end to end:
+//! Each folder is a room with one subject, and its `mod.rs` lists its files in the order in which to read them:
 //!
 //! ```text
-//! calls      Event::Call: the operation waits
-//! multicast  waiting operations become a message                       -> DATA
-//! order      the member whose turn it is gives the message its number  -> SEQUENCE
-//! log        numbered and held: appended                               -> Effect::Write, Event::Synced
-//! commit     durable: acked; a majority of N acked: committed          -> ACK
-//! deliver    committed and next: applied to the queues                 -> Effect::Answer
+//! calls      calls, from their arrival to their answer
+//! ring       one operation in one view
+//! log        what this replica holds, and what it gave to storage
+//! repair     datagrams of the ring that were lost
+//! detector   which replicas are there, and fit to be members
+//! views      a change of view
+//! catch_up   how a replica that is behind catches up
+//! disk       disks that are new, lost or outdated
+//! datagrams  datagrams in and out
 //! ```
 //!
-//! One change of view:
-//!
-//! ```text
-//! suspicion    a member is suspected
-//! readmission  or a replica wants to join
-//! wish         whose part it is to propose a view
-//! proposal     one replica does                                          -> PREPARE
-//! promise      the others promise, durably, and tell of their logs       -> PROMISE
-//! choice       the greatest log of a majority is chosen                  -> NEWVIEW
-//! install      what is not in it is dropped, what is lacking is fetched  -> FETCH, ENTRY
-//! transitions  the view's own entry is appended: a member
-//! ```
-//!
-//! Beside them: `messages` holds what arrived, `repair` and `resend` make losses good, `handover` repeats what nobody
-//! can ask for, `detector` hears the others, `rivals` keeps out a second replica with the same id, `catch_up` teaches
-//! those outside.
+//! What is `pub(super)` in a room stays in that room. `tests/architecture.rs` lists the files that other rooms can import.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod event;
-
-// The path of an operation.
 mod calls;
-mod multicast;
-mod order;
-mod uploads;
-
-mod log;
-
-mod commit;
-mod durability;
-mod rewrite;
-
-mod deliver;
-mod parked;
-mod ticks;
-
-// Losses.
-mod handover;
-mod messages;
-mod repair;
-mod resend;
-mod sync_time;
-
-// Who takes part.
-mod detector;
-mod pace;
-mod stutter;
-mod suspicion;
-
-mod rivals;
-
-mod wish;
-mod withholding;
-
-mod proposal;
-
-mod promise;
-mod promise_time;
-
-mod choice;
-
-mod install;
-
 mod catch_up;
-mod copying;
-mod fetch;
-mod givers;
-mod lending;
-mod readmission;
+mod datagrams;
+mod detector;
+mod disk;
+mod log;
+mod repair;
+mod ring;
+mod views;
 
-// What the own disk is good for.
-mod format;
-mod known;
-mod own_disk;
-mod recover;
-
-mod readiness;
+// What all rooms share.
+mod backoff;
+mod counters;
+mod event;
+mod ids;
+mod round_trip;
 mod status;
-mod transitions;
 mod view;
 
-// Both edges.
-mod intake;
-mod outbox;
-
-mod backoff;
-mod boundaries;
-mod contents;
-mod counters;
-mod ids;
-mod last_names;
-mod lives;
+// What a replica says about itself.
+mod readiness;
 mod report;
-mod round_trip;
-mod snapshot;
-mod upgrade;
-#[cfg(test)]
-mod work_tests;
 
-pub use copying::Copied;
+pub use catch_up::lend::pieces_of;
 pub use counters::Counters;
-pub use deliver::Unreadable;
-pub use event::{CallId, Effect, Event, Readiness, Reason, Refusal, Unavailable};
-pub use lending::pieces_of;
+pub use detector::peers::Unreached;
+pub use event::{CallId, Copied, Effect, Event, Readiness, Reason, Refusal, Unavailable};
+pub use log::snapshot::{Recovery, Snapshot};
 pub use report::{Marks, PeerReport, Report};
-pub use snapshot::{Recovery, Snapshot};
+pub use ring::deliver::Unreadable;
 pub use view::View;
 
 use self::backoff::Jitter;
-use self::calls::Calls;
-use self::catch_up::Learner;
-use self::commit::{Acks, Quorum};
-use self::copying::Copying;
-use self::detector::Detector;
-pub use self::detector::Unreached;
-use self::durability::Writes;
-use self::givers::Givers;
-use self::handover::Handover;
+use self::calls::open::Calls;
+use self::calls::parked::Parked;
+use self::calls::ticks::Ticks;
+use self::catch_up::copying::Copying;
+use self::catch_up::givers::Givers;
+use self::catch_up::learner::Learner;
+use self::catch_up::lend::Lending;
+use self::datagrams::outbox::Outbox;
+use self::datagrams::rivals::Rivals;
+use self::datagrams::upgrade::Upgrade;
+use self::detector::pace::Quiet;
+use self::detector::peers::Detector;
+use self::detector::readmission::Readmission;
+use self::detector::stutter::Steadiness;
+use self::detector::suspicion::Stall;
+use self::disk::old_copy::Heard;
+use self::disk::own_disk::OwnDisk;
 use self::ids::bit;
-use self::known::Heard;
-use self::last_names::LastNames;
-use self::lending::Lending;
-use self::log::Log;
-use self::messages::Messages;
-use self::order::Order;
-use self::outbox::Outbox;
-use self::own_disk::OwnDisk;
-use self::pace::Quiet;
-use self::parked::Parked;
-use self::promise_time::PromiseTime;
-use self::readmission::Readmission;
-use self::repair::Repair;
-use self::resend::Resend;
-use self::rivals::Rivals;
+use self::log::entries::Log;
+use self::log::last_names::LastNames;
+use self::log::writes::Writes;
+use self::repair::handover::Handover;
+use self::repair::nack::Repair;
+use self::repair::resend::Resend;
+use self::repair::sync_time::SyncTime;
+use self::ring::commit::{Acks, Quorum};
+use self::ring::messages::Messages;
+use self::ring::order::Order;
 use self::status::Status;
-use self::stutter::Steadiness;
-use self::suspicion::Stall;
-use self::sync_time::SyncTime;
-use self::ticks::Ticks;
-use self::upgrade::Upgrade;
-use self::wish::Wish;
+use self::views::promise_time::PromiseTime;
+use self::views::wish::Wish;
 use crate::config::Config;
 use crate::entry::{DiskState, Record};
 use crate::planted::planted;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Replica;
-use super::copying::Copying;
+use super::catch_up::copying::Copying;
 use super::counters::Counters;
 use super::event::Readiness;
 use super::status::Status;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::catch_up::Learner;
-use super::fetch::Fetch;
-use super::proposal::Proposal;
+use super::catch_up::learner::{Fetch, Learner};
 use super::view::View;
+use super::views::proposal::Proposal;
 use crate::config::Config;
 use crate::types::{Boundary, Incarnation, Instant, ReplicaId, ViewNumber};
+use crate::wire::Chunk;
 
 /// What a replica is.
 #[derive(Debug)]
@@ -108,4 +108,11 @@ impl Status {
             Self::Member(_) => "member",
         }
     }
+}
+
+/// A view as it is told.
+pub(super) fn new_view_chunk(told: &Told) -> Chunk {
+    let Told { view, source, boundaries } = told.clone();
+    let View { number, members, start } = view;
+    Chunk::NewView { number, members, start, source, boundaries }
 }

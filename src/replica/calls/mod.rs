@@ -1,0 +1,15 @@
+//! Calls, from their arrival to their answer.
+//!
+//! ```text
+//! open     the calls that wait: to be multicast, then to be delivered
+//! uploads  operations that are longer than a message leave in pieces
+//! parked   receives that wait for items
+//! ticks    the replicated clock that ends leases and delays
+//! ```
+
+pub(super) mod open;
+pub(super) mod parked;
+#[cfg(test)]
+mod tests;
+pub(super) mod ticks;
+mod uploads;

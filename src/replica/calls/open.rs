@@ -1,0 +1,427 @@
+//! The calls that wait for an answer: first to be multicast, then to be delivered; none past its deadline.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use super::uploads::Uploads;
+use crate::planted::planted;
+use crate::queue::work::Work;
+use crate::queue::{
+    Action, Answer, Command, Executed, Operation, Reply, Upkeep, decode_operations,
+};
+use crate::replica::Replica;
+use crate::replica::event::{CallId, Effect, Refusal};
+use crate::types::{Instant, LocalSeq, in_words};
+use crate::wire::max_payload;
+
+/// How many bytes operations that are longer than a message may have, all together.
+pub(super) const MAX_UPLOAD_BYTES: usize = 64 << 20;
+
+/// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
+fn may_be_long(operation: &Operation) -> bool {
+    matches!(&operation.command, Command::Work(work) if matches!(**work, Work::Push { .. }))
+}
+
+impl Replica {
+    /// A caller asks for an operation.
+    pub(in crate::replica) fn on_call(
+        &mut self,
+        now: Instant,
+        call: CallId,
+        mut operation: Operation,
+        (deadline, wait_until): (Instant, Option<Instant>),
+        effects: &mut Vec<Effect>,
+    ) {
+        let refusal = if self.storage_full {
+            Refusal::StorageFull
+        } else if let Some((reason, detail)) = self.cannot_answer(now) {
+            Refusal::Unavailable { reason, sent: false, detail }
+        } else if let Some((reason, detail)) = self.awaits_upgrade(&operation) {
+            Refusal::Unavailable { reason, sent: false, detail }
+        } else if deadline <= now {
+            let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
+            Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
+        } else if self.calls.waiting() >= self.config.max_waiting
+            || may_be_long(&operation) && self.calls.uploads.bytes() >= MAX_UPLOAD_BYTES
+        {
+            self.counters.calls_refused_overloaded += 1;
+            Refusal::Overloaded { limit: self.config.max_waiting }
+        } else {
+            let reads = matches!(operation.command, Command::Action(Action::Size { .. }));
+            if planted!(self, ReadLocally) && reads {
+                effects.push(self.early_answer(call, Answer::Size(0)));
+            } else {
+                self.queues.mark(&mut operation);
+                if let Some(until) = wait_until {
+                    self.may_wait(call, &operation, until);
+                }
+                let longest = max_payload(self.config.max_datagram);
+                self.calls.begin(now, call, operation, deadline, longest);
+            }
+            return;
+        };
+        effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+    }
+
+    /// For planted bugs: an answer without an execution.
+    pub(in crate::replica) fn early_answer(&self, call: CallId, answer: Answer) -> Effect {
+        let sequence = self.queues.sequence() + 1;
+        Effect::Answer {
+            call,
+            result: Ok(Executed { sequence, duplicate: false, result: Ok(Reply::Answer(answer)) }),
+            sent: None,
+        }
+    }
+
+    /// Refuses the calls whose deadline has come. One that was not multicast never will be.
+    pub(in crate::replica) fn refuse_overdue_calls(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        if self.calls.first_deadline().is_none_or(|deadline| now < deadline) {
+            return;
+        }
+        let (unsent_for, sent_for) = (self.describe_unsent(now), self.describe_undelivered(now));
+        let minority = self.lacks_majority(now);
+        for overdue in self.calls.take_overdue(now) {
+            self.parked.remove(overdue.call);
+            let waiting_for = if overdue.sent { sent_for.clone() } else { unsent_for.clone() };
+            let waited = now.since(overdue.since);
+            let refusal = match minority.clone() {
+                Some((reason, detail)) => {
+                    Refusal::Unavailable { reason, sent: overdue.sent, detail }
+                }
+                None => Refusal::DeadlineExceeded { sent: overdue.sent, waited, waiting_for },
+            };
+            effects.push(Effect::Answer { call: overdue.call, result: Err(refusal), sent: None });
+            self.counters.calls_overdue += 1;
+        }
+    }
+
+    /// Refuses the calls that were not multicast, where this replica cannot answer: nothing of them is lost by that. What
+    /// was multicast may be delivered still, and waits for its deadline.
+    pub(in crate::replica) fn refuse_unsent_calls(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        if self.calls.waiting() == 0 && self.parked.len() == 0 {
+            return;
+        }
+        let Some((reason, detail)) = self.cannot_answer(now).filter(|_| !self.leaving) else {
+            return;
+        };
+        self.refuse_parked((reason.clone(), detail.clone()), effects);
+        for call in self.calls.take_waiting() {
+            self.parked.remove(call);
+            let (reason, detail) = (reason.clone(), detail.clone());
+            let refusal = Refusal::Unavailable { reason, sent: false, detail };
+            effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+        }
+    }
+
+    /// What a call that was not multicast waits for.
+    fn describe_unsent(&self, now: Instant) -> String {
+        format!(
+            "its turn to be sent, after {} messages of this replica that have no number yet; they wait for {}",
+            self.unnumbered(),
+            self.describe_turn(now)
+        )
+    }
+
+    /// What a call that was multicast waits for.
+    fn describe_undelivered(&self, now: Instant) -> String {
+        let committed = self.acks.committed_through();
+        if self.unnumbered() > 0 {
+            self.describe_turn(now)
+        } else if self.log.ordered_through() < self.order.highest_seq() {
+            format!("entry {}, which this replica lacks", self.log.ordered_through().next().0)
+        } else {
+            format!("acks of entry {} by {} replicas", committed.next().0, self.quorum.size())
+        }
+    }
+
+    fn describe_turn(&self, now: Instant) -> String {
+        let seq = self.order.highest_seq().next();
+        match self.status.view() {
+            None => "the next view".to_owned(),
+            Some(view) => {
+                let sequencer = view.sequencer_of(seq);
+                let heard = match self.detector.unheard_for(sequencer, now) {
+                    Some(unheard) => format!("last heard {} ms ago", unheard.as_millis()),
+                    None => "this replica itself".to_owned(),
+                };
+                format!("{} to give out number {} ({heard})", in_words(&[sequencer]), seq.0)
+            }
+        }
+    }
+}
+
+/// A call that is not answered yet.
+#[derive(Debug)]
+struct Open {
+    since: Instant,
+    deadline: Instant,
+    /// When its operation was multicast, the last one if there were several.
+    sent: Option<Instant>,
+}
+
+/// A call that waits no longer, without an answer.
+pub(crate) struct Dropped {
+    pub(crate) call: CallId,
+    pub(crate) since: Instant,
+    /// Whether its operation was multicast.
+    pub(crate) sent: bool,
+}
+
+/// An operation that waits to be multicast.
+#[derive(Debug)]
+struct Waiting {
+    form: Form,
+    bytes: usize,
+}
+
+/// What is kept of it: the seven calls are shorter as they are than as bytes of their own.
+#[derive(Debug)]
+enum Form {
+    Operation(Operation),
+    Encoded(Vec<u8>),
+}
+
+impl Waiting {
+    fn new(operation: Operation) -> Self {
+        match operation.known_len() {
+            Some(bytes) => Self { form: Form::Operation(operation), bytes },
+            None => {
+                let mut encoded = Vec::new();
+                operation.encode(&mut encoded);
+                let is_readable = decode_operations(&encoded).is_ok();
+                assert!(is_readable, "in the log, this would end every replica: {operation:?}");
+                Self { bytes: encoded.len(), form: Form::Encoded(encoded) }
+            }
+        }
+    }
+
+    fn write(&self, payload: &mut Vec<u8>) {
+        match &self.form {
+            Form::Operation(operation) => operation.encode(payload),
+            Form::Encoded(encoded) => payload.extend_from_slice(encoded),
+        }
+    }
+}
+
+/// All calls that are not answered yet.
+#[derive(Debug, Default)]
+pub(crate) struct Calls {
+    /// What waits to be multicast, in the order of the calls' ids, which rise.
+    waiting: BTreeMap<CallId, Waiting>,
+    /// What waits and is no caller's. It goes first: there is little of it.
+    upkeep: VecDeque<Waiting>,
+    waiting_bytes: usize,
+    /// What is too long for a message.
+    pub(crate) uploads: Uploads,
+    /// The calls of this replica's messages that are not delivered yet, in the order of the messages: one for each operation
+    /// that is a call's. A call may be refused already; its operation is executed all the same.
+    sent: VecDeque<(LocalSeq, Vec<Option<CallId>>)>,
+    open: BTreeMap<CallId, Open>,
+    deadlines: BTreeSet<(Instant, CallId)>,
+}
+
+impl Calls {
+    /// `longest`: how many bytes an operation has at most that fits into a message.
+    fn begin(
+        &mut self,
+        now: Instant,
+        call: CallId,
+        operation: Operation,
+        deadline: Instant,
+        longest: usize,
+    ) {
+        let waiting = Waiting::new(operation);
+        match waiting.form {
+            Form::Encoded(operation) if waiting.bytes > longest => {
+                self.uploads.begin(call, operation.into());
+            }
+            _ => self.wait(call, waiting),
+        }
+        self.deadlines.insert((deadline, call));
+        let known = self.open.insert(call, Open { since: now, deadline, sent: None });
+        assert!(known.is_none(), "a call has its own id");
+    }
+
+    fn wait(&mut self, call: CallId, waiting: Waiting) {
+        self.waiting_bytes += waiting.bytes;
+        self.waiting.insert(call, waiting);
+    }
+
+    /// Sends another operation for a call that is open still.
+    pub(super) fn send_again(&mut self, call: CallId, operation: Operation) {
+        self.wait(call, Waiting::new(operation));
+    }
+
+    /// Sends what is no caller's.
+    pub(super) fn add_upkeep(&mut self, upkeep: Upkeep) {
+        let waiting = Waiting::new(Operation::new(upkeep, None));
+        self.waiting_bytes += waiting.bytes;
+        self.upkeep.push_back(waiting);
+    }
+
+    /// Whether anything waits that is no caller's.
+    pub(super) fn has_upkeep(&self) -> bool {
+        !self.upkeep.is_empty()
+    }
+
+    /// How many callers' operations wait to be multicast.
+    pub(crate) fn waiting(&self) -> usize {
+        self.waiting.len() + self.uploads.leaving()
+    }
+
+    /// Whether anything waits that fits into a message.
+    pub(crate) fn has_short(&self) -> bool {
+        !self.waiting.is_empty() || !self.upkeep.is_empty()
+    }
+
+    /// Whether a call is not answered yet.
+    pub(super) fn is_open(&self, call: CallId) -> bool {
+        self.open.contains_key(&call)
+    }
+
+    /// Their bytes in a message.
+    pub(crate) fn waiting_bytes(&self) -> usize {
+        self.waiting_bytes
+    }
+
+    /// When a call's operation was multicast.
+    pub(crate) fn sent_at(&self, call: CallId) -> Option<Instant> {
+        self.open.get(&call)?.sent
+    }
+
+    /// How many calls are not answered yet.
+    pub(crate) fn open(&self) -> usize {
+        self.open.len()
+    }
+
+    /// Moves as many waiting operations as fit into `payload`, at least one: message `local`. With what room is left a
+    /// piece of a longer one goes, if that may be.
+    pub(crate) fn pack(
+        &mut self,
+        now: Instant,
+        local: LocalSeq,
+        (largest, with_piece): (usize, bool),
+        payload: &mut Vec<u8>,
+    ) {
+        let mut calls = Vec::new();
+        while let Some(next) = self.upkeep.front()
+            && payload.len() + next.bytes <= largest
+        {
+            next.write(payload);
+            self.waiting_bytes -= next.bytes;
+            self.upkeep.pop_front();
+            calls.push(None);
+        }
+        while let Some(next) = self.waiting.first_entry() {
+            if payload.len() + next.get().bytes > largest {
+                break;
+            }
+            let (call, next) = next.remove_entry();
+            next.write(payload);
+            self.waiting_bytes -= next.bytes;
+            calls.push(Some(call));
+        }
+        if with_piece {
+            calls.extend(self.uploads.pack(local, largest, payload));
+        }
+        for call in calls.iter().flatten() {
+            self.open.get_mut(call).expect("a waiting call is open").sent = Some(now);
+        }
+        assert!(!calls.is_empty(), "every operation fits into a message");
+        self.sent.push_back((local, calls));
+    }
+
+    /// The calls of an own message that is delivered, in the order of its operations: the next one's, where nobody
+    /// lies.
+    pub(crate) fn delivered(&mut self, local: LocalSeq) -> Vec<Option<CallId>> {
+        self.uploads.delivered(local);
+        while self.sent.front().is_some_and(|(first, _)| *first < local) {
+            self.sent.pop_front();
+        }
+        match self.sent.front() {
+            Some((first, _)) if *first == local => {
+                self.sent.pop_front().map(|(_, calls)| calls).unwrap_or_default()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The calls of own messages through `local`, which were delivered elsewhere; they are forgotten.
+    pub(crate) fn forget_through(&mut self, local: LocalSeq) -> Vec<CallId> {
+        self.uploads.delivered(local);
+        let mut calls = Vec::new();
+        while self.sent.front().is_some_and(|(first, _)| *first <= local) {
+            calls.extend(self.sent.pop_front().into_iter().flat_map(|(_, of_message)| of_message));
+        }
+        calls.into_iter().flatten().collect()
+    }
+
+    /// How many own messages are not delivered yet.
+    pub(crate) fn sent_messages(&self) -> usize {
+        self.sent.len()
+    }
+
+    /// The calls of an own message that is not delivered yet.
+    pub(crate) fn of_message(&self, local: LocalSeq) -> Vec<CallId> {
+        let sent = self.sent.iter().find(|(sent, _)| *sent == local);
+        sent.into_iter().flat_map(|(_, calls)| calls.iter().flatten().copied()).collect()
+    }
+
+    /// Ends a call that can be answered; false where it was refused before.
+    pub(crate) fn end(&mut self, call: CallId) -> bool {
+        self.uploads.end(call);
+        match self.open.remove(&call) {
+            Some(open) => self.deadlines.remove(&(open.deadline, call)),
+            None => false,
+        }
+    }
+
+    /// The next deadline of a call.
+    pub(crate) fn first_deadline(&self) -> Option<Instant> {
+        self.deadlines.first().map(|(deadline, _)| *deadline)
+    }
+
+    fn take_overdue(&mut self, now: Instant) -> Vec<Dropped> {
+        let mut overdue = Vec::new();
+        while let Some(&(deadline, call)) = self.deadlines.first()
+            && deadline <= now
+        {
+            self.deadlines.pop_first();
+            let open = self.open.remove(&call).expect("a call with a deadline is open");
+            self.withdraw(call);
+            overdue.push(Dropped { call, since: open.since, sent: open.sent.is_some() });
+        }
+        overdue
+    }
+
+    /// Ends all calls that wait to be multicast.
+    fn take_waiting(&mut self) -> Vec<CallId> {
+        let mut waiting: Vec<CallId> = std::mem::take(&mut self.waiting).into_keys().collect();
+        waiting.extend(self.uploads.take_leaving());
+        self.waiting_bytes = self.upkeep.iter().map(|upkeep| upkeep.bytes).sum();
+        waiting.into_iter().filter(|call| self.end(*call)).collect()
+    }
+
+    /// Ends a call whose caller is gone.
+    pub(super) fn abandon(&mut self, call: CallId) {
+        self.end(call);
+        self.withdraw(call);
+    }
+
+    /// An operation that was not multicast never will be; one that was is not kept any more.
+    fn withdraw(&mut self, call: CallId) {
+        if let Some(waiting) = self.waiting.remove(&call) {
+            self.waiting_bytes -= waiting.bytes;
+        }
+        self.uploads.withdraw(call);
+        self.uploads.end(call);
+    }
+}

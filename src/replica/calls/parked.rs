@@ -1,0 +1,368 @@
+//! Workers that wait for items. A receive goes through the order like any other call; where it got nothing its replica parks
+//! it, and sends it again once there may be something for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::planted::planted;
+use crate::queue::work::Work;
+use crate::queue::work::limits::MAX_IDS;
+use crate::queue::{Command, Executed, Name, Operation, Upkeep};
+use crate::replica::Replica;
+use crate::replica::event::{CallId, Effect, Refusal, Unavailable};
+use crate::types::Instant;
+
+/// The receives that may wait.
+#[derive(Debug, Default)]
+pub(crate) struct Parked {
+    receives: BTreeMap<CallId, Receive>,
+    /// Those that wait now, by each queue that they wait for; who came first has the lowest id.
+    waiting: BTreeMap<Name, BTreeSet<CallId>>,
+    /// When each may wait no longer.
+    ends: BTreeSet<(Instant, CallId)>,
+    /// For how many items of a queue receives are under way that were parked.
+    asked: BTreeMap<Name, u64>,
+    /// Queues of which there may be more than their woken receives took.
+    looked_at_again: BTreeSet<Name>,
+}
+
+/// A receive that may wait.
+#[derive(Debug)]
+struct Receive {
+    queues: Vec<Box<str>>,
+    most: u32,
+    lease: Option<u32>,
+    until: Instant,
+    /// While it waits: the empty answer that it got last. None while it is under way.
+    empty: Option<Executed>,
+    /// Whether it is to wait no more once it comes back.
+    is_over: bool,
+    /// Why it is under way once more: for so many items of this queue.
+    woken: Option<(Name, u64)>,
+}
+
+impl Parked {
+    /// When the first of those that wait may wait no longer.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.ends.first().map(|(until, _)| *until)
+    }
+
+    /// How many there are.
+    pub(crate) fn len(&self) -> usize {
+        self.receives.len()
+    }
+
+    fn enter(&mut self, call: CallId) {
+        let Some(receive) = self.receives.get(&call) else {
+            return;
+        };
+        for name in &receive.queues {
+            self.waiting.entry(Name::from(&**name)).or_default().insert(call);
+        }
+    }
+
+    fn leave(&mut self, call: CallId) {
+        let Some(receive) = self.receives.get(&call) else {
+            return;
+        };
+        for name in &receive.queues {
+            let name = Name::from(&**name);
+            if let Some(calls) = self.waiting.get_mut(&name) {
+                calls.remove(&call);
+                if calls.is_empty() {
+                    self.waiting.remove(&name);
+                }
+            }
+        }
+    }
+
+    /// A call has ended, however it did.
+    pub(crate) fn remove(&mut self, call: CallId) {
+        self.leave(call);
+        self.returned(call);
+        if let Some(receive) = self.receives.remove(&call) {
+            self.ends.remove(&(receive.until, call));
+        }
+    }
+
+    /// A woken receive is under way no more: what it asked for is there for others, if it did not get it.
+    fn returned(&mut self, call: CallId) {
+        let receive = self.receives.get_mut(&call);
+        let Some((name, asked)) = receive.and_then(|receive| receive.woken.take()) else {
+            return;
+        };
+        if let Some(all) = self.asked.get_mut(&name) {
+            *all = all.saturating_sub(asked);
+            if *all == 0 {
+                self.asked.remove(&name);
+            }
+        }
+        self.looked_at_again.insert(name);
+    }
+}
+
+impl Replica {
+    /// A call may wait for items until this time.
+    pub(super) fn may_wait(&mut self, call: CallId, operation: &Operation, until: Instant) {
+        let Command::Work(work) = &operation.command else {
+            return;
+        };
+        if let Work::Receive { queues, most, lease } = &**work {
+            let (queues, most, lease) = (queues.clone(), *most, *lease);
+            let (empty, is_over, woken) = (None, false, None);
+            let receive = Receive { queues, most, lease, until, empty, is_over, woken };
+            self.parked.receives.insert(call, receive);
+            self.parked.ends.insert((until, call));
+        }
+    }
+
+    /// A call was executed: it is answered, or waits.
+    pub(in crate::replica) fn answer_or_park(
+        &mut self,
+        call: CallId,
+        executed: Executed,
+        effects: &mut Vec<Effect>,
+    ) {
+        let handed = executed.leases();
+        self.parked.returned(call);
+        if let Some(receive) = self.parked.receives.get_mut(&call) {
+            let waits = handed.is_empty() && !receive.is_over && self.calls.is_open(call);
+            if waits && executed.result.is_ok() {
+                receive.empty = Some(executed);
+                if !planted!(self, WaitUnwatched) {
+                    self.queues.watch();
+                }
+                effects.push(Effect::Waits { call });
+                return self.parked.enter(call);
+            }
+            self.parked.remove(call);
+        }
+        let sent = if executed.tells_times() { self.calls.sent_at(call) } else { None };
+        if self.calls.end(call) {
+            effects.push(Effect::Answer { call, result: Ok(executed), sent });
+        } else if !planted!(self, KeepForGone) {
+            self.give_back(handed);
+        }
+    }
+
+    /// Nobody heard that these items were handed out: others may have them at once.
+    pub(in crate::replica) fn give_back(&mut self, leases: Vec<u64>) {
+        for leases in leases.chunks(MAX_IDS) {
+            self.calls.add_upkeep(Upkeep::GiveBack { leases: leases.to_vec() });
+        }
+    }
+
+    /// The queues are others than before: of any there may be items.
+    pub(in crate::replica) fn look_again(&mut self) {
+        if !self.parked.waiting.is_empty() {
+            self.queues.watch();
+            self.parked.looked_at_again.extend(self.parked.waiting.keys().cloned());
+        }
+    }
+
+    /// Sends parked receives again for which there may be items: of each queue as many as it lacks, who waits longest first.
+    pub(in crate::replica) fn wake_parked(&mut self) {
+        let mut stirred = self.queues.take_stirred();
+        for name in std::mem::take(&mut self.parked.looked_at_again) {
+            let available = self.queues.available(&name);
+            stirred.push((name, available));
+        }
+        for (name, available) in stirred {
+            let asked = self.parked.asked.get(&name).copied().unwrap_or(0);
+            let mut free = available.saturating_sub(asked);
+            let waiting = self.parked.waiting.get(&name).map_or(0, BTreeSet::len) as u64;
+            // No caller takes a batch while others go without.
+            let share = free.div_ceil(waiting.max(1));
+            while free > 0
+                && let Some(call) =
+                    self.parked.waiting.get(&name).and_then(|calls| calls.first().copied())
+            {
+                free = free.saturating_sub(self.wake(call, &name, share));
+                if planted!(self, WakeOne) {
+                    break;
+                }
+            }
+        }
+        if planted!(self, WaitUnwatched) && !self.parked.waiting.is_empty() {
+            self.queues.watch();
+        }
+    }
+
+    /// Sends a parked receive again, for a share of a queue's items; gives how many it asks for.
+    fn wake(&mut self, call: CallId, name: &Name, share: u64) -> u64 {
+        self.parked.leave(call);
+        if !self.calls.is_open(call) {
+            self.parked.remove(call);
+            return 0;
+        }
+        let Some(receive) = self.parked.receives.get_mut(&call) else {
+            return 0;
+        };
+        let most = u32::try_from(share).unwrap_or(u32::MAX).min(receive.most);
+        receive.empty = None;
+        receive.woken = Some((name.clone(), most.into()));
+        *self.parked.asked.entry(name.clone()).or_default() += u64::from(most);
+        let (queues, lease) = (receive.queues.clone(), receive.lease);
+        self.calls.send_again(call, Operation::new(Work::Receive { queues, most, lease }, None));
+        most.into()
+    }
+
+    /// Answers those that have waited long enough.
+    pub(in crate::replica) fn end_waits(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        while let Some((until, call)) = self.parked.ends.first().copied()
+            && until <= now
+        {
+            self.parked.ends.pop_first();
+            self.end_wait(call, effects);
+        }
+    }
+
+    fn end_wait(&mut self, call: CallId, effects: &mut Vec<Effect>) {
+        let Some(receive) = self.parked.receives.get_mut(&call) else {
+            return;
+        };
+        match receive.empty.take() {
+            Some(empty) => {
+                self.parked.remove(call);
+                if self.calls.end(call) {
+                    effects.push(Effect::Answer { call, result: Ok(empty), sent: None });
+                }
+            }
+            None => receive.is_over = true,
+        }
+    }
+
+    /// Nobody may wait here any more: the replica stops, or cannot serve.
+    pub(in crate::replica) fn refuse_parked(
+        &mut self,
+        (reason, detail): (Unavailable, String),
+        effects: &mut Vec<Effect>,
+    ) {
+        let calls: Vec<CallId> = self.parked.receives.keys().copied().collect();
+        for call in calls {
+            let parked = self.parked.receives.get_mut(&call);
+            if parked.is_some_and(|receive| receive.empty.is_none()) {
+                // It is under way, and has its answer soon.
+                self.end_wait(call, effects);
+                continue;
+            }
+            self.parked.remove(call);
+            if self.calls.end(call) {
+                let (reason, detail) = (reason.clone(), detail.clone());
+                let refusal = Refusal::Unavailable { reason, sent: false, detail };
+                effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+            }
+        }
+    }
+
+    /// The callers of these receives are gone.
+    pub(in crate::replica) fn on_gone(&mut self, calls: &[CallId]) {
+        for call in calls {
+            // What it is handed all the same is given back then.
+            self.calls.abandon(*call);
+            self.parked.remove(*call);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::config::Config;
+    use crate::queue::work::Content;
+    use crate::replica::event::{Event, Readiness};
+    use crate::types::{Incarnation, ReplicaId};
+    use crate::wire::{ClusterId, ClusterKey};
+
+    /// A replica without others, whose disk is as fast as it is told.
+    struct Alone {
+        replica: Replica,
+        now: Instant,
+        writes: u64,
+        last_call: u64,
+    }
+
+    impl Alone {
+        fn start() -> Self {
+            let config = Config::new(ReplicaId(0), 1).unwrap();
+            let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+            let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+            let mut alone = Self { replica, now: Instant(1), writes: 0, last_call: 0 };
+            alone.pass(Duration::from_secs(2), true);
+            assert_eq!(*alone.replica.readiness(), Readiness::Ready);
+            alone
+        }
+
+        fn call(&mut self, work: Work) {
+            self.last_call += 1;
+            let operation = Operation::new(work, None);
+            let deadline = self.now + Duration::from_secs(60);
+            let wait_until = Some(deadline);
+            let call =
+                Event::Call { call: CallId(self.last_call), operation, deadline, wait_until };
+            self.replica.handle(self.now, call, &mut Vec::new());
+        }
+
+        /// Lets time pass; gives how long ago the operations were sent whose answers tell of leases.
+        fn pass(&mut self, time: Duration, syncs: bool) -> Vec<Duration> {
+            let (end, mut ages) = (self.now + time, Vec::new());
+            loop {
+                let mut effects = Vec::new();
+                if syncs {
+                    let synced = Event::Synced { writes: self.writes };
+                    self.replica.handle(self.now, synced, &mut effects);
+                }
+                if self.replica.next_timeout() <= self.now {
+                    self.replica.handle(self.now, Event::Timeout, &mut effects);
+                }
+                self.replica.settle(self.now, &mut effects);
+                self.replica.send(self.now, &mut effects);
+                let before = self.writes;
+                for effect in effects {
+                    match effect {
+                        Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
+                            self.writes += 1;
+                        }
+                        Effect::Answer { sent, .. } => {
+                            ages.extend(sent.map(|sent| self.now.since(sent)));
+                        }
+                        _ => {}
+                    }
+                }
+                if self.now >= end && (self.writes == before || !syncs) {
+                    return ages;
+                }
+                if self.writes == before || !syncs {
+                    let step = self.now + Duration::from_millis(1);
+                    self.now = self.replica.next_timeout().max(step).min(end.max(step));
+                }
+            }
+        }
+    }
+
+    /// T3: a lease can have begun as soon as its operation was sent, however late the answer is.
+    #[test]
+    fn an_answer_tells_how_long_ago_its_leases_can_have_begun() {
+        let mut alone = Alone::start();
+        let receive = || Work::Receive { queues: vec!["mail".into()], most: 1, lease: None };
+        let push = || Work::Push {
+            queue: "mail".into(),
+            items: vec![Content::new(1, Vec::new(), b"job")],
+        };
+        let second = Duration::from_secs(1);
+        alone.call(push());
+        alone.pass(second, true);
+        alone.call(receive());
+        assert!(alone.pass(second / 5, false).is_empty(), "the disk is slow");
+        let [age] = alone.pass(second, true)[..] else { panic!("no lease") };
+        assert!((second / 5..second / 4).contains(&age), "{age:?}");
+
+        // The time for which it waited for an item does not count.
+        alone.call(receive());
+        assert!(alone.pass(10 * second, true).is_empty());
+        alone.call(push());
+        let [age] = alone.pass(second, true)[..] else { panic!("no lease") };
+        assert!(age < second / 100, "{age:?}");
+    }
+}

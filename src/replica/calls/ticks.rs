@@ -1,0 +1,83 @@
+//! The replicated clock goes on while leases or delays run: the first member of the view sends a tick once a second, and the
+//! others step in where it does not.
+
+use std::time::Duration;
+
+use crate::planted::planted;
+use crate::queue::Upkeep;
+use crate::replica::Replica;
+use crate::replica::status::Status;
+use crate::types::Instant;
+
+/// What a tick is.
+const SECOND: Duration = Duration::from_secs(1);
+/// How much later each next member sends it.
+const RANK: Duration = Duration::from_millis(100);
+
+/// What this replica knows of the clock.
+#[derive(Debug, Default)]
+pub(crate) struct Ticks {
+    /// What it shows here, since when.
+    shows: u64,
+    since: Instant,
+    /// When the next tick is sent at the earliest.
+    not_before: Instant,
+    /// Whether some of what is overdue was ended since.
+    swept: bool,
+}
+
+impl Replica {
+    /// Notes whether the clock has gone on, or ended some of what is overdue.
+    fn watch_clock(&mut self, now: Instant) {
+        let shows = self.queues.clock();
+        if shows != self.ticks.shows || self.ticks.swept {
+            self.ticks = Ticks { shows, since: now, not_before: now, swept: false };
+        }
+    }
+
+    /// This replica stood still, or its clock jumped: nothing tells how much of a second has passed.
+    pub(in crate::replica) fn count_second_again(&mut self, now: Instant) {
+        self.ticks.since = now;
+    }
+
+    /// Some of what is overdue was ended: the next sweep need not wait.
+    pub(in crate::replica) fn swept(&mut self) {
+        self.ticks.swept = true;
+    }
+
+    /// When this replica sends the next tick, unless another one does so before.
+    pub(in crate::replica) fn tick_due(&self) -> Option<Instant> {
+        let Status::Member(told) = &self.status else {
+            return None;
+        };
+        if !self.queues.needs_clock() || self.leaving {
+            return None;
+        }
+        let rank = told.view.members.iter().position(|member| member.id == self.me.id)?;
+        if rank > 0 && planted!(self, FirstMemberTicksAlone) {
+            return None;
+        }
+        let later = RANK * u32::try_from(rank).unwrap_or(u32::MAX);
+        let wait = if self.queues.is_overdue() { Duration::ZERO } else { SECOND };
+        Some((self.ticks.since + wait + later).max(self.ticks.not_before))
+    }
+
+    /// Sends a tick if it is due. It may get lost with a view, so it is sent again until the clock goes on.
+    pub(in crate::replica) fn tick(&mut self, now: Instant) {
+        // What it shows may have been learnt just now, after a start or by a copy.
+        self.watch_clock(now);
+        if self.tick_due().is_none_or(|due| now < due) {
+            return;
+        }
+        let shows = self.queues.clock();
+        let is_overdue = self.queues.is_overdue();
+        // While nothing can be multicast one waits, not one for each second.
+        if !self.calls.has_upkeep() {
+            self.calls.add_upkeep(match is_overdue {
+                true => Upkeep::Sweep { at: shows },
+                false => Upkeep::Tick { from: shows },
+            });
+        }
+        self.ticks.not_before = now + if is_overdue { RANK } else { SECOND };
+    }
+}

@@ -1,0 +1,229 @@
+//! Copying what a member's storage holds: for a replica outside that lacks entries which no member has in memory any
+//! more. It asks for one window of pieces after the other; what came stays while the giver is the same and its snapshot
+//! too. What the copy comes to, as far as it was delivered, takes the place of the own log.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::copying::{Copying, PIECES};
+use super::learner::Fetch;
+use super::lend::BUDGET_EACH;
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::{Copied, Effect, Refusal, Unavailable};
+use crate::replica::log::snapshot::Snapshot;
+use crate::replica::status::Status;
+use crate::types::{Instant, ReplicaId, Seq};
+use crate::wire::{Chunk, CopyPlace};
+
+impl Replica {
+    /// Begins to copy what a member holds, unless that is under way.
+    pub(in crate::replica) fn begin_copying(&mut self, now: Instant, giver: ReplicaId) {
+        // One that is being read needs its giver no more.
+        let gone =
+            |copying: &Copying| !copying.complete && self.unreachable(copying.giver, now).is_some();
+        if self.copying.as_ref().is_none_or(gone) {
+            tracing::debug!(replica = %self.me.id, peer = %giver, "copying from another replica");
+            self.copying = Some(Copying::new(giver, now));
+        }
+    }
+
+    /// Asks for the next pieces: at first, when all of what was asked for has come, and again when it has not. Gives a copy
+    /// up that makes no progress.
+    pub(in crate::replica) fn ask_for_copy(&mut self, now: Instant) {
+        let longest = self.config.longest_repair_wait;
+        let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_));
+        let patience = self.copying.as_ref().map(|copying| self.patience_with(copying, now));
+        let Some((copying, patience)) = self.copying.as_mut().zip(patience) else {
+            return;
+        };
+        let overdue = copying.is_overdue(now, wanted, patience);
+        if copying.complete || !wanted {
+            return copying.again.stop();
+        }
+        if overdue {
+            self.give_copy_up();
+            if let Status::Installing(install) = &self.status
+                && install.unlike
+            {
+                // Nothing is fetched before, which would tell whether there is something to copy.
+                self.begin_copying(now, install.told.source);
+            }
+            return;
+        }
+        copying.again.start(now);
+        let round_trip = self.detector.round_trip_to(copying.giver).bound();
+        let bounds = (round_trip, longest.max(round_trip));
+        if copying.again.take_due(now, bounds, &mut self.jitter) {
+            copying.came = 0;
+            self.counters.copy_requests_sent += 1;
+            self.outbox.for_one_once(copying.giver, Chunk::CopyRequest { at: copying.next });
+        }
+    }
+
+    /// How long a giver is waited for that sends nothing. Where another one may have all, too, that is no longer than it took to
+    /// copy what came: to begin anew there costs no more than that.
+    fn patience_with(&self, copying: &Copying, now: Instant) -> Duration {
+        let longest = self.config.view_timeout * 5;
+        // Its disk may be slow, as those of all may be: each is given more time once all were tried.
+        let untried = |id: &ReplicaId| *id != copying.giver && !self.givers.is_last(*id);
+        let members = || self.detector.members_heard(now, self.config.silence);
+        let least = match &self.status {
+            // A view waits for this replica, and its source surely has all.
+            Status::Installing(install) if install.told.source != copying.giver => {
+                self.config.silence.max(self.distance())
+            }
+            Status::Outside(_) if members().iter().any(untried) => self.config.view_timeout,
+            _ => return longest,
+        };
+        copying.progress.since(copying.begun).clamp(least, longest)
+    }
+
+    /// A piece of a copy came.
+    pub(in crate::replica) fn on_copy(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        (at, length, last_segment): (CopyPlace, u64, u64),
+        bytes: Bytes,
+        effects: &mut Vec<Effect>,
+    ) {
+        // The giver sends some in each of its budgets.
+        let due = now + self.detector.round_trip_to(from).bound() + BUDGET_EACH;
+        let Some(copying) = &mut self.copying else {
+            return;
+        };
+        if copying.giver != from || copying.complete {
+            return;
+        }
+        if copying.take(now, at, length, last_segment, bytes) {
+            self.counters.copy_pieces_taken += 1;
+        }
+        // While some come, the rest may be under way.
+        copying.again.restart(if copying.came >= PIECES { now } else { due });
+        if copying.complete {
+            copying.again.stop();
+            let files = std::mem::take(&mut copying.files);
+            let copied = Copied { snapshot: copying.next.snapshot, files };
+            effects.push(Effect::ReadCopy(Arc::new(copied)));
+        }
+    }
+
+    /// What was lacking came otherwise, before the copy did.
+    pub(super) fn stop_copying(&mut self) {
+        // One that is being read is in memory, and the next one would be beside it.
+        self.copying.take_if(|copying| !copying.complete);
+    }
+
+    /// What was copied could not be read, or does not come: it is asked for anew, of others first.
+    pub(in crate::replica) fn give_copy_up(&mut self) {
+        let Some(copying) = self.copying.take() else {
+            return;
+        };
+        let giver = copying.giver;
+        tracing::info!(replica = %self.me.id, peer = %giver, "copying failed; retrying from another replica");
+        self.givers.gave_nothing(giver);
+        if let Status::Outside(learner) = &mut self.status {
+            // A fetch beside it was not quicker: the members are asked anew, in their new order.
+            learner.fetch = None;
+        }
+    }
+
+    /// Puts what a member delivered, by what was copied of it, in the place of the own log.
+    ///
+    /// The own log's undelivered entries go with it: they are below what is put there, and either the same or of a log that
+    /// was never chosen.
+    pub fn take_over(&mut self, now: Instant, copy: Snapshot, effects: &mut Vec<Effect>) {
+        self.copied = Some(copy);
+        self.take_over_copied(now, effects);
+    }
+
+    /// The same, as soon as the status lets it: what was promised with the log as it is must be told with it.
+    pub(in crate::replica) fn take_over_copied(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        if matches!(self.status, Status::Changing(_)) {
+            return;
+        }
+        let Some(mut copy) = self.copied.take() else {
+            return;
+        };
+        assert!(!self.has_new_disk(), "who has a new disk learns nothing");
+        if copy.exceeds(self.config.replicas) {
+            self.counters.impossible_views += 1;
+            return self.give_copy_up();
+        }
+        self.copying = None;
+        if planted!(self, CopyUndelivered) {
+            copy.deliver_all();
+        }
+        copy.forget_undelivered();
+        match &self.status {
+            Status::Member(_) | Status::Changing(_) => return,
+            Status::Outside(_) => {}
+            Status::Installing(install) => {
+                let view = &install.told.view;
+                let begun = copy.delivered_through() >= view.start;
+                let is_of_view = !begun || copy.last_view() == Some(view.number);
+                if copy.promised() > self.promised || !is_of_view {
+                    self.enter_outside(now, "the view went on during the copy");
+                } else if !begun && !copy.agrees_with(&install.fetch.log) {
+                    // Nobody who keeps the rules chooses a log without what was delivered.
+                    self.counters.impossible_views += 1;
+                    return;
+                }
+            }
+        }
+        let through = copy.delivered_through();
+        // Where the own log has that entry and it is the delivered one, what was lacking came otherwise.
+        let own = self.log.boundaries().view_at(through);
+        if through <= self.log.ordered_through() && (own.is_none() || own == copy.last_view()) {
+            return;
+        }
+        self.counters.copies_taken += 1;
+        self.givers.forgive();
+        tracing::debug!(replica = %self.me.id, %through, "installing the copy");
+        if !planted!(self, LearnWithoutPromise) {
+            // Before any of it counts: no view below the giver's is taken part in any more.
+            copy.raise_promise(self.promised);
+        }
+        copy.keep(self.own_disk.state, self.log.lives(), &self.own_disk.first_disks);
+        let replacement = copy.make_replacement();
+        self.begin_with(copy);
+        self.write_replacement(Arc::new(replacement), effects);
+        let own = self.own_delivered();
+        for call in self.calls.forget_through(own) {
+            self.parked.remove(call);
+            if self.calls.end(call) {
+                // It was executed where the copy is from, and what came of it is not part of that.
+                let detail = "its operation was executed while this replica was away".to_owned();
+                let refusal =
+                    Refusal::Unavailable { reason: Unavailable::NoView, sent: true, detail };
+                effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+            }
+        }
+        self.last_local = self.last_local.max(own);
+        self.messages_trimmed_through = through;
+        self.view_attention = true;
+        self.watch_learner(now);
+        // What was fetched beside it was to follow the log that was there.
+        match &mut self.status {
+            Status::Installing(install) => {
+                let Fetch { log, last, source, .. } = &install.fetch;
+                install.fetch = Fetch::new(log.clone(), *last, *source, now);
+                // What was delivered of the view itself follows the whole chosen log.
+                let begun = through >= install.told.view.start;
+                install.unlike = !begun && install.fetch.log.view_at(through).is_none();
+            }
+            Status::Outside(learner) => learner.fetch = None,
+            Status::Changing(_) | Status::Member(_) => unreachable!("none of them takes over"),
+        }
+        self.continue_install(now, effects);
+    }
+
+    /// Whether entries that are lacking can only be copied: a member said that it holds none below `held_from`.
+    pub(super) fn must_copy(&self, through: Seq, held_from: Seq) -> bool {
+        let next = self.log.ordered_through().next();
+        next <= through && next < held_from
+    }
+}

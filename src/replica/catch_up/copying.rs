@@ -1,0 +1,241 @@
+//! A copy of another replica's storage while its pieces arrive.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::replica::backoff::Backoff;
+use crate::types::{Instant, ReplicaId, in_words};
+use crate::wire::CopyPlace;
+
+/// How many pieces are asked for at a time: what a giver sends in some 8 ms, so that round trips of as much cost little.
+pub(super) const PIECES: u64 = 64;
+
+/// The most that is copied of a member, in bytes: more than full queues and a log take.
+const MOST: u64 = 8 << 30;
+
+/// No segment that another follows is shorter, in bytes.
+const SHORTEST_SEGMENT: u64 = 56;
+
+/// A copy that is being made.
+#[derive(Debug)]
+pub(crate) struct Copying {
+    pub(super) giver: ReplicaId,
+    /// What comes next; of snapshot 0 before the first piece.
+    pub(crate) next: CopyPlace,
+    /// What came, by segment; 0 is the snapshot's file.
+    pub(crate) files: BTreeMap<u64, Vec<u8>>,
+    /// With which segment the copy ends, as far as is known, and how many there were after the one before that.
+    end: Option<(u64, u64)>,
+    /// How long the present file is, as far as is known, in bytes.
+    length: u64,
+    /// Pieces of the present file past the next one, by offset.
+    ahead: BTreeMap<u64, Bytes>,
+    /// How many pieces came since they were asked for last.
+    pub(super) came: u64,
+    pub(crate) again: Backoff,
+    /// When it was begun; later by all the time in which no piece was asked for.
+    pub(super) begun: Instant,
+    /// When the last piece came that was lacking; later by all the time in which none was asked for.
+    pub(crate) progress: Instant,
+    /// When it was last looked at.
+    looked_at: Instant,
+    /// Whether all has come, and is being read.
+    pub(super) complete: bool,
+}
+
+impl Copying {
+    pub(crate) fn new(giver: ReplicaId, now: Instant) -> Self {
+        Self {
+            giver,
+            next: CopyPlace { snapshot: 0, segment: 0, offset: 0 },
+            files: BTreeMap::new(),
+            end: None,
+            length: 0,
+            ahead: BTreeMap::new(),
+            came: 0,
+            again: Backoff::default(),
+            begun: now,
+            progress: now,
+            looked_at: now,
+            complete: false,
+        }
+    }
+
+    /// Of whom it is.
+    pub(super) fn giver(&self) -> ReplicaId {
+        self.giver
+    }
+
+    /// When something is to be asked next.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.again.due()
+    }
+
+    /// How much has come, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.files.values().map(|file| file.len() as u64 + SHORTEST_SEGMENT).sum()
+    }
+
+    /// When the last piece came.
+    pub(crate) fn progress(&self) -> Instant {
+        self.progress
+    }
+
+    /// Whether no piece came for longer than `patience`, the time apart in which none was wanted: a replica that is tried as a
+    /// member again and again would else wait for ever.
+    pub(crate) fn is_overdue(&mut self, now: Instant, wanted: bool, patience: Duration) -> bool {
+        let passed = now.since(self.looked_at);
+        self.looked_at = now;
+        if !wanted {
+            // A piece may have come in that time, too.
+            self.progress = (self.progress + passed).min(now);
+            self.begun = (self.begun + passed).min(self.progress);
+        }
+        now.since(self.progress) > patience
+    }
+
+    /// For people.
+    pub(crate) fn describe(&self) -> String {
+        let (from, came) = (in_words(&[self.giver]), self.bytes());
+        if self.complete {
+            return format!("reading the copy from {from}");
+        }
+        // The snapshot comes first, and may be by far the most; how much follows it is not known.
+        let known = came + self.length.saturating_sub(self.next.offset);
+        format!("copying from {from}: {came} of at least {known} bytes")
+    }
+
+    /// Takes a piece in; gives whether it was new.
+    pub(crate) fn take(
+        &mut self,
+        now: Instant,
+        at: CopyPlace,
+        length: u64,
+        last: u64,
+        bytes: Bytes,
+    ) -> bool {
+        if at.snapshot != self.next.snapshot {
+            if (at.segment, at.offset) != (0, 0) || at.snapshot < self.next.snapshot {
+                return false;
+            }
+            // The first piece at all, or the giver has a newer snapshot. The whole segments after that stay what they are.
+            let whole = at.snapshot.max(1)..self.next.segment;
+            self.files.retain(|segment, _| whole.contains(segment));
+            self.ahead.clear();
+            self.next = CopyPlace { snapshot: at.snapshot, segment: 0, offset: 0 };
+            self.end = None;
+            self.length = 0;
+            self.came = 0;
+        }
+        let end = at.offset + bytes.len() as u64;
+        let (end_segment, more_before) = *self.end.get_or_insert((last, u64::MAX));
+        let is_last = self.next.segment >= end_segment;
+        if end > length || self.next.segment > 0 && !is_last && length < SHORTEST_SEGMENT {
+            return false;
+        }
+        let window = self.next.offset..self.next.offset + PIECES * u64::from(u16::MAX);
+        if at.segment != self.next.segment || !window.contains(&at.offset) {
+            return false;
+        }
+        let full = self.ahead.len() as u64 >= PIECES && at.offset != self.next.offset;
+        if full || self.bytes() + length.saturating_sub(self.next.offset) > MOST {
+            return false;
+        }
+        self.came += 1;
+        self.length = length;
+        self.ahead.insert(at.offset, bytes);
+        let file = self.files.entry(self.next.segment).or_default();
+        let before = (self.next.segment, self.next.offset);
+        while let Some(entry) = self.ahead.first_entry()
+            && *entry.key() <= self.next.offset
+        {
+            let (offset, bytes) = entry.remove_entry();
+            // Pieces are of one length but the last; one that begins earlier is held already.
+            if offset == self.next.offset {
+                file.extend_from_slice(&bytes);
+                self.next.offset += bytes.len() as u64;
+            }
+        }
+        if self.next.offset >= length {
+            // The file's end, as it was when this piece was sent.
+            let mut segment =
+                if self.next.segment == 0 { self.next.snapshot } else { self.next.segment + 1 };
+            while self.files.contains_key(&segment) {
+                segment += 1;
+            }
+            // The giver's log grows meanwhile. What came since is copied, too, as long as that is less each time; the rest is
+            // fetched from the members' memory.
+            let more = last.saturating_sub(self.next.segment);
+            let goes_on = 0 < more && more < more_before;
+            self.complete = is_last && !goes_on;
+            if is_last && goes_on {
+                self.end = Some((last, more));
+            }
+            self.next = CopyPlace { segment, offset: 0, ..self.next };
+            self.length = 0;
+            self.ahead.clear();
+            // What follows in the window is of the next file, and was not asked for.
+            self.came = PIECES;
+        }
+        let new = self.complete || before != (self.next.segment, self.next.offset);
+        if new {
+            self.progress = now;
+        }
+        new
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn how_far_it_is_shows() {
+        let mut copying = Copying::new(ReplicaId(1), Instant(1));
+        let mut take = |segment, offset| {
+            let at = CopyPlace { snapshot: 3, segment, offset };
+            assert!(copying.take(Instant(2), at, 1_000, 3, vec![7; 500].into()));
+            copying.describe()
+        };
+        assert_eq!(take(0, 0), "copying from replica 1: 556 of at least 1056 bytes");
+        assert_eq!(take(0, 500), "copying from replica 1: 1056 of at least 1056 bytes");
+        assert_eq!(take(3, 0), "copying from replica 1: 1612 of at least 2112 bytes");
+        assert_eq!(take(3, 500), "reading the copy from replica 1");
+    }
+
+    #[test]
+    fn it_goes_on_while_less_is_left_and_ends_however_the_log_grows() {
+        let mut copying = Copying::new(ReplicaId(1), Instant(1));
+        // Each file that comes, and the last segment that there is then.
+        for (segment, last) in
+            [(0, 5), (3, 6), (4, 7), (5, 8), (6, 9), (7, 9), (8, 10), (9, 11), (10, 12)]
+        {
+            assert!(!copying.complete, "before segment {segment}");
+            let at = CopyPlace { snapshot: 3, segment, offset: 0 };
+            assert!(copying.take(Instant(2), at, 500, last, vec![7; 500].into()));
+        }
+        // Three were left after 5, two after 8, two after 10.
+        assert!(copying.complete);
+    }
+
+    #[test]
+    fn time_in_which_nothing_is_wanted_neither_counts_nor_hides_that_nothing_comes() {
+        let second = |count: u64| Instant(count * 1_000_000_000);
+        let mut copying = Copying::new(ReplicaId(1), second(100));
+        let mut overdue =
+            |at, wanted| copying.is_overdue(second(at), wanted, Duration::from_secs(5));
+        // Wanted for 3 s, then a minute not, then again.
+        assert!(!overdue(103, true));
+        assert!(!overdue(130, false));
+        assert!(!overdue(163, false));
+        assert!(!overdue(165, true));
+        assert!(overdue(166, true));
+        // One that comes when none is wanted is no promise of others.
+        copying.progress = second(176);
+        assert!(!copying.is_overdue(second(176), false, Duration::from_secs(5)));
+        assert!(!copying.is_overdue(second(181), true, Duration::from_secs(5)));
+        assert!(copying.is_overdue(second(182), true, Duration::from_secs(5)));
+    }
+}

@@ -1,0 +1,141 @@
+//! Entries that a replica lacks of a log that it was told of, and who sends them. An entry of the right number and the
+//! right view is the right entry, whoever sends it.
+
+use super::copying::Copying;
+use super::learner::{Fetch, WINDOW};
+use crate::entry::{Entry, Record};
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::replica::status::Status;
+use crate::types::{Instant, ReplicaId, Seq};
+use crate::wire::Chunk;
+
+/// How many entries may be fetched and not yet durable.
+const MAX_UNWRITTEN: u64 = 1_024;
+
+impl Replica {
+    /// An entry arrived.
+    pub(in crate::replica) fn on_entry(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        entry: Entry,
+        effects: &mut Vec<Effect>,
+    ) {
+        let ordered = self.log.ordered_through();
+        let due = now + self.detector.round_trip_to(from).bound();
+        if matches!(&self.status, Status::Installing(install) if install.unlike) {
+            return;
+        }
+        let Some(fetch) = self.fetch_mut() else {
+            return;
+        };
+        let entries = fetch.take(now, ordered, entry);
+        if fetch.progress == now {
+            // While some come, the rest may be under way; when no more do, it is asked for without further delay.
+            fetch.again.restart(due);
+        }
+        for entry in entries {
+            if entry.view < self.log.last_view() {
+                self.counters.impossible_views += 1;
+                return;
+            }
+            self.counters.entries_fetched += 1;
+            self.log.append(entry.clone());
+            self.write(Record::Append(entry), effects);
+        }
+        self.deliver_learned(now, effects);
+        self.continue_install(now, effects);
+    }
+
+    /// Asks for what is lacking: at first, when all of what was asked for has come, and again when it has not.
+    pub(in crate::replica) fn ask_for_entries(&mut self, now: Instant) {
+        let next = self.log.ordered_through().next();
+        let Some(source) = fetch_of(&mut self.status).map(|fetch| fetch.source) else {
+            return;
+        };
+        let holders = self.holders(source, now);
+        // What is not written yet is in memory: a disk that is slow or full is waited for.
+        let unwritten = self.log.ordered_through().0 - self.log.durable_through().0;
+        let behind = self.storage_full || unwritten > MAX_UNWRITTEN;
+        let longest = self.config.longest_repair_wait;
+        let jitter = &mut self.jitter;
+        let Some(fetch) = fetch_of(&mut self.status) else {
+            return;
+        };
+        if next > fetch.last || behind {
+            fetch.again.stop();
+            fetch.asked_through = Seq(0);
+            return;
+        }
+        if next > fetch.asked_through {
+            fetch.again.restart(now);
+        }
+        let holder = holders.get(fetch.again.attempt() as usize % holders.len().max(1)).copied();
+        let round_trip = holder.map_or(longest, |id| self.detector.round_trip_to(id).bound());
+        let due = fetch.again.take_due(now, (round_trip, longest.max(round_trip)), jitter);
+        let (Some(holder), true) = (holder, due) else {
+            return;
+        };
+        let to = Seq((next.0 + WINDOW - 1).min(fetch.last.0));
+        fetch.asked_through = to;
+        self.counters.fetches_sent += 1;
+        self.outbox.for_one(holder, Chunk::Fetch { from: next, to });
+    }
+
+    /// Who may have entries: all that are heard, the source first. The one that is copied from has said that it has none in
+    /// memory. Those whose copies came to nothing are last: what they say may begin the next copy.
+    fn holders(&self, source: ReplicaId, now: Instant) -> Vec<ReplicaId> {
+        let giver = self.copying.as_ref().map(Copying::giver).filter(|giver| *giver != source);
+        let mut holders = self.givers.in_order(self.connected(now));
+        holders.retain(|id| *id != self.me.id && Some(*id) != giver);
+        holders.sort_by_key(|id| *id != source);
+        holders
+    }
+
+    /// A replica lacks entries: it gets what is held of them, within the budget of resends, or is told that it is to copy.
+    pub(in crate::replica) fn on_fetch(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        first: Seq,
+        last: Seq,
+    ) {
+        if first <= self.log.trimmed_through() {
+            self.summarize(from, first);
+            return;
+        }
+        let last = last.min(self.log.ordered_through()).min(Seq(first.0 + WINDOW - 1));
+        for seq in (first.0..=last.0).map(Seq) {
+            if self.budget_is_spent(now) {
+                self.counters.resends_held_back += 1;
+                return;
+            }
+            let entry = self.log.get(seq).expect("what is between its ends is held").clone();
+            self.resend.spend();
+            self.counters.entries_sent += 1;
+            self.outbox.for_one(from, Chunk::Entry(entry));
+        }
+    }
+
+    fn fetch_mut(&mut self) -> Option<&mut Fetch> {
+        fetch_of(&mut self.status)
+    }
+
+    /// When is to be asked for entries again.
+    pub(in crate::replica) fn fetch_due(&self) -> Option<Instant> {
+        match &self.status {
+            Status::Installing(install) => install.fetch.due(),
+            Status::Outside(learner) => learner.due(),
+            _ => None,
+        }
+    }
+}
+
+fn fetch_of(status: &mut Status) -> Option<&mut Fetch> {
+    match status {
+        Status::Installing(install) => Some(&mut install.fetch),
+        Status::Outside(learner) => learner.fetch.as_mut(),
+        _ => None,
+    }
+}

@@ -1,0 +1,113 @@
+//! What a replica that is behind still lacks, and when it asks again.
+
+use crate::entry::Entry;
+use crate::replica::backoff::Backoff;
+use crate::replica::event::Reason;
+use crate::replica::log::boundaries::Boundaries;
+use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
+
+/// How many entries are asked for at a time: what a holder's budget of resends sends in a millisecond.
+pub(super) const WINDOW: u64 = 64;
+
+/// What a replica outside learns.
+#[derive(Debug, Default)]
+pub(crate) struct Learner {
+    /// What members said they delivered, being fetched.
+    pub(crate) fetch: Option<Fetch>,
+    /// When they are asked for more.
+    pub(super) inquiry: Backoff,
+    /// How far some member delivered, as last heard.
+    pub(super) target: Seq,
+    /// How far this replica delivered then.
+    pub(crate) reached: Seq,
+    /// The view that was formed without this replica, if that is why it is outside.
+    pub(crate) left_out_of: Option<ViewNumber>,
+}
+
+impl Learner {
+    /// Of a replica without which a view was formed.
+    pub(crate) fn of_view(view: ViewNumber) -> Self {
+        Self { left_out_of: Some(view), ..Self::default() }
+    }
+
+    /// Whether members are known to have delivered more.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.reached < self.target
+    }
+
+    /// When something is to be asked next.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        let fetch = self.fetch.as_ref().and_then(Fetch::due);
+        self.inquiry.due().into_iter().chain(fetch).min()
+    }
+
+    /// For people.
+    pub(crate) fn describe(&self) -> (Reason, String) {
+        match self.is_behind() {
+            true => {
+                let (reached, target) = (self.reached.0, self.target.0);
+                (Reason::CatchingUp, format!("catching up: entry {reached} of {target}"))
+            }
+            false if self.target > Seq(0) => {
+                (Reason::NoView, "caught up, waiting to be added to the view".to_owned())
+            }
+            false => (Reason::NoView, "not in a view yet".to_owned()),
+        }
+    }
+}
+
+/// A log that is fetched, as far as it is not held.
+#[derive(Debug)]
+pub(crate) struct Fetch {
+    /// The views of its entries.
+    pub(crate) log: Boundaries,
+    /// Its last number.
+    pub(crate) last: Seq,
+    /// Who surely had it.
+    pub(crate) source: ReplicaId,
+    /// Entries past the own log's end, by their distance from it.
+    ahead: Vec<Option<Entry>>,
+    /// What was asked for last, and when again.
+    pub(super) asked_through: Seq,
+    pub(crate) again: Backoff,
+    /// When the last entry came that was lacking.
+    pub(crate) progress: Instant,
+}
+
+impl Fetch {
+    pub(crate) fn new(log: Boundaries, last: Seq, source: ReplicaId, now: Instant) -> Self {
+        let (ahead, again) = (Vec::new(), Backoff::default());
+        Self { log, last, source, ahead, asked_through: Seq(0), again, progress: now }
+    }
+
+    /// When the last lacking entry came.
+    pub(crate) fn progress(&self) -> Instant {
+        self.progress
+    }
+
+    /// When is to be asked again.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.again.due()
+    }
+
+    /// Takes an entry in, if it is one of this log past `ordered`; gives those that follow `ordered` without a gap.
+    pub(crate) fn take(&mut self, now: Instant, ordered: Seq, entry: Entry) -> Vec<Entry> {
+        let place = entry.seq.0.checked_sub(ordered.0 + 1).filter(|place| *place < WINDOW);
+        let (Some(place), true) = (place, entry.seq <= self.last) else {
+            return Vec::new();
+        };
+        if self.log.view_at(entry.seq) != Some(entry.view) {
+            return Vec::new();
+        }
+        let place = usize::try_from(place).expect("within the window");
+        if self.ahead.len() <= place {
+            self.ahead.resize(place + 1, None);
+        }
+        if self.ahead[place].is_none() {
+            self.progress = now;
+            self.ahead[place] = Some(entry);
+        }
+        let ready = self.ahead.iter().take_while(|entry| entry.is_some()).count();
+        self.ahead.drain(..ready).flatten().collect()
+    }
+}

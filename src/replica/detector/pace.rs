@@ -1,0 +1,80 @@
+//! How often a replica says that it is there. Each heartbeat wakes all other replicas, and an idle cluster does nothing else:
+//! once all has been quiet for a while every other heartbeat is left out.
+//!
+//! The limit of silence has to hold many heartbeats, since some may be lost. So a replica that misses one sends all of its own
+//! again, and so does one that hears that its own are missed.
+
+use std::time::Duration;
+
+use crate::replica::Replica;
+use crate::types::{Instant, Seq};
+
+/// Whether all is quiet: every replica is a member, none is missed, and nobody calls.
+#[derive(Debug, Default)]
+pub(crate) struct Quiet {
+    since: Instant,
+    /// The last number that was given out, as far as was known then.
+    highest: Seq,
+}
+
+impl Replica {
+    /// A heartbeat is about to be sent: sets when the next one is due.
+    pub(in crate::replica) fn pace_heartbeats(&mut self, now: Instant) {
+        let unheard = self.replicas().filter_map(|id| self.detector.unheard_for(id, now)).max();
+        let members = self.status.view().map_or(0, |view| view.members.len());
+        if members < self.config.replicas {
+            self.quiet.since = now;
+        }
+        self.note_unheard(now, unheard.unwrap_or_default());
+        let quiet = now.since(self.quiet.since) > self.config.view_timeout * 5;
+        let interval = self.config.heartbeat_interval;
+        self.heartbeat_due = now + if quiet { interval * 2 } else { interval };
+    }
+
+    /// Sees whether somebody calls, here or elsewhere.
+    pub(in crate::replica) fn watch_quiet(&mut self, now: Instant) {
+        let highest = self.order.highest_seq();
+        if self.calls.open() > 0 || highest != self.quiet.highest {
+            self.quiet.highest = highest;
+            self.end_quiet(now);
+        }
+    }
+
+    /// One replica, perhaps this one, has not been heard by another for so long. Two intervals are as it should be.
+    pub(super) fn note_unheard(&mut self, now: Instant, unheard_for: Duration) {
+        if unheard_for > self.config.heartbeat_interval * 5 / 2 {
+            self.end_quiet(now);
+        }
+    }
+
+    fn end_quiet(&mut self, now: Instant) {
+        self.quiet.since = now;
+        self.heartbeat_due = self.heartbeat_due.min(now + self.config.heartbeat_interval);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::replica::{Event, Replica};
+    use crate::types::{Incarnation, ReplicaId};
+    use crate::wire::{ClusterId, ClusterKey};
+
+    /// Two refusals are evidence. The second one is not waited for until the next heartbeat is due.
+    #[test]
+    fn a_refused_datagram_is_followed_by_another_at_once() {
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        let config = Config::new(ReplicaId(0), 3).unwrap();
+        let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+        let mut handle = |now: Instant, event| {
+            replica.handle(now, event, &mut Vec::new());
+            replica.next_timeout()
+        };
+        let (sent, refused) = (Instant(1), Instant(1_000));
+        assert!(handle(sent, Event::Timeout) > refused);
+        assert_eq!(handle(refused, Event::Refused(ReplicaId(1))), refused);
+        assert!(handle(refused, Event::Timeout) > refused);
+        assert!(handle(refused, Event::Refused(ReplicaId(1))) > refused, "that is evidence");
+    }
+}

@@ -1,0 +1,255 @@
+//! When a replica that is outside is taken in: near enough, and not again and again where that comes to nothing.
+
+use std::time::Duration;
+
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::ids::bit;
+use crate::replica::view::View;
+use crate::types::{Instant, ReplicaId, Seq};
+
+/// A replica is a member for a moment where it is left out again this soon, in view timeouts.
+const MOMENT: u32 = 10;
+
+/// When a replica may be taken in again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Readmission {
+    /// When it was left out though it was there.
+    refused: Times,
+    /// When it was a member for but a moment: one that stalls or dies again and again would else stop the others each time.
+    left_soon: Times,
+    /// When what it was to send did not come ([`super::withholding`]).
+    pub(super) withheld: Times,
+    member_since: Option<Instant>,
+    pub(crate) not_before: Instant,
+    /// How far it had delivered when it was left out though it was there, the first of several times.
+    left_with: Option<Seq>,
+}
+
+/// How often something happened lately.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Times {
+    count: u32,
+    last: Instant,
+}
+
+impl Times {
+    /// Long quiet forgives.
+    pub(super) fn lately(self, now: Instant, unit: Duration) -> u32 {
+        if now.since(self.last) > unit * 30 { 0 } else { self.count }
+    }
+
+    /// It happened once more. Gives how long to wait before the next time: not at all after the first two, then for twice as
+    /// long each time.
+    pub(crate) fn again(&mut self, now: Instant, unit: Duration) -> Duration {
+        *self = Self { count: self.lately(now, unit) + 1, last: now };
+        self.wait(now, unit)
+    }
+
+    /// How long to wait after so many times.
+    pub(crate) fn wait(self, now: Instant, unit: Duration) -> Duration {
+        match self.lately(now, unit).saturating_sub(2).min(6) {
+            0 => Duration::ZERO,
+            doublings => unit / 4 * (1 << doublings),
+        }
+    }
+}
+
+impl Readmission {
+    /// What it was to send did not come: it is kept out for a while, and longer the next time.
+    /// Says whether that is news: it is noted once in `unit`.
+    pub(super) fn keep_out(&mut self, now: Instant, unit: Duration) -> bool {
+        let news = self.withheld.count == 0 || now.since(self.withheld.last) > unit;
+        if news {
+            self.withheld.again(now, unit);
+            self.not_before = self.not_before.max(now + unit * (4 << self.withheld.count.min(2)));
+        }
+        news
+    }
+
+    /// It is a member of a new view, or is not, though it was `there` and near enough.
+    fn note(&mut self, now: Instant, unit: Duration, is_member: bool, there: bool) {
+        if is_member {
+            self.member_since.get_or_insert(now);
+            return;
+        }
+        let moment = |since| now.since(since) < unit * MOMENT;
+        // One that was taken in and could not become a member in time is both.
+        let mut waits = [Duration::ZERO; 2];
+        let was_member = self.member_since.take();
+        if was_member.is_some_and(moment) {
+            waits[0] = self.left_soon.again(now, unit);
+        }
+        if there && was_member.is_some() && self.withheld.lately(now, unit) > 0 {
+            // Another member saw to it that it was left out, though it is there.
+            self.keep_out(now, unit);
+        }
+        if there {
+            // One that is kept out meanwhile is not refused; but all who may take it in go on waiting together.
+            waits[1] = if self.not_before <= now {
+                self.refused.again(now, unit)
+            } else {
+                self.refused.wait(now, unit)
+            };
+        }
+        self.not_before = self.not_before.max(now + waits[0].max(waits[1]));
+    }
+}
+
+impl Replica {
+    /// Whether a replica that is no member is to be taken in.
+    pub(in crate::replica) fn may_join(&self, id: ReplicaId, view: &View, now: Instant) -> bool {
+        let outsider = id != self.me.id
+            && self.detector.incarnation_of(id).is_some_and(|life| !view.contains(id, life))
+            && view.incarnation_of(id).is_none();
+        if !outsider
+            || self.unreachable(id, now).is_some()
+            || !self.may_grow(view, now)
+            || !self.is_welcome(id, now)
+        {
+            return false;
+        }
+        let best = self.best_set(now, u16::MAX);
+        let all = view.set() | bit(id);
+        all & best == all
+    }
+
+    /// Whether it is time to take in a replica that is outside: it can be brought up, and has waited as long as it is to
+    /// after those times when it came to nothing.
+    pub(in crate::replica) fn is_welcome(&self, id: ReplicaId, now: Instant) -> bool {
+        let bound = self.config.view_timeout / 2;
+        let view = self.status.view();
+        self.readmission[id.index()].not_before <= now
+            && self.can_be_brought_up(id, now)
+            && self.shows_that_it_learns(id, now)
+            && !self.may_stutter(id, now)
+            && !view.is_some_and(|view| self.is_unsteady(id, view, now, bound))
+    }
+
+    /// Whether a replica that was left out lately, though it was there, has delivered anything since: from outside it learns at least
+    /// how the present view begins. One whose disk hangs, or to which no long datagram gets, would be tried again and again else,
+    /// and all would wait each time. One that has proposed a view past the present one learns nothing before that is given up: it
+    /// need show nothing, once.
+    fn shows_that_it_learns(&self, id: ReplicaId, now: Instant) -> bool {
+        let Some(view) = self.status.view().filter(|view| view.start <= self.delivered_through)
+        else {
+            return true;
+        };
+        let before = self.readmission[id.index()].left_with;
+        let (promised, refused) = (self.heard.promised_by(id), self.refused(id, now));
+        before.filter(|_| refused > 0).is_none_or(|before| {
+            self.detector.delivered_by(id) > before
+                || refused == 1 && promised.proposer == id && promised > view.number
+        })
+    }
+
+    /// Whether a replica outside lacks no more than it can fetch while a view waits for it: few entries, and none that
+    /// nobody holds in memory any more. One that lost what it had acked may lack such, and would stop every view.
+    ///
+    /// One that was left out lately must come nearer: it may fetch so slowly that the view gives it up before it has all.
+    pub(super) fn can_be_brought_up(&self, id: ReplicaId, now: Instant) -> bool {
+        let delivered = self.detector.delivered_by(id);
+        let bound = self.config.join_bound >> self.refused(id, now).min(2);
+        delivered.0 + bound >= self.delivered_through.0 && delivered >= self.log.trimmed_through()
+    }
+
+    /// Whether a replica can be a member of the next view without a long wait: it is one now, or near enough.
+    pub(in crate::replica) fn is_at_hand(&self, id: ReplicaId, now: Instant) -> bool {
+        let member = self.status.view().is_some_and(|view| view.incarnation_of(id).is_some());
+        member || self.can_be_brought_up(id, now)
+    }
+
+    /// The replicas that a majority may need now, by bit. Those that members teach or give a copy are of no use to a view before
+    /// they are done, and it would wait for them. Where no view works nobody teaches them: then all may be needed.
+    pub(in crate::replica) fn of_use(&self, now: Instant) -> u16 {
+        let works = self.status.view().is_some_and(|view| self.delivered_through >= view.start);
+        let of_use = |id: &ReplicaId| *id == self.me.id || !works || self.is_at_hand(*id, now);
+        let ids = self.replicas().filter(of_use);
+        ids.fold(0, |set, id| set | bit(id))
+    }
+
+    /// For how long a replica that is here, and no member, is not taken in yet, since that came to nothing lately.
+    pub(in crate::replica) fn kept_out_for(&self, id: ReplicaId, now: Instant) -> Option<Duration> {
+        let view = self.status.view()?;
+        let waits = self.readmission[id.index()].not_before.since(now);
+        (view.incarnation_of(id).is_none() && !waits.is_zero()).then_some(waits)
+    }
+
+    /// How often a replica was left out lately though it was there and near.
+    pub(in crate::replica) fn refused(&self, id: ReplicaId, now: Instant) -> u32 {
+        self.readmission[id.index()].refused.lately(now, self.config.view_timeout)
+    }
+
+    /// Takes in who is no member of the new view: again and again means waits that double.
+    pub(in crate::replica) fn note_absent(&mut self, now: Instant, view: &View) {
+        if planted!(self, EagerReadmission) {
+            return;
+        }
+        let me = self.me.id;
+        for id in self.replicas().filter(|id| *id != me) {
+            let is_member = view.incarnation_of(id).is_some();
+            let there = self.unreachable(id, now).is_none() && self.can_be_brought_up(id, now);
+            let (unit, delivered) = (self.config.view_timeout, self.detector.delivered_by(id));
+            if !is_member && self.readmission[id.index()].member_since.is_some() {
+                self.take_for_unsteady(id, now);
+            }
+            let readmission = &mut self.readmission[id.index()];
+            if is_member || there && readmission.refused.lately(now, unit) == 0 {
+                readmission.left_with = None;
+            }
+            if there && !is_member {
+                readmission.left_with.get_or_insert(delivered);
+            }
+            readmission.note(now, unit, is_member, there);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Members that saw different refusals take one in at the same time: each time stops all.
+    #[test]
+    fn one_that_is_kept_out_waits_with_all_and_not_for_ever() {
+        let second = Duration::from_secs(1);
+        let (mut one, mut now) = (Readmission::default(), Instant(0) + 100 * second);
+        for _ in 0..5 {
+            one.note(now, second, false, true);
+            now = now.max(one.not_before);
+        }
+        assert_eq!(one.refused.count, 5);
+        one.note(now, second, false, true);
+        let wait = one.not_before.since(now);
+        // Others have another view now and then, and leave it out.
+        for moment in 1..40 {
+            let later = now + moment * second;
+            let before = one.not_before;
+            if later < before {
+                one.note(later, second, false, true);
+                assert_eq!(one.refused.count, 6, "it is kept out");
+                assert!(one.not_before >= before && one.not_before <= later + wait);
+            }
+        }
+        assert!(one.not_before < now + 40 * second);
+    }
+
+    #[test]
+    fn one_that_is_a_member_for_a_moment_again_and_again_waits_longer_each_time() {
+        let second = Duration::from_secs(1);
+        let (mut one, mut now) = (Readmission::default(), Instant(0) + 100 * second);
+        let mut stay = |one: &mut Readmission, lasts: Duration| {
+            one.note(now, second, true, false);
+            now = now + lasts;
+            one.note(now, second, false, false);
+            let wait = one.not_before.since(now);
+            now = now + wait;
+            wait.as_millis()
+        };
+        let waits: Vec<_> = (0..9).map(|_| stay(&mut one, second)).collect();
+        assert_eq!(waits, [0, 0, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 16_000]);
+        assert_eq!(stay(&mut one, 11 * second), 0, "that was no moment");
+        assert_eq!(stay(&mut one, 40 * second), 0);
+        assert_eq!(stay(&mut one, second), 0, "long quiet forgives");
+    }
+}

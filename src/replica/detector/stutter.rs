@@ -1,0 +1,205 @@
+//! Replicas that stand still again and again: a process that gets too little of a processor, a machine that swaps. All wait
+//! for each of their turns, so the ring is as slow as they are, and they are never silent for long.
+//!
+//! The rule: a member that stands still for more than a fifth of the time is left out, once that comes to a second in all, if
+//! there is a majority of members that are four times as steady; and it is taken in again once it has gone on steadily.
+
+use std::time::Duration;
+
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::view::View;
+use crate::types::{Instant, ReplicaId, Seq};
+use crate::wire::Heard;
+
+/// What is so for one part in so many of the time is forgiven.
+const FORGIVEN: u32 = 5;
+/// A member is steady if what is amiss with it is one part in so many of what another one stands still.
+const STEADIER: u32 = 4;
+
+/// For how long something was so lately: a leaky bucket.
+#[derive(Clone, Copy, Debug, Default)]
+struct Lately {
+    level: Duration,
+    at: Instant,
+}
+
+impl Lately {
+    /// It was so for a while longer. More than `most` is not remembered.
+    fn add(&mut self, now: Instant, longer: Duration, most: Duration) {
+        *self = Self { level: (self.level(now) + longer).min(most), at: now };
+    }
+
+    /// It counts as having been so for `least` by now; when it was so last stays as it is.
+    fn raise(&mut self, now: Instant, least: Duration) {
+        self.level = self.level.max(least + now.since(self.at) / FORGIVEN);
+    }
+
+    fn level(self, now: Instant) -> Duration {
+        self.level.saturating_sub(now.since(self.at) / FORGIVEN)
+    }
+}
+
+/// How all replicas go on, this one too.
+#[derive(Debug)]
+pub(crate) struct Steadiness {
+    replicas: Vec<Steady>,
+    /// What was delivered here at the last heartbeat.
+    delivered: Seq,
+    /// When this life began to watch.
+    since: Instant,
+}
+
+/// How one goes on.
+#[derive(Clone, Copy, Debug, Default)]
+struct Steady {
+    /// When anybody heard it last, as far as is known here: where only one link is bad the others hear it.
+    heard: Instant,
+    stood_still: Lately,
+    /// Lately it had not made durable what was delivered: without others it would hold up all.
+    lagged: Lately,
+}
+
+impl Steadiness {
+    pub(crate) fn new(replicas: usize, now: Instant) -> Self {
+        Self { replicas: vec![Steady::default(); replicas], delivered: Seq(0), since: now }
+    }
+}
+
+impl Replica {
+    /// This replica may have stood still itself, if its heartbeat is overdue: what it did not hear meanwhile is nobody else's
+    /// doing.
+    pub(in crate::replica) fn note_own_pause(&mut self, now: Instant) {
+        let late = now.since(self.heartbeat_due);
+        if late <= self.config.heartbeat_interval / 2 {
+            return;
+        }
+        let own = &mut self.steadiness.replicas[self.me.id.index()];
+        // All that waited is taken in before the heartbeat is sent: it counts once.
+        let stood_still = late.min(now.since(own.heard)).min(self.config.silence);
+        own.stood_still.add(now, stood_still, self.config.view_timeout * 2);
+        own.heard = now;
+        let others = self.steadiness.replicas.iter_mut();
+        others.filter(|one| one.heard > Instant::default()).for_each(|one| one.heard = now);
+    }
+
+    /// Another replica was heard, here or by a third: when it was heard before tells whether it stood still.
+    pub(in crate::replica) fn note_heard(&mut self, now: Instant, id: ReplicaId, at: Instant) {
+        let expected = self.config.heartbeat_interval * 2;
+        let one = &mut self.steadiness.replicas[id.index()];
+        let gap = at.since(one.heard);
+        if gap > expected && one.heard > Instant::default() {
+            // For what is longer it was suspected.
+            let stood_still = gap.min(self.config.silence) - expected;
+            one.stood_still.add(now, stood_still, self.config.view_timeout * 2);
+        }
+        one.heard = one.heard.max(at);
+    }
+
+    /// Another replica says whom it heard, and how long ago.
+    pub(super) fn note_heard_by_others(&mut self, now: Instant, heard: &[Heard]) {
+        for Heard { replica, held_for, .. } in heard {
+            if *replica != self.me.id {
+                self.note_heard(now, *replica, now - Duration::from_micros((*held_for).into()));
+            }
+        }
+    }
+
+    /// Sees, once in each heartbeat interval, whose disk is behind what was delivered an interval ago.
+    pub(in crate::replica) fn watch_disks(&mut self, now: Instant) {
+        let Some(view) = self.status.view() else {
+            return;
+        };
+        for member in &view.members {
+            let own = member.id == self.me.id;
+            let durable = if own { self.log.durable_through() } else { self.acks.of(member.id) };
+            if durable < self.steadiness.delivered {
+                let lagged = &mut self.steadiness.replicas[member.id.index()].lagged;
+                lagged.add(now, self.config.heartbeat_interval, self.config.view_timeout * 2);
+            }
+        }
+        self.steadiness.delivered = self.delivered_through;
+    }
+
+    /// Whether a member is to be left out because it stands still again and again, now as before.
+    pub(super) fn stutters(&self, id: ReplicaId, view: &View, now: Instant) -> bool {
+        // Where syncs take long a change of view costs more than it gains.
+        let bound = self.config.view_timeout.max(self.sync_time.bound() * 10);
+        let last = self.steadiness.replicas[id.index()].stood_still.at;
+        now.since(last) < self.config.view_timeout / 2 && self.is_unsteady(id, view, now, bound)
+    }
+
+    /// A member is left out. If it stood still just now, as far as this replica has seen, it counts as more unsteady than one that may
+    /// be taken in, though less than one that has to be left out: others may have watched it for longer, and would leave it out again
+    /// at once.
+    pub(super) fn take_for_unsteady(&mut self, id: ReplicaId, now: Instant) {
+        let unit = self.config.view_timeout;
+        let stood_still = &mut self.steadiness.replicas[id.index()].stood_still;
+        if now.since(stood_still.at) < unit / 2 && stood_still.level(now) > unit / STEADIER {
+            stood_still.raise(now, unit * 3 / 4);
+        }
+    }
+
+    /// Whether one that was left out lately may stutter, for all that this replica can tell: it stands still itself, or has
+    /// not watched for long. Others know better.
+    pub(super) fn may_stutter(&self, id: ReplicaId, now: Instant) -> bool {
+        let level = |id: ReplicaId| self.steadiness.replicas[id.index()].stood_still.level(now);
+        let unit = self.config.view_timeout;
+        let can_tell =
+            level(self.me.id) <= unit / STEADIER && now.since(self.steadiness.since) > unit * 5;
+        !can_tell && level(id) > unit / 20 && self.refused(id, now) > 0
+    }
+
+    /// Whether a replica stood still for more than `bound` lately, while a majority of the members goes on steadily, and gets
+    /// on without it.
+    pub(super) fn is_unsteady(
+        &self,
+        id: ReplicaId,
+        view: &View,
+        now: Instant,
+        bound: Duration,
+    ) -> bool {
+        let of = |id: ReplicaId| self.steadiness.replicas[id.index()];
+        let level = of(id).stood_still.level(now);
+        if level <= bound
+            || self.is_undelivered_for(now, self.config.view_timeout)
+            || planted!(self, PatientWithStutter)
+        {
+            return false;
+        }
+        let is_steady = |other: &ReplicaId| {
+            let amiss = of(*other).stood_still.level(now).max(of(*other).lagged.level(now));
+            *other != id
+                && view.incarnation_of(*other).is_some()
+                && amiss <= level / STEADIER
+                && (*other == self.me.id || self.unreachable(*other, now).is_none())
+        };
+        let steady = self.replicas().filter(is_steady);
+        steady.count() >= self.quorum.size()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn standing_still_now_and_then_is_forgiven() {
+        let ms = Duration::from_millis;
+        let most = ms(2_000);
+        let after = |stands: u64, each: u64, times: u64| {
+            let (mut lately, mut now) = (Lately::default(), Instant(0) + ms(10_000));
+            for _ in 0..times {
+                now = now + ms(each);
+                lately.add(now, ms(stands), most);
+            }
+            (lately, now)
+        };
+        assert!(after(200, 10_000, 100).0.level <= ms(200), "a long pause now and then");
+        assert!(after(19, 100, 1_000).0.level <= ms(20), "short ones, for less than a fifth");
+        let (lately, now) = after(50, 100, 60);
+        assert!(lately.level(now) > ms(1_000), "half of the time, for 6 s");
+        assert_eq!(after(50, 100, 1_000).0.level, most, "no more is remembered");
+        assert_eq!(lately.level(now + 5 * most), ms(0), "and not for longer");
+    }
+}

@@ -1,0 +1,96 @@
+//! Replicas whose messages and entries do not get out, though all that is short does: a tunnel or a wrong MTU on the way
+//! drops long datagrams. Such a one seems whole. Its log may be the greatest, since nobody else can get its last entries, and
+//! each view that is to begin after that log comes to nothing (docs/protocol.md, V8).
+
+use crate::replica::Replica;
+use crate::replica::ids::bit;
+use crate::replica::status::Status;
+use crate::replica::view::View;
+use crate::replica::views::proposal::Promised;
+use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
+
+impl Replica {
+    /// What this replica was to send did not come.
+    pub(in crate::replica) fn note_withheld(&mut self, now: Instant, id: ReplicaId) {
+        if self.readmission[id.index()].keep_out(now, self.config.view_timeout) {
+            tracing::warn!(
+                replica = %self.me.id, peer = %id,
+                "heartbeats arrive from this replica, but its data does not: check the path MTU and --max-datagram"
+            );
+        }
+    }
+
+    /// A view cannot be installed here: where entries are lacking, whoever surely had them may be the reason.
+    pub(in crate::replica) fn judge_source(&mut self, now: Instant) {
+        if let Status::Installing(install) = &self.status
+            && self.log.ordered_through() < install.fetch.last
+        {
+            let View { number, start, .. } = install.told.view;
+            self.judge(now, install.told.source, number, start);
+        }
+    }
+
+    /// Whoever lacks nothing of the chosen log itself, or is no member, learns only by own proposals that come to nothing that
+    /// others cannot get it.
+    pub(in crate::replica) fn judge_last_proposal(&mut self, now: Instant) {
+        if let Some((source, number, start)) = self.wish.take_vain() {
+            self.judge(now, source, number, start);
+        }
+    }
+
+    /// A view that was to begin at `start`, after the log of `source`, came to nothing: unless others have that log, or its
+    /// holder is not there any more, it cannot be had. One that has promised less than that view has lost its disk since.
+    fn judge(&mut self, now: Instant, source: ReplicaId, number: ViewNumber, start: Seq) {
+        let delivered = self.detector.delivered_by_members().max(self.delivered_through);
+        let is_there = self.connected_set(now) & bit(source) != 0;
+        let holds_it = self.detector.promised_by(source) >= number;
+        if delivered < start && source != self.me.id && is_there && holds_it {
+            self.note_withheld(now, source);
+        }
+    }
+
+    /// How often that was so lately.
+    fn times_withheld(&self, id: ReplicaId, now: Instant) -> u32 {
+        self.readmission[id.index()].withheld.lately(now, self.config.view_timeout)
+    }
+
+    /// Those of which it was so lately, by bit.
+    pub(in crate::replica) fn withholding(&self, now: Instant) -> u16 {
+        let ids = self.replicas();
+        ids.filter(|id| self.times_withheld(*id, now) > 0).fold(0, |set, id| set | bit(id))
+    }
+
+    /// Those that are to be no members yet, because of that: by bit.
+    pub(in crate::replica) fn kept_out(&self, now: Instant) -> u16 {
+        let ids = self.replicas();
+        let waits = |id: &ReplicaId| {
+            self.times_withheld(*id, now) > 0 && now < self.readmission[id.index()].not_before
+        };
+        ids.filter(waits).fold(0, |set, id| set | bit(id))
+    }
+
+    /// Whether a proposal is of no use: its view would need what this proposer has, and there can be one without it. From
+    /// outside of a view that works it is more likely that nothing gets in here.
+    pub(in crate::replica) fn is_useless(&self, now: Instant, proposer: ReplicaId) -> bool {
+        let withholding = self.withholding(now);
+        let works = self.detector.hears_member(now, self.config.silence, self.quorum.size());
+        let ids = self.replicas();
+        let staying = ids.filter(|id| !self.detector.is_leaving(*id));
+        let staying = staying.fold(0, |set, id| set | bit(id));
+        withholding & bit(proposer) != 0
+            && self.best_set(now, self.of_use(now) & staying & !withholding) != 0
+            && (self.status.view().is_some() || !works)
+    }
+
+    /// The promises of which the greatest log is chosen. Those of any majority have all that can be committed: the others of
+    /// replicas that withhold theirs are left out, of whom it was so most often first.
+    pub(in crate::replica) fn sources<'a>(
+        &self,
+        now: Instant,
+        mut promises: Vec<(ReplicaId, &'a Promised)>,
+    ) -> impl Iterator<Item = (ReplicaId, &'a Promised)> {
+        promises.sort_by_key(|(id, _)| self.times_withheld(*id, now));
+        let sound = promises.iter().filter(|(id, _)| self.times_withheld(*id, now) == 0).count();
+        promises.into_iter().take(sound.max(self.quorum.size()))
+    }
+}

@@ -1,0 +1,233 @@
+//! A lost disk (docs/protocol.md, D3). A replica that may lack what it once said it has takes no part until it
+//! has asked the others. Who answers lets nothing of the asker's earlier lives count any more, durably, before it does.
+//! So many are asked that each majority of which the asker was a part has one that answers: what the asker can have
+//! promised, one of them has promised, and the greatest log among theirs has all that the asker's acks can have
+//! committed.
+
+use std::cmp::Ordering;
+
+use crate::entry::{DiskState, Record};
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::backoff::Backoff;
+use crate::replica::event::Effect;
+use crate::replica::ids::bit;
+use crate::replica::status::{Change, Status};
+use crate::types::{Instant, MAX_REPLICAS, Member, Seq, ViewNumber, in_words};
+use crate::wire::{Chunk, MAX_NUMBER};
+
+/// What others answered.
+#[derive(Debug, Default)]
+pub(crate) struct Recovering {
+    answers: [Option<Answer>; MAX_REPLICAS],
+    again: Backoff,
+    /// When the answers are asked for anew.
+    stale: Option<Instant>,
+}
+
+impl Recovering {
+    /// When is to be asked next.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.again.due()
+    }
+
+    /// The answers that count. Who lost its disk since does not hold any more what it answered with, as others say that
+    /// answered later; it is asked again.
+    fn counting(&self) -> impl Iterator<Item = &Answer> {
+        let answers = || self.answers.iter().flatten();
+        let fences = move || answers().flat_map(|answer| &answer.fences);
+        let fenced = move |from: Member| {
+            fences().any(|fence| fence.id == from.id && from.incarnation < fence.incarnation)
+        };
+        answers().filter(move |answer| !fenced(answer.from))
+    }
+}
+
+/// What one other replica answered.
+#[derive(Clone, Debug)]
+struct Answer {
+    /// Who answered, in which life.
+    from: Member,
+    promised: ViewNumber,
+    /// Its last entry's view and number.
+    end: (ViewNumber, Seq),
+    fences: Vec<Member>,
+}
+
+impl Replica {
+    /// How many others must answer: one of every majority that this replica was part of.
+    fn answers_needed(&self) -> usize {
+        self.config.replicas - self.quorum.size() + 1
+    }
+
+    /// Asks those that have not answered.
+    pub(in crate::replica) fn ask_what_was_lost(&mut self, now: Instant) {
+        if self.own_disk.state != DiskState::Lost || !self.own_disk_is_durable() {
+            return self.own_disk.recovering.again.stop();
+        }
+        let bounds = self.backoff_bounds(self.detector.round_trip());
+        let recovering = &mut self.own_disk.recovering;
+        let patience = self.config.view_timeout * 60;
+        if *recovering.stale.get_or_insert(now + patience) <= now {
+            // Should one have answered what is not so, it is not for ever.
+            (recovering.answers, recovering.stale) = (Default::default(), None);
+        }
+        recovering.again.start(now);
+        if recovering.again.take_due(now, bounds, &mut self.jitter) {
+            let answered = recovering.counting().fold(0, |set, answer| set | bit(answer.from.id));
+            for id in self.replicas() {
+                if id != self.me.id && answered & bit(id) == 0 {
+                    self.outbox.for_one(id, Chunk::Recover);
+                }
+            }
+        }
+    }
+
+    /// Another replica lost its disk. It is answered by a member whose view's beginning is delivered, and of whose view no
+    /// life of it is a member: then its earlier ones can be part of nothing any more.
+    pub(in crate::replica) fn on_recover(&mut self, from: Member, effects: &mut Vec<Effect>) {
+        if let Status::Changing(Change { proposal: Some(proposal), .. }) = &mut self.status {
+            // It promised before it knew what its disk lacks.
+            proposal.promises[from.id.index()] = None;
+        }
+        let Some(view) = self.status.view() else {
+            return;
+        };
+        let fits = self.takes_part()
+            && self.delivered_through >= view.start
+            && view.incarnation_of(from.id).is_none();
+        if !fits {
+            return;
+        }
+        if self.log.raise_fence(from) {
+            self.write(Record::Fence(from), effects);
+            self.fences_since = self.writes.last();
+        }
+        if self.writes.durable() < self.fences_since && !planted!(self, FenceNotSynced) {
+            // It asks again.
+            return;
+        }
+        let (last_view, last) = (self.log.last_view(), self.log.ordered_through());
+        let fences = self.log.lives().fences();
+        self.outbox.for_one_once(from.id, Chunk::Recovery { last_view, last, fences });
+    }
+
+    /// Another replica says what it knows.
+    pub(in crate::replica) fn on_recovery(
+        &mut self,
+        from: Member,
+        promised: ViewNumber,
+        end: (ViewNumber, Seq),
+        fences: Vec<Member>,
+    ) {
+        let fence = fences.iter().find(|fence| fence.id == self.me.id);
+        // An answer to an earlier life says nothing of what was promised and acked between.
+        let of_this_life = fence.is_some_and(|fence| fence.incarnation == self.me.incarnation);
+        // A life that leaves none to come after it is a lie.
+        let plausible = fences.iter().all(|fence| fence.incarnation.0 < MAX_NUMBER / 2);
+        if self.own_disk.state == DiskState::Lost && of_this_life && plausible {
+            let answer = Answer { from, promised, end, fences };
+            self.own_disk.recovering.answers[from.id.index()] = Some(answer);
+        }
+    }
+
+    /// Takes part again once enough have answered, and all that they have was delivered here, or something later was.
+    pub(super) fn watch_recovery(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        if !self.own_disk_is_durable() {
+            return;
+        }
+        let Some(end) = self.greatest_answer() else {
+            return;
+        };
+        let through = self.delivered_through;
+        let own = self.log.boundaries().view_at(through).unwrap_or(ViewNumber::NONE);
+        if (own, through).cmp(&end) == Ordering::Less {
+            return;
+        }
+        let answers = std::mem::take(&mut self.own_disk.recovering).answers;
+        for Answer { promised, fences, .. } in answers.into_iter().flatten() {
+            if promised > self.promised {
+                self.raise_promise(now, promised, effects);
+            }
+            for fence in fences {
+                if self.log.raise_fence(fence) {
+                    self.write(Record::Fence(fence), effects);
+                }
+            }
+        }
+        tracing::info!(replica = %self.me.id, %through, "recovered from the other replicas");
+        self.counters.disks_recovered += 1;
+        self.set_disk(Record::Recovered, effects);
+        self.own_disk.settled = true;
+    }
+
+    /// The greatest log of those who answered, once they are enough.
+    fn greatest_answer(&self) -> Option<(ViewNumber, Seq)> {
+        let answers = || self.own_disk.recovering.counting();
+        let needed = self.answers_needed();
+        (answers().count() >= needed).then(|| answers().map(|answer| answer.end).max())?
+    }
+
+    /// For people.
+    pub(super) fn describe_recovery(&self, now: Instant) -> String {
+        let answered = self.own_disk.recovering.counting().count();
+        let (needed, copied) = (self.answers_needed(), self.copying.as_ref());
+        match (self.greatest_answer(), copied) {
+            (None, _) if self.config.replicas > 1 && self.all_others_are_new() => {
+                "its disk was lost, and all other replicas are new: if the cluster never answered a call, start it with an \
+                 empty data directory; otherwise see 'ftqueue recover --help'"
+                    .to_owned()
+            }
+            (None, _) => {
+                let set = self.connected_set(now);
+                let unheard: Vec<_> =
+                    self.replicas().filter(|id| set & bit(*id) == 0).collect();
+                let wait = match unheard.len() + needed >= self.config.replicas {
+                    true => format!("; it does not reach {}", in_words(&unheard)),
+                    false => String::new(),
+                };
+                format!("its disk was lost: {answered} of {needed} needed replicas have answered{wait}")
+            }
+            (Some(_), Some(copying)) => format!("its disk was lost: {}", copying.describe()),
+            (Some((_, through)), None) => {
+                let delivered = self.delivered_through.0;
+                format!("its disk was lost: entry {delivered} of {} is recovered", through.0)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::replica::status::Told;
+    use crate::replica::view::View;
+    use crate::types::{Incarnation, Instant, ReplicaId};
+    use crate::wire::{ClusterId, ClusterKey};
+
+    /// Else an earlier life could still be part of something. No simulated run has come to where that shows.
+    #[test]
+    fn who_lost_its_disk_is_answered_from_a_view_that_works_without_any_life_of_it() {
+        let (me, lost) = (ReplicaId(0), ReplicaId(1));
+        let asker = Member { id: lost, incarnation: Incarnation(9) };
+        let answers = |earlier_life: Option<u64>, disk: DiskState, delivered: u64| {
+            let config = Config::new(me, 3).unwrap();
+            let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+            let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+            let earlier =
+                earlier_life.map(|life| Member { incarnation: Incarnation(life), ..asker });
+            let members = [replica.me].into_iter().chain(earlier).collect();
+            let number = ViewNumber { round: 1, proposer: me };
+            let view = View { number, members, start: Seq(1) };
+            replica.status = Status::Member(Told { view, source: me, boundaries: Vec::new() });
+            (replica.own_disk.state, replica.delivered_through) = (disk, Seq(delivered));
+            replica.on_recover(asker, &mut Vec::new());
+            replica.log.lives().fences() == [asker]
+        };
+        assert!(answers(None, DiskState::Sound, 1));
+        assert!(!answers(Some(8), DiskState::Sound, 1), "an earlier life is a member");
+        assert!(!answers(None, DiskState::Sound, 0), "the view's beginning is not delivered");
+        assert!(!answers(None, DiskState::Lost, 1), "its own disk is lost");
+    }
+}

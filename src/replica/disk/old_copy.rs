@@ -1,0 +1,237 @@
+//! What replicas know of what others must have on their disks, and say to those that are in no view with them. So one that
+//! was given an old copy of its disk hears of it before it takes part again.
+//!
+//! Exact, and no guess: a replica has promised every view that it says it promised, proposes or is in, durably, before it
+//! said so; and has all that it acked in a view until it promised a later one. What is in the log survives restarts of
+//! those who know; what was heard is remembered as long as they run.
+
+use super::own_disk::Began;
+use crate::entry::DiskState;
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::replica::ids::bit;
+use crate::types::{Incarnation, Instant, MAX_REPLICAS, Member, ReplicaId, Seq, ViewNumber};
+use crate::wire::{Chunk, Header, Known, MAX_NUMBER};
+
+/// What each replica was heard to say in this life of ours that it holds durably.
+#[derive(Debug)]
+pub(crate) struct Heard([Said; MAX_REPLICAS]);
+
+/// What one said.
+#[derive(Clone, Copy, Debug)]
+struct Said {
+    /// The highest view that it was in, how far it acked in that, and in which life.
+    acked: (ViewNumber, Seq, Incarnation),
+    /// The highest view that it promised in its last life that said that it promised any: whoever lost its disk may promise
+    /// less than before once it has recovered.
+    promised: (Incarnation, ViewNumber),
+}
+
+impl Default for Heard {
+    fn default() -> Self {
+        let (life, view) = (Incarnation(0), ViewNumber::NONE);
+        Self([Said { acked: (view, Seq(0), life), promised: (life, view) }; MAX_REPLICAS])
+    }
+}
+
+impl Heard {
+    /// A replica says something: who is in a view has promised it, and so has who proposes it.
+    pub(crate) fn listen(&mut self, header: &Header, chunks: &[Chunk]) {
+        let life = header.incarnation;
+        let said = &mut self.0[header.sender.index()];
+        let mut note_view = |through| said.acked = said.acked.max((header.view, through, life));
+        if header.view != ViewNumber::NONE {
+            note_view(Seq(0));
+        }
+        for chunk in chunks {
+            match chunk {
+                Chunk::Ack { through, .. } => note_view(*through),
+                Chunk::Prepare { number } | Chunk::Promise { number, .. } => {
+                    said.promised = said.promised.max((life, *number));
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Heard {
+    /// The highest view that a replica promised durably, as far as was heard, in its last life that promised any.
+    pub(crate) fn promised_by(&self, id: ReplicaId) -> ViewNumber {
+        self.0[id.index()].promised.1
+    }
+
+    /// Somebody passes on what it heard or has written down: whom it concerns may not hear that one.
+    fn learn(&mut self, known: &Known) {
+        let said = &mut self.0[known.life.id.index()];
+        said.acked = said.acked.max((known.view, known.acked, known.in_life));
+        // A later life that promised less may have had an old copy of the disk: that is no news to one who knows of more.
+        let (life, promised) = said.promised;
+        if known.promised_in >= life && known.promised >= promised {
+            said.promised = (known.promised_in, known.promised);
+        }
+    }
+}
+
+impl Replica {
+    /// Tells those who are not in this replica's view what is known of them all; and those who may be in it no more, since
+    /// they are not heard: they may hear this one nonetheless, in another life.
+    pub(in crate::replica) fn tell_known(&mut self, now: Instant) {
+        // Before they take this one for silent.
+        let long = self.config.silence / 2;
+        let lives: Vec<Known> = self.replicas().filter_map(|id| self.known_of(id)).collect();
+        for id in self.replicas().filter(|id| *id != self.me.id) {
+            let view = self.status.view_number();
+            let unheard = self.detector.unheard_for(id, now).is_some_and(|time| time > long);
+            if view == ViewNumber::NONE || self.detector.view_of(id) != view || unheard {
+                self.outbox.for_one_once(id, Chunk::Known { lives: lives.clone() });
+            }
+        }
+    }
+
+    fn known_of(&self, id: ReplicaId) -> Option<Known> {
+        let life = self.log.lives().of(id);
+        let Said { acked, promised } = self.heard.0[id.index()];
+        let (view, acked, in_life) = acked.max((life.view, Seq(0), life.named));
+        let (promised_in, promised) = promised;
+        // What is of an earlier life than was heard is not heeded.
+        let incarnation = life.fence.max(self.detector.incarnation_of(id).unwrap_or(life.fence));
+        let known = incarnation.0 > 0 || view != ViewNumber::NONE;
+        let life = Member { id, incarnation };
+        known.then_some(Known { life, view, in_life, acked, promised, promised_in })
+    }
+
+    /// Another replica says what it knows of this one.
+    pub(in crate::replica) fn on_known(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        lives: &[Known],
+        effects: &mut Vec<Effect>,
+    ) {
+        lives.iter().for_each(|known| self.heard.learn(known));
+        let Some(known) = lives.iter().find(|known| known.life.id == self.me.id) else {
+            return;
+        };
+        if known.life.incarnation == self.me.incarnation {
+            // Else it may have been said to an earlier life, and come late: before what this one must have.
+            self.own_disk.told_by |= bit(from);
+        }
+        if known.life.incarnation > self.me.incarnation && known.life.incarnation.0 < MAX_NUMBER / 2
+        {
+            // A number that leaves none for further lives is a lie.
+            self.own_disk.outlived_by = self.own_disk.outlived_by.max(Some(known.life.incarnation));
+        }
+        let Some(Began { promised, end, .. }) = self.own_disk.began else {
+            return;
+        };
+        // An operator may have said that it does not count.
+        let accepted = self.own_disk.state == DiskState::Accepted;
+        let trusted = planted!(self, TrustOldCopy) || planted!(self, TrustEmptyDisk);
+        if accepted || self.own_disk.settled || trusted {
+            return;
+        }
+        // What this life said says nothing of the lives before.
+        let earlier = |life| life < self.me.incarnation;
+        let lacks_promise = earlier(known.promised_in) && promised < known.promised;
+        let lacks_view = earlier(known.in_life) && promised < known.view;
+        let lacks_acked = earlier(known.in_life)
+            && promised == known.view
+            && known.acked > Seq(0)
+            && end < (known.view, known.acked);
+        if lacks_promise || lacks_view || lacks_acked {
+            let Known { view, acked, promised, .. } = known;
+            let why = format!(
+                "{from} knows that it was in {view} and acked {acked} in it, and promised {promised}"
+            );
+            self.lose_disk(now, &why, effects);
+        }
+    }
+
+    /// Whether another replica that has heard this life has had its say of what must be on this disk. Nothing is promised to one that has
+    /// not, and no promise of such a one counts: among those who form a view together nobody keeps back what another lacks.
+    pub(in crate::replica) fn has_told(&self, id: ReplicaId) -> bool {
+        self.own_disk.told_by & bit(id) != 0 || planted!(self, TrustOldCopy)
+    }
+
+    /// Whether the others have had their say of what must be on this disk: all of them, or as long as it takes to tell that
+    /// one is silent.
+    pub(in crate::replica) fn has_asked_around(&self, now: Instant) -> bool {
+        let all = self.replicas().all(|id| id == self.me.id || self.has_told(id));
+        let waited = |began: &Began| now.since(began.at) > self.config.silence;
+        all || self.own_disk.began.as_ref().is_some_and(waited)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::types::LocalSeq;
+    use crate::wire::{ClusterId, ClusterKey};
+
+    fn view(round: u64) -> ViewNumber {
+        ViewNumber { round, proposer: ReplicaId(1) }
+    }
+
+    /// A datagram of replica 1, in this life and view.
+    fn header(life: u64, of_view: ViewNumber) -> Header {
+        Header {
+            sender: ReplicaId(1),
+            incarnation: Incarnation(life),
+            view: of_view,
+            promised: view(99),
+            highest_seq: Seq(0),
+            highest_local: LocalSeq(0),
+        }
+    }
+
+    fn ack(through: u64) -> Chunk {
+        Chunk::Ack { through: Seq(through), reply: false }
+    }
+
+    #[test]
+    fn what_anybody_says_is_remembered_and_what_is_not_durable_is_not() {
+        let mut heard = Heard::default();
+        let mut listen = |header, chunks: &[Chunk]| {
+            heard.listen(&header, chunks);
+            heard.0[1]
+        };
+        // The header's promise may not be durable yet.
+        let said = listen(header(7, ViewNumber::NONE), &[]);
+        assert_eq!(said.acked.0.max(said.promised.1), ViewNumber::NONE);
+        assert_eq!(listen(header(7, view(3)), &[]).acked, (view(3), Seq(0), Incarnation(7)));
+        let said = listen(header(7, view(3)), &[ack(12), ack(11)]);
+        assert_eq!(said.acked, (view(3), Seq(12), Incarnation(7)));
+        let said = listen(header(7, ViewNumber::NONE), &[Chunk::Prepare { number: view(5) }]);
+        assert_eq!(said.promised, (Incarnation(7), view(5)));
+        assert_eq!(said.acked.1, Seq(12));
+        // A later life that says less had lost its disk: what the earlier one promised does not count any more. That it
+        // proposes does not hide what the earlier one acked.
+        let said = listen(header(8, ViewNumber::NONE), &[Chunk::Prepare { number: view(4) }]);
+        assert_eq!(said.promised, (Incarnation(8), view(4)));
+        assert_eq!(said.acked, (view(3), Seq(12), Incarnation(7)));
+        assert_eq!(listen(header(8, view(4)), &[]).acked, (view(4), Seq(0), Incarnation(8)));
+    }
+
+    #[test]
+    fn what_was_said_to_an_earlier_life_is_no_say_for_this_one() {
+        let (me, other) = (ReplicaId(0), ReplicaId(1));
+        let config = Config::new(me, 3).unwrap();
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+        let mut told = |id, life| {
+            let life = Member { id, incarnation: Incarnation(life) };
+            let (in_life, acked) = (Incarnation(0), Seq(0));
+            let (view, promised, promised_in) = (ViewNumber::NONE, ViewNumber::NONE, in_life);
+            let known = Known { life, view, in_life, acked, promised, promised_in };
+            replica.on_known(Instant(2), other, &[known], &mut Vec::new());
+            replica.has_told(other)
+        };
+        // To an earlier life; to another replica, before it heard of this one at all; to this life.
+        assert!(!told(me, 6));
+        assert!(!told(ReplicaId(2), 7));
+        assert!(told(me, 7));
+    }
+}

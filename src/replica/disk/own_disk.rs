@@ -1,0 +1,159 @@
+//! What the own disk is good for. One that is new, or that may lack what its replica said it had, takes no part: its
+//! replica neither promises, numbers, acks nor proposes.
+
+use std::time::Duration;
+
+use super::first_start::NewDisks;
+use super::lost::Recovering;
+use crate::entry::{DiskState, Record};
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::{Effect, Reason};
+use crate::replica::status::Status;
+use crate::types::{DiskId, Incarnation, Instant, Seq, ViewNumber};
+
+/// The own disk.
+#[derive(Debug, Default)]
+pub(crate) struct OwnDisk {
+    pub(crate) state: DiskState,
+    /// The write that makes the state durable; 0 where this life began with it.
+    pub(crate) since: u64,
+    /// The id of a new disk, once it has one.
+    pub(crate) id: Option<DiskId>,
+    /// The disks of all replicas when the cluster was first started; none where that is not known.
+    pub(crate) first_disks: Vec<DiskId>,
+    /// Which new disks the others said that there are, last.
+    pub(super) others_new: NewDisks,
+    /// What others say while it is lost.
+    pub(crate) recovering: Recovering,
+    /// What it held when this life began.
+    pub(crate) began: Option<Began>,
+    /// Whether what others know of earlier lives counts no more: enough of them answered for it, or an operator did.
+    pub(crate) settled: bool,
+    /// Whose word of what it must hold came in this life, by bit.
+    pub(super) told_by: u16,
+    /// A life of this replica that is not before this one, but is known to others.
+    pub(crate) outlived_by: Option<Incarnation>,
+}
+
+/// How often the wait for what others know begins anew at most: one that stands still all the time is to take part, too.
+const MOST_STALLS: u8 = 8;
+
+/// What the disk held when a life began, as far as others can know of it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Began {
+    /// When it began to wait for what the others know.
+    pub(crate) at: Instant,
+    /// How often it stood still meanwhile.
+    pub(super) stalls: u8,
+    pub(crate) promised: ViewNumber,
+    /// The last entry's view and number.
+    pub(crate) end: (ViewNumber, Seq),
+}
+
+impl OwnDisk {
+    /// What a snapshot says of it.
+    pub(crate) fn begin_with(&mut self, state: DiskState, first_disks: Vec<DiskId>) {
+        self.state = state;
+        self.first_disks = first_disks;
+    }
+
+    /// Takes in a record that it held when this life began.
+    pub(crate) fn replay(&mut self, record: &Record) {
+        self.state = self.state.after(record);
+        match record {
+            Record::New(id) => self.id = Some(*id),
+            Record::Formatted(disks) => self.first_disks.clone_from(disks),
+            _ => {}
+        }
+    }
+
+    /// The replica stood still from `since` on. If it was still waiting for what the others know, they were not asked for as
+    /// long as it seems.
+    pub(crate) fn stood_still(&mut self, now: Instant, since: Instant, silence: Duration) {
+        let waits = |began: &&mut Began| {
+            since.since(began.at) <= silence && began.at != now && began.stalls < MOST_STALLS
+        };
+        if let Some(began) = self.began.as_mut().filter(waits) {
+            began.at = now;
+            began.stalls += 1;
+        }
+    }
+}
+
+impl Replica {
+    /// How many replicas the cluster was first started with; none where storage does not tell.
+    pub fn first_replicas(&self) -> Option<usize> {
+        let count = self.own_disk.first_disks.len();
+        (count > 0).then_some(count)
+    }
+
+    /// Whether this replica may promise, number, ack and propose: its disk is surely sound, and no other replica holds its id.
+    pub(in crate::replica) fn takes_part(&self) -> bool {
+        let sound = matches!(self.own_disk.state, DiskState::Sound | DiskState::Accepted)
+            || planted!(self, LostDiskTakesPart) && self.own_disk.state == DiskState::Lost;
+        sound && self.own_disk_is_durable() && !self.rivals.has_holder()
+    }
+
+    /// Whether what the disk is good for is on it.
+    pub(in crate::replica) fn own_disk_is_durable(&self) -> bool {
+        self.writes.durable() >= self.own_disk.since
+    }
+
+    /// The disk is something else from now on.
+    pub(super) fn set_disk(&mut self, record: Record, effects: &mut Vec<Effect>) {
+        self.own_disk.replay(&record);
+        self.write(record, effects);
+        self.own_disk.since = self.writes.last();
+        self.view_attention = true;
+    }
+
+    /// The disk may lack what this replica once said it has.
+    pub(super) fn lose_disk(&mut self, now: Instant, why: &str, effects: &mut Vec<Effect>) {
+        if self.own_disk.state == DiskState::Lost {
+            return;
+        }
+        tracing::warn!(replica = %self.me.id, why, "local state is lost or outdated; recovering from the other replicas");
+        self.counters.disks_lost += 1;
+        self.set_disk(Record::Lost, effects);
+        if !matches!(self.status, Status::Outside(_)) {
+            self.enter_outside(now, "its disk is lost");
+        }
+    }
+
+    /// Brings a disk that is new or lost on its way.
+    pub(in crate::replica) fn watch_own_disk(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        if self.own_disk.began.is_none() {
+            let end = (self.log.last_view(), self.log.ordered_through());
+            self.own_disk.began = Some(Began { at: now, stalls: 0, promised: self.promised, end });
+        }
+        match self.own_disk.state {
+            DiskState::Sound | DiskState::Accepted => {}
+            DiskState::Empty | DiskState::New => self.watch_new_disk(effects),
+            DiskState::Lost => self.watch_recovery(now, effects),
+        }
+    }
+
+    /// Whether nothing was ever on the disk, as far as is known: then not even what others delivered belongs there.
+    pub(in crate::replica) fn has_new_disk(&self) -> bool {
+        matches!(self.own_disk.state, DiskState::Empty | DiskState::New)
+    }
+
+    /// Why this replica may not take part, if that is so.
+    pub(in crate::replica) fn why_no_part(&self, now: Instant) -> Option<(Reason, String)> {
+        if let Some(why) = self.describe_id_in_use() {
+            return Some((Reason::IdInUse, why));
+        }
+        let rejected = self.describe_rejected(now);
+        match self.own_disk.state {
+            _ if self.takes_part() => None,
+            DiskState::Sound | DiskState::Accepted => {
+                Some((Reason::Starting, "starting: its disk is being written".to_owned()))
+            }
+            DiskState::Empty | DiskState::New => {
+                Some((Reason::FirstStart, self.describe_new_disk() + &rejected))
+            }
+            DiskState::Lost => Some((Reason::Recovering, self.describe_recovery(now) + &rejected)),
+        }
+    }
+}

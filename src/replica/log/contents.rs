@@ -1,0 +1,110 @@
+//! The bytes of a snapshot, wherever what it holds is: in a snapshot that was read or folded, or in a running replica.
+
+use std::io;
+
+use super::boundaries::Boundaries;
+use super::last_names::LastNames;
+use super::lives::Lives;
+use crate::codec::Writer;
+use crate::entry::{DiskState, Entry, Replacement, encode_disks, encode_entry, encode_view_number};
+use crate::queue::Queues;
+use crate::types::{Boundary, DiskId, Seq, ViewNumber};
+
+pub(super) const HEAD: u8 = 1;
+pub(super) const VIEWS: u8 = 2;
+pub(super) const ENTRY: u8 = 3;
+pub(super) const STATE: u8 = 4;
+
+/// What a snapshot holds; the fields are those of [`super::snapshot::Snapshot`].
+pub(super) struct Contents<'a> {
+    pub(super) promised: ViewNumber,
+    pub(super) delivered_through: Seq,
+    pub(super) delivered_names: &'a LastNames,
+    pub(super) lives: &'a Lives,
+    pub(super) disk: DiskState,
+    pub(super) first_disks: &'a [DiskId],
+    pub(super) boundaries: &'a Boundaries,
+    pub(super) undelivered: Vec<&'a Entry>,
+    pub(super) queues: &'a Queues,
+}
+
+/// What is given each part.
+type Each<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
+
+impl Contents<'_> {
+    /// All of it, to be put in the place of a log; with the queues' parts, where they were encoded ahead.
+    pub(super) fn to_replacement(&self, queues: Vec<Vec<u8>>) -> Replacement {
+        let mut parts = in_memory(|each| self.encode_all_but_queues(each));
+        parts.extend(if queues.is_empty() { self.queues_in_parts() } else { queues });
+        Replacement {
+            promised: self.promised,
+            delivered: self.delivered_through,
+            last: Seq(self.delivered_through.0 + self.undelivered.len() as u64),
+            disk: self.disk,
+            boundaries: self.boundaries.last(usize::MAX),
+            parts,
+        }
+    }
+
+    /// Gives all of it to `each`, in the parts that `snapshot` tells of.
+    ///
+    /// # Errors
+    /// Those of `each`.
+    pub(super) fn encode(&self, each: Each<'_>) -> io::Result<()> {
+        self.encode_all_but_queues(each)?;
+        self.encode_queues(each)
+    }
+
+    /// The parts of the queues' state.
+    pub(super) fn queues_in_parts(&self) -> Vec<Vec<u8>> {
+        in_memory(|each| self.encode_queues(each))
+    }
+
+    fn encode_all_but_queues(&self, each: Each<'_>) -> io::Result<()> {
+        let mut part = vec![HEAD];
+        let mut writer = Writer::new(&mut part);
+        encode_view_number(self.promised, &mut writer);
+        writer.varint(self.delivered_through.0);
+        self.delivered_names.encode(&mut writer);
+        self.lives.encode(&mut writer);
+        self.disk.encode(&mut writer);
+        encode_disks(self.first_disks, &mut writer);
+        each(&part)?;
+        part = vec![VIEWS];
+        let mut writer = Writer::new(&mut part);
+        let boundaries = self.boundaries.last(usize::MAX);
+        writer.count(boundaries.len());
+        for Boundary { view, first } in boundaries {
+            encode_view_number(view, &mut writer);
+            writer.varint(first.0);
+        }
+        each(&part)?;
+        for entry in &self.undelivered {
+            part = vec![ENTRY];
+            encode_entry(entry, &mut part);
+            each(&part)?;
+        }
+        Ok(())
+    }
+
+    fn encode_queues(&self, each: Each<'_>) -> io::Result<()> {
+        let mut part = Vec::new();
+        self.queues.encode(&mut |state| {
+            part.clear();
+            part.push(STATE);
+            part.extend_from_slice(state);
+            each(&part)
+        })
+    }
+}
+
+/// The parts that are given, one after the other.
+fn in_memory(encode: impl FnOnce(Each<'_>) -> io::Result<()>) -> Vec<Vec<u8>> {
+    let mut parts = Vec::new();
+    let mut each = |part: &[u8]| {
+        parts.push(part.to_vec());
+        Ok(())
+    };
+    encode(&mut each).expect("nothing fails here");
+    parts
+}

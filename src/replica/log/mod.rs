@@ -1,0 +1,21 @@
+//! What this replica holds, and what it gave to storage.
+//!
+//! ```text
+//! entries     the log in memory
+//! boundaries  where each view begins in it: enough to compare two logs
+//! last_names  each origin's last message in it
+//! lives       what it proves about the replicas' incarnations
+//! writes      which records are durable                   Effect::Write, Event::Synced
+//! snapshot    the state that replaces old records
+//! contents    the bytes of a snapshot
+//! rewrite     a log that storage cannot read back is written again
+//! ```
+
+pub(super) mod boundaries;
+mod contents;
+pub(super) mod entries;
+pub(super) mod last_names;
+mod lives;
+mod rewrite;
+pub(super) mod snapshot;
+pub(super) mod writes;

@@ -1,0 +1,434 @@
+//! What a replica's records come to, in their place: a snapshot. It holds what was delivered as the state that came of
+//! it, and the entries past that as they are.
+//!
+//! ```text
+//! head     1 | promised | delivered | last delivered message of each origin | lives | disk | first disks      first
+//! views    2 | boundaries
+//! entry    3 | an entry that is not delivered                                  in order
+//! state    4 | a part of the queues' state                                     in order
+//! ```
+
+use std::io;
+
+use super::boundaries::Boundaries;
+use super::contents::{Contents, ENTRY, HEAD, STATE, VIEWS};
+use super::entries::Log;
+use super::last_names::LastNames;
+use super::lives::Lives;
+use crate::blocks::Blocks;
+use crate::codec::{Malformed, Reader};
+use crate::entry::{
+    Body, DiskState, Entry, Fold, MAX_PART, MAX_PAYLOAD, Record, Replacement, Replay, Salvage,
+    decode_disks, decode_entry, decode_view_number,
+};
+use crate::planted::PlantedBug;
+use crate::queue::{self, Limits, MAX_STATE_PART, Queues};
+use crate::replica::Replica;
+use crate::types::{Boundary, DiskId, Incarnation, LOST_ROUNDS, Member, Seq, ViewNumber};
+use crate::wire::MAX_NUMBER;
+
+const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_PAYLOAD + 1_024 <= MAX_PART);
+
+/// What records come to.
+#[derive(Debug)]
+pub struct Snapshot {
+    promised: ViewNumber,
+    delivered_through: Seq,
+    /// Each origin's last delivered message.
+    delivered_names: LastNames,
+    lives: Lives,
+    disk: DiskState,
+    /// The disks of all replicas when the cluster was first started; none where that is not known.
+    first_disks: Vec<DiskId>,
+    queues: Queues,
+    boundaries: Boundaries,
+    /// The entries past the delivered ones.
+    undelivered: Blocks<Entry>,
+    /// The kind of the last part that was read; 0 before the first.
+    part: u8,
+    /// The queues' parts as of the last delivered entry, where they were encoded ahead.
+    encoded: Vec<Vec<u8>>,
+}
+
+impl Default for Snapshot {
+    /// Of no records, in a cluster.
+    fn default() -> Self {
+        Self::new(Limits::DEFAULT, None)
+    }
+}
+
+impl Snapshot {
+    /// Of no records; with a bug planted in the state machine, if it is one of its.
+    pub fn new(limits: Limits, planted: Option<PlantedBug>) -> Self {
+        let mut queues = Queues::new(limits);
+        queues.plant(planted);
+        Self {
+            promised: ViewNumber::NONE,
+            delivered_through: Seq(0),
+            delivered_names: LastNames::default(),
+            lives: Lives::default(),
+            disk: DiskState::Empty,
+            first_disks: Vec::new(),
+            queues,
+            boundaries: Boundaries::default(),
+            undelivered: Blocks::default(),
+            part: 0,
+            encoded: Vec::new(),
+        }
+    }
+}
+
+impl Snapshot {
+    /// The beginning of a cluster that has these queues from its first entry on, which was `view`'s and is delivered. So
+    /// a replica without it lacks an entry, and has to copy it.
+    pub(crate) fn beginning(queues: Queues, view: ViewNumber) -> Self {
+        let first = Seq(1);
+        let boundaries = Boundaries::told(&[Boundary { view, first }]);
+        Self {
+            promised: view,
+            delivered_through: first,
+            disk: DiskState::Sound,
+            queues,
+            boundaries,
+            ..Self::default()
+        }
+    }
+
+    /// The last delivered entry's number: the snapshot stands for the log through it.
+    pub fn delivered_through(&self) -> Seq {
+        self.delivered_through
+    }
+
+    /// The queues as of that entry.
+    pub fn queues(&self) -> &Queues {
+        &self.queues
+    }
+
+    /// The highest promise.
+    pub(in crate::replica) fn promised(&self) -> ViewNumber {
+        self.promised
+    }
+
+    /// The last delivered entry's view, where that is known.
+    pub(in crate::replica) fn last_view(&self) -> Option<ViewNumber> {
+        self.boundaries.view_at(self.delivered_through)
+    }
+
+    /// Whether the last delivered entry is that of a log, too, as far as can be told.
+    pub(in crate::replica) fn agrees_with(&self, log: &Boundaries) -> bool {
+        let seq = self.delivered_through;
+        log.view_at(seq).is_none_or(|view| self.boundaries.view_at(seq) == Some(view))
+    }
+
+    /// Takes all entries for delivered, which is a bug to plant.
+    pub(in crate::replica) fn deliver_all(&mut self) {
+        while self.deliver() {}
+    }
+
+    /// Whether it has numbers that no replica of so many can say.
+    pub(in crate::replica) fn exceeds(&self, replicas: usize) -> bool {
+        self.promised.round > MAX_NUMBER || self.lives.exceed(replicas)
+    }
+
+    /// Lets go of the entries that were not delivered.
+    pub(in crate::replica) fn forget_undelivered(&mut self) {
+        self.undelivered = Blocks::default();
+        self.boundaries.drop_after(self.delivered_through);
+    }
+
+    /// Promises what was promised elsewhere, if that is more.
+    pub(in crate::replica) fn raise_promise(&mut self, promised: ViewNumber) {
+        self.promised = self.promised.max(promised);
+    }
+
+    /// Counts for a disk that is good for as much, in a replica that knows of these lives and first disks, too.
+    pub(in crate::replica) fn keep(
+        &mut self,
+        disk: DiskState,
+        lives: &Lives,
+        first_disks: &[DiskId],
+    ) {
+        self.disk = disk;
+        self.lives.merge(lives);
+        if self.first_disks.is_empty() {
+            self.first_disks = first_disks.to_vec();
+        }
+    }
+
+    /// Encodes the queues, of which there may be so much that a replica's turn must not wait for it: what then takes the
+    /// place of a log is that.
+    pub fn encode_ahead(&mut self) {
+        self.encoded = self.contents().queues_in_parts();
+    }
+
+    /// The same, to be put in the place of a log.
+    pub(crate) fn make_replacement(&mut self) -> Replacement {
+        let encoded = std::mem::take(&mut self.encoded);
+        self.contents().to_replacement(encoded)
+    }
+
+    fn contents(&self) -> Contents<'_> {
+        Contents {
+            promised: self.promised,
+            delivered_through: self.delivered_through,
+            delivered_names: &self.delivered_names,
+            lives: &self.lives,
+            disk: self.disk,
+            first_disks: &self.first_disks,
+            boundaries: &self.boundaries,
+            undelivered: self.undelivered.iter().collect(),
+            queues: &self.queues,
+        }
+    }
+
+    fn ordered_through(&self) -> Seq {
+        Seq(self.delivered_through.0 + self.undelivered.len() as u64)
+    }
+
+    fn append(&mut self, entry: Entry) {
+        self.boundaries.append(entry.seq, entry.view);
+        self.lives.note(&entry);
+        self.undelivered.push_back(entry);
+    }
+
+    /// Delivers the first entry that is not delivered. False where there is none, or it cannot be read: then it stays, and a
+    /// replica that gets to it ends.
+    fn deliver(&mut self) -> bool {
+        let readable = |entry: &Entry| match &entry.body {
+            Body::Message { payload, .. } => queue::decode_operations(payload).ok(),
+            Body::View(_) => Some(Vec::new()),
+        };
+        let Some(operations) = self.undelivered.get(0).and_then(readable) else {
+            return false;
+        };
+        self.encoded.clear();
+        let entry = self.undelivered.pop_front().expect("it was just read");
+        self.delivered_through = entry.seq;
+        self.boundaries.trim(entry.seq);
+        let name = match &entry.body {
+            Body::Message { name, .. } => *name,
+            Body::View(members) => {
+                self.queues.begin_view(entry.view, members);
+                return true;
+            }
+        };
+        self.delivered_names.note(name);
+        let origin = Member { id: name.origin, incarnation: name.incarnation };
+        for operation in operations {
+            self.queues.deliver(origin, &operation);
+        }
+        true
+    }
+
+    fn take_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let kind = reader.u8()?;
+        let once = kind == HEAD || kind == VIEWS;
+        if kind < self.part || once && kind == self.part || self.part == 0 && kind != HEAD {
+            return Err(Malformed("a part is out of order"));
+        }
+        self.part = kind;
+        match kind {
+            HEAD => {
+                self.promised = decode_view_number(reader)?;
+                self.delivered_through = Seq(reader.varint()?);
+                self.delivered_names = LastNames::decode(reader)?;
+                if self.promised.round > MAX_NUMBER || self.delivered_through.0 > MAX_NUMBER {
+                    return Err(Malformed("a number is too great"));
+                }
+                // Those of before there were lost disks end here.
+                self.disk = DiskState::Sound;
+                if !reader.is_empty() {
+                    self.lives = Lives::decode(reader)?;
+                    self.disk = DiskState::decode(reader)?;
+                    self.first_disks = decode_disks(reader)?;
+                }
+            }
+            VIEWS => {
+                let mut before = Seq(0);
+                for _ in 0..reader.count(MAX_PART)? {
+                    let view = decode_view_number(reader)?;
+                    let first = Seq(reader.varint()?);
+                    let rises = before < first && self.boundaries.last_view() < view;
+                    if !rises || view > self.promised || first.0 > MAX_NUMBER {
+                        return Err(Malformed("views are out of order"));
+                    }
+                    before = first;
+                    self.boundaries.append(first, view);
+                }
+            }
+            ENTRY => {
+                let entry = decode_entry(reader)?;
+                let follows = entry.seq == self.ordered_through().next();
+                if !follows || self.boundaries.view_at(entry.seq) != Some(entry.view) {
+                    return Err(Malformed("an entry does not follow the one before it"));
+                }
+                self.lives.note(&entry);
+                self.undelivered.push_back(entry);
+            }
+            STATE => return self.queues.take_part(reader),
+            _ => return Err(Malformed("a part's kind is unknown")),
+        }
+        if reader.is_empty() { Ok(()) } else { Err(Malformed("bytes follow a part")) }
+    }
+}
+
+impl Replay for Snapshot {
+    fn part(&mut self, part: &[u8]) -> Result<(), Malformed> {
+        self.take_part(&mut Reader::new(part))
+    }
+
+    fn parts_end(&mut self) -> Result<(), Malformed> {
+        if self.part != STATE {
+            return Err(Malformed("it has no state"));
+        }
+        self.queues.go_on_in(self.last_view().unwrap_or(ViewNumber::NONE));
+        self.queues.parts_end()
+    }
+
+    fn record(&mut self, record: Record) {
+        self.disk = self.disk.after(&record);
+        match record {
+            Record::Append(entry) => self.append(entry),
+            Record::Drop { after } => {
+                // What is delivered stays: storage's rules say so, and what was copied is no reason to panic.
+                while self.ordered_through() > after && self.undelivered.pop_back().is_some() {}
+                self.boundaries.drop_after(after);
+            }
+            Record::Promise(view) => self.promised = view,
+            Record::Delivered(through) => {
+                while self.delivered_through < through && self.deliver() {}
+            }
+            Record::Fence(life) => drop(self.lives.raise_fence(life)),
+            Record::Formatted(disks) => self.first_disks = disks,
+            Record::New(_) | Record::Lost | Record::Recovered | Record::Accepted => {}
+        }
+    }
+}
+
+impl Salvage for Snapshot {
+    fn end(&self) -> (ViewNumber, Seq) {
+        (self.boundaries.last_view(), self.ordered_through())
+    }
+
+    fn promise_as(&mut self, other: &Self) {
+        self.raise_promise(other.promised);
+        self.lives.merge(&other.lives);
+    }
+
+    fn promise_beyond_lost(&mut self, life: Incarnation) {
+        // The life's number is higher, as a rule: it is the time in milliseconds. But no clock need be right.
+        let round = self.promised.round.saturating_add(LOST_ROUNDS).max(life.0).min(MAX_NUMBER / 2);
+        self.raise_promise(ViewNumber { round, ..self.promised });
+    }
+
+    fn to_replacement(&mut self, disk: DiskState) -> Replacement {
+        self.disk = disk;
+        self.make_replacement()
+    }
+}
+
+impl Fold for Snapshot {
+    fn encode(&self, each: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+        self.contents().encode(each)
+    }
+}
+
+/// What storage holds, as a replica takes it in when its life begins.
+pub struct Recovery<'a> {
+    replica: &'a mut Replica,
+    snapshot: Option<Snapshot>,
+}
+
+impl<'a> Recovery<'a> {
+    /// For a replica that has just been made.
+    pub fn new(replica: &'a mut Replica) -> Self {
+        Self { replica, snapshot: None }
+    }
+
+    fn snapshot(&mut self) -> &mut Snapshot {
+        let (limits, planted) = (self.replica.config.limits, self.replica.config.planted);
+        self.snapshot.get_or_insert_with(|| Snapshot::new(limits, planted))
+    }
+}
+
+impl Replay for Recovery<'_> {
+    fn part(&mut self, part: &[u8]) -> Result<(), Malformed> {
+        self.snapshot().part(part)
+    }
+
+    fn parts_end(&mut self) -> Result<(), Malformed> {
+        self.snapshot().parts_end()?;
+        if let Some(snapshot) = self.snapshot.take() {
+            self.replica.begin_with(snapshot);
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, record: Record) {
+        self.replica.replay(record);
+    }
+}
+
+impl Replica {
+    /// Takes in a snapshot: what storage held before any record, or what takes the place of the log.
+    pub(in crate::replica) fn begin_with(&mut self, snapshot: Snapshot) {
+        let Snapshot {
+            promised,
+            delivered_through,
+            delivered_names,
+            lives,
+            disk,
+            first_disks,
+            queues,
+            boundaries,
+            undelivered,
+            part: _,
+            encoded: _,
+        } = snapshot;
+        self.promised = self.promised.max(promised);
+        self.delivered_through = delivered_through;
+        self.writes.knows_delivered(delivered_through);
+        self.log = Log::with(delivered_through, boundaries, &delivered_names, undelivered, lives);
+        self.own_disk.begin_with(disk, first_disks);
+        self.delivered_names = delivered_names;
+        self.queues = queues;
+        self.look_again();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::queue::{Action, Operation};
+    use crate::types::{Incarnation, LocalSeq, MessageName, ReplicaId};
+
+    #[test]
+    fn what_was_encoded_ahead_is_written_unless_more_was_delivered() {
+        let view = ViewNumber { round: 1, proposer: ReplicaId(0) };
+        let message = |seq: u64| {
+            let mut payload = Vec::new();
+            Operation::new(Action::Create { label: i64::try_from(seq).unwrap() }, None)
+                .encode(&mut payload);
+            let (origin, incarnation, local) = (ReplicaId(0), Incarnation(1), LocalSeq(seq));
+            let name = MessageName { origin, incarnation, local };
+            let body = Body::Message { name, payload: payload.into() };
+            Record::Append(Entry { seq: Seq(seq), view, body })
+        };
+        let folded = |delivered: u64| {
+            let mut snapshot = Snapshot::default();
+            snapshot.record(Record::Promise(view));
+            (1..=2).for_each(|seq| snapshot.record(message(seq)));
+            snapshot.record(Record::Delivered(Seq(delivered)));
+            snapshot
+        };
+        let (one, two) = (folded(1).make_replacement(), folded(2).make_replacement());
+        assert_ne!(one, two);
+        let mut ahead = folded(1);
+        ahead.encode_ahead();
+        assert_eq!(ahead.make_replacement(), one);
+        let mut delivered_since = folded(1);
+        delivered_since.encode_ahead();
+        delivered_since.record(Record::Delivered(Seq(2)));
+        assert_eq!(delivered_since.make_replacement(), two);
+    }
+}

@@ -1,0 +1,174 @@
+//! What a view is made of, by the promises of a majority: the greatest log, and those near it as members (docs/protocol.md,
+//! V4).
+
+use std::cmp::Reverse;
+
+use super::proposal::{Promised, Proposal};
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::ids::{bit, by_id};
+use crate::replica::log::boundaries::Boundaries;
+use crate::replica::status::Told;
+use crate::replica::view::View;
+use crate::types::{Instant, Member, ReplicaId, ViewNumber};
+use crate::wire::{LogEnd, MAX_BOUNDARIES};
+
+impl Replica {
+    /// The view that follows from the promises: the greatest log, and those near it as members.
+    pub(super) fn choose(
+        &self,
+        now: Instant,
+        number: ViewNumber,
+        proposal: &Proposal,
+    ) -> Option<Told> {
+        let all =
+            || by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
+        // Who lost its disk since it promised does not hold what it promised with.
+        let fenced = |id: ReplicaId, promise: &Promised| {
+            let fences = all().flat_map(|(_, other)| &other.log.fences);
+            let mut its = fences.filter(|fence| fence.id == id);
+            its.any(|fence| promise.incarnation < fence.incarnation)
+        };
+        let promises = || all().filter(|(id, promise)| !fenced(*id, promise));
+        if promises().count() < self.quorum.size() && !planted!(self, MinorityPromises) {
+            return None;
+        }
+        let by_length = planted!(self, LongestLog);
+        let (source, chosen) = self
+            .sources(now, promises().collect())
+            .max_by_key(|(id, promise)| preference(*id, &promise.log, by_length))?;
+        let log = &chosen.log;
+        let boundaries = Boundaries::told(&log.boundaries);
+        // How much of the chosen log a replica has, where the boundaries tell.
+        let has = |Promised { log: its, .. }: &Promised| {
+            let own = Boundaries::told(&its.boundaries);
+            own.common_with(&boundaries, its.delivered, its.last.min(log.last))
+                .filter(|common| *common >= its.delivered)
+        };
+        let near = |promise: &Promised| {
+            has(promise).is_some_and(|has| has.0 + self.config.join_bound >= log.last.0)
+        };
+        // What it lacks somebody must be able to send: the source at least.
+        let served =
+            |promise: &Promised| has(promise).is_some_and(|has| has.next() >= log.held_from);
+        // A promise binds the lives that follow; a member is the one that lives.
+        let lives = |id: ReplicaId, promise: &Promised| {
+            let present = self.detector.incarnation_of(id).filter(|_| id != self.me.id);
+            present.is_none_or(|present| present <= promise.incarnation)
+        };
+        let able = |id: ReplicaId, promise: &Promised| served(promise) && lives(id, promise);
+        let best = self.best_set(now, u16::MAX);
+        let fits = |id: ReplicaId| best & bit(self.me.id) == 0 || best & bit(id) != 0;
+        let kept_out = self.kept_out(now);
+        let welcome = |id: ReplicaId| {
+            id == self.me.id && !self.leaving
+                || id != self.me.id
+                    && fits(id)
+                    && proposal.excluded & bit(id) == 0
+                    && kept_out & bit(id) == 0
+                    && self.unreachable(id, now).is_none()
+        };
+        let member =
+            |(id, promise): (ReplicaId, &Promised)| Member { id, incarnation: promise.incarnation };
+        let best: Vec<Member> = promises()
+            .filter(|(id, promise)| able(*id, promise) && near(promise) && welcome(*id))
+            .map(member)
+            .collect();
+        let mut members = best;
+        // Where that came to nothing again and again one of those may be just who cannot install.
+        if members.len() < self.quorum.size() && !self.wish.is_vain() {
+            members = promises().filter(|(id, promise)| able(*id, promise)).map(member).collect();
+        }
+        if members.len() < self.quorum.size() {
+            // Some must copy what the source holds, and all wait for that: else there is no view at all.
+            members = promises().filter(|(id, promise)| lives(*id, promise)).map(member).collect();
+        }
+        if members.len() < self.quorum.size() && !planted!(self, MinorityPromises) {
+            return None;
+        }
+        let start = log.last.next();
+        let boundaries = log.boundaries.clone();
+        Some(Told { view: View { number, members, start }, source, boundaries })
+    }
+
+    /// The log's end as a promise tells it.
+    pub(super) fn log_end(&self) -> LogEnd {
+        let (last, delivered) = (self.log.ordered_through(), self.delivered_through);
+        let last_view = self.log.last_view();
+        let boundaries = self.log.boundaries().last(MAX_BOUNDARIES);
+        let held_from = self.log.trimmed_through().next();
+        let fences = self.log.lives().fences();
+        LogEnd { last_view, last, delivered, held_from, boundaries, fences }
+    }
+}
+
+/// Which of several logs is chosen: the greatest by this. Of two the one whose end is of the later view is the greater,
+/// however long the other is; of two that are the same, the one of which more can still be sent.
+fn preference(id: ReplicaId, log: &LogEnd, by_length: bool) -> impl Ord + use<> {
+    let view = if by_length { ViewNumber::NONE } else { log.last_view };
+    (view, log.last, Reverse(log.held_from), Reverse(id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::types::{Incarnation, MAX_REPLICAS, Seq};
+    use crate::wire::{ClusterId, ClusterKey};
+
+    /// Else a view could be made without what the next life acked. No simulated run has come to where that shows.
+    #[test]
+    fn a_promise_of_before_the_disk_was_lost_does_not_count() {
+        let (me, lost) = (ReplicaId(0), ReplicaId(1));
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        let config = Config::new(me, 3).unwrap();
+        let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+        let chosen_with = |fence: u64| {
+            let mut proposal = Proposal::new(3, 0, 0);
+            let mut log = replica.log_end();
+            proposal.promises[lost.index()] =
+                Some(Promised { incarnation: Incarnation(5), log: log.clone() });
+            log.fences = vec![Member { id: lost, incarnation: Incarnation(fence) }];
+            proposal.promises[me.index()] = Some(Promised { incarnation: Incarnation(7), log });
+            let number = ViewNumber { round: 1, proposer: me };
+            replica.choose(Instant(2), number, &proposal).map(|told| told.view.members.len())
+        };
+        assert_eq!(chosen_with(5), Some(2), "the fence is that life's own");
+        assert_eq!(chosen_with(6), None, "one promise is no majority");
+    }
+
+    #[test]
+    fn every_allowed_number_of_replicas_makes_a_view() {
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        for replicas in (1..=MAX_REPLICAS).step_by(2) {
+            let config = Config::new(ReplicaId(0), replicas).unwrap();
+            let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+            let mut proposal = Proposal::new(replicas, 0, 0);
+            let promised = Promised { incarnation: Incarnation(7), log: replica.log_end() };
+            proposal.promises.fill(Some(promised));
+            let number = ViewNumber { round: 1, proposer: ReplicaId(0) };
+            let told = replica.choose(Instant(2), number, &proposal).unwrap();
+            let members: Vec<_> =
+                told.view.members.iter().map(|member| member.id.index()).collect();
+            assert_eq!(members, Vec::from_iter(0..replicas));
+        }
+    }
+
+    #[test]
+    fn the_greatest_log_is_chosen_where_most_of_it_is_held() {
+        let log = |round, last, held_from| LogEnd {
+            last_view: ViewNumber { round, proposer: ReplicaId(0) },
+            last: Seq(last),
+            delivered: Seq(last),
+            held_from: Seq(held_from),
+            boundaries: Vec::new(),
+            fences: Vec::new(),
+        };
+        let chosen = |logs: &[LogEnd]| {
+            let greatest = by_id(logs).max_by_key(|(id, log)| preference(*id, log, false));
+            greatest.unwrap().0.index()
+        };
+        assert_eq!(chosen(&[log(1, 90, 1), log(2, 10, 9), log(2, 9, 1)]), 1);
+        assert_eq!(chosen(&[log(2, 10, 9), log(2, 10, 3), log(2, 10, 3)]), 1);
+    }
+}

@@ -1,0 +1,65 @@
+//! A view that this replica proposes, and the promises for it so far.
+
+use crate::replica::backoff::Backoff;
+use crate::types::{Incarnation, Instant};
+use crate::wire::LogEnd;
+
+/// No time.
+pub(super) const NEVER: Instant = Instant(u64::MAX);
+
+/// A view that this replica proposes.
+#[derive(Debug)]
+pub(crate) struct Proposal {
+    /// The promises so far, by replica.
+    pub(crate) promises: Vec<Option<Promised>>,
+    /// Who is not to be a member, whatever it promises: by bit.
+    pub(super) excluded: u16,
+    /// Who may promise, and cannot do a member's part all the same: a view with it may come to nothing.
+    pub(crate) unable: u16,
+    /// When PREPARE was sent first; `NEVER` before.
+    pub(super) prepared: Instant,
+    /// When a majority's promises are enough, though others may follow; `NEVER` before a majority promised, and when it has
+    /// passed.
+    pub(super) grace: Instant,
+    /// Whether it has passed.
+    pub(crate) waited: bool,
+    /// When PREPARE is sent again.
+    pub(super) repeat: Backoff,
+}
+
+/// What a replica promised with.
+#[derive(Clone, Debug)]
+pub(crate) struct Promised {
+    pub(crate) incarnation: Incarnation,
+    pub(crate) log: LogEnd,
+}
+
+impl Proposal {
+    /// Of a view that nobody has promised yet.
+    pub(crate) fn new(replicas: usize, excluded: u16, unable: u16) -> Self {
+        Self {
+            promises: vec![None; replicas],
+            excluded,
+            unable,
+            waited: false,
+            prepared: NEVER,
+            grace: NEVER,
+            repeat: Backoff::default(),
+        }
+    }
+
+    /// When something is to be done for it next.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.repeat.due().into_iter().chain([self.grace]).min()
+    }
+
+    /// How many promises there are.
+    pub(crate) fn count(&self) -> usize {
+        self.promises.iter().flatten().count()
+    }
+
+    /// Whether promises beyond a majority's are waited for, for a while.
+    pub(super) fn is_in_grace(&self) -> bool {
+        self.grace != NEVER
+    }
+}

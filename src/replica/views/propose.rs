@@ -1,0 +1,279 @@
+//! A view that this replica proposes: PREPARE, the promises, NEWVIEW (docs/protocol.md, V3 and V4).
+
+use std::time::Duration;
+
+use super::proposal::{NEVER, Promised, Proposal};
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::detector::suspicion::Suspicion;
+use crate::replica::event::Effect;
+use crate::replica::ids::{bit, by_id};
+use crate::replica::status::{Change, Status, new_view_chunk};
+use crate::replica::view::View;
+use crate::types::{Instant, Member, ReplicaId, ViewNumber};
+use crate::wire::{Chunk, LogEnd, MAX_NUMBER};
+
+impl Replica {
+    pub(super) fn propose(&mut self, now: Instant, reason: &str, effects: &mut Vec<Effect>) {
+        let seen = self.promised.max(self.detector.highest_view());
+        if seen.round >= MAX_NUMBER {
+            // Only a member that lies can have used up all numbers.
+            self.counters.impossible_views += 1;
+            self.wish.forget();
+            return;
+        }
+        let mut number = ViewNumber { round: seen.round + 1, proposer: self.me.id };
+        if planted!(self, ViewNumberTwice) {
+            number.round = self.status.view_number().round + 1;
+        }
+        self.note_accusation(now);
+        self.judge_last_proposal(now);
+        let (excluded, unable) = (self.excluded(now), self.unable(now));
+        tracing::debug!(replica = %self.me.id, view = %number, reason, "proposing a view");
+        self.counters.views_proposed += 1;
+        let connected = self.connected_set(now);
+        self.wish.proposed(now, connected, self.config.view_timeout, &mut self.jitter);
+        let proposal = Proposal::new(self.config.replicas, excluded, unable);
+        self.enter_changing(now, number, Some(proposal), effects);
+        if planted!(self, PrepareBeforeSync) {
+            self.promise_is_durable(now, effects);
+        }
+    }
+
+    /// Who is not to be a member of the next view, whatever it promises: by bit.
+    fn excluded(&self, now: Instant) -> u16 {
+        let Status::Member(told) = &self.status else {
+            return 0;
+        };
+        let mut excluded = 0;
+        for member in &told.view.members {
+            let suspicion = self.suspicion(member.id, now).filter(|_| member.id != self.me.id);
+            if suspicion.is_some_and(|suspicion| !self.is_over(member.id, suspicion)) {
+                excluded |= bit(member.id);
+            }
+        }
+        if let Some(larger) = self.larger_set(now) {
+            excluded |= told.view.set() & !larger;
+        }
+        // One that came to nothing lately and is not to join yet is not taken along when another does; but there may be no
+        // majority without it.
+        let outside = self.replicas();
+        let outside = outside.filter(|id| told.view.incarnation_of(*id).is_none());
+        let late = outside.filter(|id| self.refused(*id, now) > 0 && !self.is_welcome(*id, now));
+        let without = late.fold(excluded, |set, id| set | bit(id));
+        let left = self.connected(now).into_iter().filter(|id| {
+            without & bit(*id) == 0 && self.is_at_hand(*id, now) && !self.detector.is_leaving(*id)
+        });
+        if left.count() >= self.quorum.size() { without } else { excluded }
+    }
+
+    /// Whether what a member is suspected of is past once it promises another view. One that was started anew is welcome in its new
+    /// life; and so is one that promised a view which somebody else proposed, and which came to nothing.
+    fn is_over(&self, id: ReplicaId, suspicion: Suspicion) -> bool {
+        match suspicion {
+            Suspicion::Restarted => true,
+            Suspicion::Elsewhere => self.detector.promised_by(id).proposer != id,
+            _ => false,
+        }
+    }
+
+    /// Who can promise, and is not to be a member or could not do a member's part: by bit. One that is not heard is none of
+    /// them: once it promises it is back. Nor is one that is cut off from another: with this replica it may make a view.
+    fn unable(&self, now: Instant) -> u16 {
+        let is_unable = |id: &ReplicaId| match self.unreachable(*id, now) {
+            _ if *id == self.me.id => false,
+            Some(why) => why == Suspicion::Leaving,
+            None => self
+                .suspicion(*id, now)
+                .is_some_and(|why| why != Suspicion::CutOff && !self.is_over(*id, why)),
+        };
+        let ids = self.replicas().filter(is_unable);
+        ids.fold(!self.of_use(now) | self.kept_out(now), |set, id| set | bit(id))
+    }
+
+    /// How long after PREPARE promises beyond a majority's are waited for, where the disk of the last of that took so long:
+    /// longer for those who came too late before, since each time costs all; and until a disk that is no slower has synced,
+    /// perhaps after a sync that was under way. Who promised bears more ([`Replica::is_under_way`]).
+    fn grace(&self, now: Instant, sync_took: Duration) -> Duration {
+        let connected = self.connected(now).into_iter();
+        let late = connected.map(|id| self.refused(id, now));
+        let doublings = late.max().unwrap_or(0).min(8);
+        let grace = self.config.promise_grace * (1 << doublings);
+        let disks = if planted!(self, HastyProposer) { Duration::ZERO } else { sync_took * 2 };
+        let most = self.config.ack_timeout - self.config.view_timeout;
+        (grace.min(self.config.view_timeout / 2).max(self.distance()) + disks).min(most)
+    }
+
+    /// The own proposal's number is durable: now it may be known.
+    pub(super) fn send_prepare(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let log = self.log_end();
+        let (me, due) = (self.me, now + self.detector.round_trip());
+        let Status::Changing(change) = &mut self.status else {
+            return;
+        };
+        let Some(proposal) = &mut change.proposal else {
+            return;
+        };
+        let number = change.number;
+        proposal.promises[me.id.index()] = Some(Promised { incarnation: me.incarnation, log });
+        proposal.repeat.restart(due);
+        proposal.prepared = now;
+        self.outbox.for_all(Chunk::Prepare { number });
+        self.conclude(now, effects);
+    }
+
+    /// A replica promised.
+    pub(in crate::replica) fn on_promise(
+        &mut self,
+        now: Instant,
+        from: Member,
+        number: ViewNumber,
+        log: LogEnd,
+        effects: &mut Vec<Effect>,
+    ) {
+        if !self.has_told(from.id) {
+            // It is asked again.
+            return;
+        }
+        if planted!(self, SecondNewView)
+            && let Some(told) = self.status.told()
+            && told.view.number == number
+            && number.proposer == self.me.id
+            && told.view.incarnation_of(from.id).is_none()
+        {
+            let mut told = told.clone();
+            told.view.members.push(from);
+            told.view.members.sort_unstable_by_key(|member| member.id);
+            self.outbox.for_all(new_view_chunk(&told));
+            return;
+        }
+        if matches!(&self.status, Status::Installing(install) if install.told.view.number == number)
+        {
+            return self.on_ready(now, from, &log, effects);
+        }
+        let Status::Changing(change) = &mut self.status else {
+            return;
+        };
+        let (Some(proposal), true) = (&mut change.proposal, change.number == number) else {
+            return;
+        };
+        if log.last.0 >= MAX_NUMBER || log.last_view >= number {
+            // No log is that long, nor of a view that is only proposed.
+            self.counters.impossible_views += 1;
+            return;
+        }
+        proposal.promises[from.id.index()] = Some(Promised { incarnation: from.incarnation, log });
+        self.begin_grace(now, from.id);
+        self.conclude(now, effects);
+    }
+
+    /// Another has promised: once they are a majority, the rest may follow for a while. What counts is how long its disk
+    /// took, not how long it was away. A majority only with those who are unable is most likely as good as none: then for
+    /// longer, but not for as long as a disk may hang.
+    fn begin_grace(&mut self, now: Instant, from: ReplicaId) {
+        let Status::Changing(Change { proposal: Some(proposal), .. }) = &self.status else {
+            return;
+        };
+        if proposal.count() < self.quorum.size() {
+            return;
+        }
+        let ids = self.replicas();
+        let promised = ids.filter(|id| proposal.promises[id.index()].is_some());
+        let promised = promised.fold(0, |set, id| set | bit(id));
+        let able = promised & !proposal.unable;
+        let heard = self.detector.promised_since(from).unwrap_or(now).max(proposal.prepared);
+        let sync_took = now.since(heard) + self.config.heartbeat_interval;
+        let (grace, longer) = (self.grace(now, sync_took), self.config.view_timeout * 3);
+        let grace = if self.best_set(now, promised) == 0 {
+            // Some of them do not hear each other: their view would not last.
+            grace.max(longer)
+        } else if self.best_set(now, able) == 0 {
+            longer
+        } else {
+            grace
+        };
+        self.wish.answered(true);
+        if let Status::Changing(Change { proposal: Some(proposal), .. }) = &mut self.status
+            && !proposal.waited
+        {
+            proposal.grace = proposal.grace.min(proposal.prepared + grace);
+        }
+    }
+
+    /// Repeats PREPARE, or goes on with the promises that there are.
+    pub(in crate::replica) fn watch_proposal(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let bounds = self.backoff_bounds(self.detector.round_trip());
+        let Status::Changing(change) = &mut self.status else {
+            return;
+        };
+        let Some(proposal) = &mut change.proposal else {
+            return;
+        };
+        let number = change.number;
+        if proposal.repeat.take_due(now, bounds, &mut self.jitter) {
+            for (id, promise) in by_id(&proposal.promises) {
+                if promise.is_none() {
+                    self.outbox.for_one(id, Chunk::Prepare { number });
+                }
+            }
+        }
+        if proposal.count() < self.quorum.size()
+            && now.since(proposal.prepared) > self.config.ack_timeout / 2
+        {
+            // As is known of no disk that works: promises do not get here.
+            self.wish.answered(false);
+        }
+        if proposal.grace <= now {
+            // What is waited for from here on is a majority, by what arrives.
+            (proposal.grace, proposal.waited) = (NEVER, true);
+        }
+        self.conclude(now, effects);
+    }
+
+    /// Sends NEWVIEW, once, if a majority has promised and nobody else is worth waiting for.
+    fn conclude(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let Status::Changing(change) = &self.status else {
+            return;
+        };
+        let Some(proposal) = &change.proposal else {
+            return;
+        };
+        let needed = if planted!(self, MinorityPromises) { 1 } else { self.quorum.size() };
+        if !change.is_durable() && !planted!(self, PrepareBeforeSync) || proposal.count() < needed {
+            return;
+        }
+        let connected = self.connected(now);
+        let awaited = |id: &ReplicaId| {
+            proposal.promises[id.index()].is_none()
+                && proposal.excluded & bit(*id) == 0
+                && !self.detector.is_leaving(*id)
+        };
+        let waits = !proposal.waited && !planted!(self, MinorityPromises);
+        if waits && connected.iter().any(awaited) {
+            return;
+        }
+        let Some(told) = self.choose(now, change.number, proposal) else {
+            return;
+        };
+        let chunk = new_view_chunk(&told);
+        let last_view = told.boundaries.last().map_or(ViewNumber::NONE, |last| last.view);
+        let has_all = |promised: &&Promised| {
+            promised.log.last.next() == told.view.start && promised.log.last_view == last_view
+        };
+        let alone = proposal.promises.iter().flatten().filter(has_all).count() == 1;
+        let View { number, start, .. } = told.view;
+        self.wish.concluded(alone.then_some((told.source, number, start)));
+        if told.view.contains(self.me.id, self.me.incarnation) {
+            self.install(now, told, effects);
+            if matches!(&self.status, Status::Changing(_)) {
+                // Only a promise that lies makes a log that this replica's own cannot follow.
+                return self
+                    .enter_outside(now, "the chosen log lacks entries that were delivered here");
+            }
+        } else {
+            self.enter_outside_of(now, told.view.number, "its own proposal does not include it");
+        }
+        // Once: the proposal is over.
+        self.outbox.for_all(chunk);
+    }
+}
