@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! api       a gRPC call becomes an operation
+//! callers   its caller must have the right for it
 //! runtime   the event loop hands it to the replica, carries out what comes back
 //! replica   multicast -> order -> log -> commit -> deliver: the ring; no I/O, clock or randomness of its own
 //! wire      datagrams: chunks, packed and sealed
@@ -22,8 +23,11 @@ mod history;
 mod proto;
 
 mod api;
+mod callers;
 mod metrics;
 mod runtime;
+mod tls;
+mod watched;
 
 mod replica;
 mod wire;
@@ -38,6 +42,7 @@ mod config;
 mod counters;
 mod entry;
 mod planted;
+mod text;
 mod types;
 
 #[cfg(test)]

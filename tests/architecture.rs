@@ -23,23 +23,23 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("storage", &["codec", "entry", "config", "types"]),
     ("proto", &[]),
-    ("callers", &["queue", "types"]),
-    ("tls", &["callers"]),
-    ("watched", &["callers", "tls"]),
+    ("callers", &["queue"]),
+    ("watched", &[]),
+    ("tls", &["watched"]),
     // Of the codec only what says that a backup's reading is to end.
     (
         "runtime",
         &[
             "replica", "entry", "storage", "queue", "wire", "codec", "config", "types", "proto",
-            "counters", "callers", "tls", "watched",
+            "counters", "callers",
         ],
     ),
-    ("metrics", &["runtime", "api", "callers", "tls", "watched"]),
+    ("metrics", &["runtime", "api", "callers", "tls"]),
     (
         "api",
         &["runtime", "replica", "queue", "proto", "config", "types", "callers", "tls", "watched"],
     ),
-    ("client", &["proto", "queue", "types", "callers", "tls", "watched"]),
+    ("client", &["proto", "queue", "types", "tls", "watched"]),
     ("history", &["queue", "types"]),
     (
         "cli",

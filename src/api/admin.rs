@@ -3,8 +3,9 @@
 use tonic::{Request, Response, Status};
 
 use super::backup::{self, BackupStream};
+use super::deadline::patience_of;
 use super::errors::Failure;
-use super::service::patience;
+use super::security::Security;
 use crate::proto;
 use crate::proto::ft_queue_admin_server::FtQueueAdmin;
 use crate::proto::{BackupRequest, StatusRequest, StatusResponse};
@@ -16,12 +17,18 @@ pub(super) struct Admin {
     replica: Handle,
     backups: Backups,
     durability: Durability,
+    security: Security,
 }
 
 impl Admin {
     /// Of the replica behind the handle.
-    pub(super) fn new(replica: Handle, backups: Backups, durability: Durability) -> Self {
-        Self { replica, backups, durability }
+    pub(super) fn new(
+        replica: Handle,
+        backups: Backups,
+        durability: Durability,
+        security: Security,
+    ) -> Self {
+        Self { replica, backups, durability, security }
     }
 }
 
@@ -32,7 +39,7 @@ impl FtQueueAdmin for Admin {
         _request: Request<StatusRequest>,
     ) -> Result<Response<StatusResponse>, Status> {
         let report = self.replica.report().await.map_err(Failure::Refused)?;
-        Ok(Response::new(response(&report, self.durability)))
+        Ok(Response::new(response(&report, self.durability, &self.security)))
     }
 
     type BackupStream = BackupStream;
@@ -41,12 +48,12 @@ impl FtQueueAdmin for Admin {
         &self,
         request: Request<BackupRequest>,
     ) -> Result<Response<BackupStream>, Status> {
-        let pieces = backup::begin(&self.replica, &self.backups, patience(&request)).await?;
+        let pieces = backup::begin(&self.replica, &self.backups, patience_of(&request)).await?;
         Ok(Response::new(backup::stream(pieces)))
     }
 }
 
-fn response(report: &Report, durability: Durability) -> StatusResponse {
+fn response(report: &Report, durability: Durability, security: &Security) -> StatusResponse {
     let (reason, why_not) = match &report.readiness {
         Readiness::Ready => ("", String::new()),
         Readiness::NotReady(reason, why) => (reason.name(), why.clone()),
@@ -70,6 +77,7 @@ fn response(report: &Report, durability: Durability) -> StatusResponse {
         durability: durability.to_string(),
         peers: report.peers.iter().map(peer).collect(),
         reason: reason.to_owned(),
+        security: Some(security.report()),
         rejects: report.rejects.unwrap_or_default().to_owned(),
     }
 }

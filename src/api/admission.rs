@@ -15,7 +15,7 @@ use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
 use super::errors::Failure;
-use super::unread::Unread;
+use super::origin::Origin;
 use crate::runtime::Refusal;
 
 /// The calls that are answered by a stream that need not end. That of a backup ends, and there is one at a time.
@@ -87,8 +87,8 @@ where
         let Admission { calls, streams, looks } = &self.admission;
         let path = request.uri().path();
         let is_stream = STREAMS.contains(&path);
-        let unread = match request.extensions().get::<Arc<Unread>>() {
-            Some(unread) if !is_stream && path != BACKUP => Some(Arc::clone(unread)),
+        let unread = match request.extensions().get::<Arc<Origin>>() {
+            Some(origin) if !is_stream && path != BACKUP => Some(Arc::clone(&origin.unread)),
             _ => None,
         };
         let Places { free, limit } = if is_stream { streams } else { calls };
@@ -196,7 +196,10 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_is_unread_until_its_body_goes() {
-        let unread = Arc::new(Unread::default());
+        let address = ([127, 0, 0, 1], 1).into();
+        let origin =
+            Arc::new(Origin { address, is_tls: false, chain: None, unread: Arc::default() });
+        let unread = &origin.unread;
         let mut service = Admission::new(9, 9).layer(service_fn(|_| async {
             let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
@@ -205,7 +208,7 @@ mod tests {
             [("/ftqueue.v1.FTQueue/QPop", true), (BACKUP, false), (STREAMS[0], false)]
         {
             let mut request = request(path);
-            request.extensions_mut().insert(Arc::clone(&unread));
+            request.extensions_mut().insert(Arc::clone(&origin));
             let answer = service.call(request).await.unwrap();
             assert!(!unread.has_waited_for_a_turn());
             assert_eq!(unread.has_waited_for_a_turn(), counts, "{path}");

@@ -9,6 +9,7 @@ use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 use tower::{Layer as _, Service as _};
 
+use super::executor::Executor;
 use super::service::Service;
 use super::{MAX_REQUEST, errors, transport_errors};
 use crate::proto::ft_queue_server::FtQueueServer;
@@ -61,8 +62,8 @@ async fn any_bytes_are_answered_or_refused_with_a_reason() {
     let (submit, submissions) = mpsc::channel(1);
     let (_readiness, watched) = watch::channel(Readiness::Ready);
     let executing = tokio::spawn(execute(submissions));
-    let service =
-        FtQueueServer::new(Service::new(Handle::new(submit, mpsc::channel(1).0, watched)));
+    let replica = Handle::new(submit, mpsc::channel(1).0, watched);
+    let service = FtQueueServer::new(Service::new(Executor::new(replica, Default::default())));
     let explain = tower::util::MapResponseLayer::new(transport_errors::explain);
     let mut service = explain.layer(service.max_decoding_message_size(MAX_REQUEST));
 

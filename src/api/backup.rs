@@ -7,8 +7,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::Status;
 
+use super::deadline::no_time;
 use super::errors::Failure;
-use super::service::no_time;
 use crate::proto::BackupResponse;
 use crate::queue::{Action, Operation};
 use crate::runtime::{Backups, Handle, Pieces};

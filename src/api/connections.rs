@@ -1,30 +1,33 @@
 //! The connections of callers: so many and no more, and none that never says anything, or never reads what it is answered.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::coop;
-use tokio::time::{Instant, Sleep, sleep};
-use tokio_stream::{Stream, StreamExt as _, wrappers::TcpListenerStream};
+use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout_at};
+use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::server::Connected;
 use tracing::{debug, warn};
 
-use super::unread::Unread;
+use super::gate::Gate;
+use super::origin::Origin;
+use crate::tls::{HANDSHAKE, Protocol, Stream};
 
 /// The most connections at a time.
 const MAX_CONNECTIONS: usize = 4_096;
 /// Descriptors that are not for connections: log, sockets, files, name look-ups.
 const OTHER_DESCRIPTORS: u64 = 64;
-/// How long a connection has to begin: HTTP/2's preface and its first frame.
+/// How long a connection has to begin: the TLS handshake, HTTP/2's preface and its first frame.
 const BEGIN_WITHIN: Duration = Duration::from_secs(10);
-/// The bytes of these.
+/// The bytes of the last two.
 const BEGINNING: usize = 24 + 9;
 /// About how many bytes a connection reads before other tasks have their turn.
 ///
@@ -38,6 +41,8 @@ const TURN_BUDGET: usize = 128;
 const READ_WITHIN: Duration = Duration::from_secs(20);
 /// How long to wait when the system has no more descriptors or memory for a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How often the log says that callers speak TLS to a port without it.
+const HINT_EVERY: Duration = Duration::from_secs(60);
 
 /// The bounds on connections.
 #[derive(Clone, Copy)]
@@ -49,64 +54,97 @@ struct Limits {
 
 /// A caller's connection. It holds its place among the connections until it is dropped.
 pub(super) struct Connection {
-    stream: TcpStream,
+    stream: Stream,
     /// How many bytes are missing until it has begun.
     missing: usize,
-    unread: Arc<Unread>,
+    origin: Arc<Origin>,
     /// When to see next whether it goes on.
     next_look: Pin<Box<Sleep>>,
     read_within: Duration,
     _place: OwnedSemaphorePermit,
 }
 
+/// The connections that are ready for HTTP/2. Each holds a place, which bounds their number.
+type Incoming = UnboundedReceiverStream<io::Result<Connection>>;
+
 /// The connections that arrive, as far as there is room: one too many is closed at once, so that its caller can try
 /// another replica instead of waiting.
-pub(super) fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<Connection>> {
+pub(super) fn accept(listener: TcpListener, gate: Arc<Gate>) -> Incoming {
     let limits =
         Limits { connections: room(), begin_within: BEGIN_WITHIN, read_within: READ_WITHIN };
-    accept_within(limits, listener)
+    accept_within(limits, listener, gate)
 }
 
-fn accept_within(
-    limits: Limits,
-    listener: TcpListener,
-) -> impl Stream<Item = io::Result<Connection>> {
+fn accept_within(limits: Limits, listener: TcpListener, gate: Arc<Gate>) -> Incoming {
     let places = Arc::new(Semaphore::new(limits.connections));
-    TcpListenerStream::new(listener)
-        .then(move |accepted| admit(accepted, Arc::clone(&places), limits))
-        .filter_map(|admitted| admitted.map(Ok))
+    let (ready, incoming) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        loop {
+            let (stream, peer, place) = tokio::select! {
+                () = ready.closed() => return,
+                admitted = admit(&listener, &places) => admitted,
+            };
+            let (gate, ready) = (Arc::clone(&gate), ready.clone());
+            // A task for each, so that a slow handshake holds up nobody else.
+            tokio::spawn(async move {
+                match begin(stream, peer, place, &gate, limits).await {
+                    Ok(connection) => drop(ready.send(Ok(connection))),
+                    Err(error) => debug!(%peer, %error, "a connection failed before it began"),
+                }
+            });
+        }
+    });
+    incoming.into()
 }
 
+/// The next connection for which there is a place.
 async fn admit(
-    accepted: io::Result<TcpStream>,
-    places: Arc<Semaphore>,
-    limits: Limits,
-) -> Option<Connection> {
-    let stream = match accepted {
-        Ok(stream) => stream,
-        Err(error) => {
-            // Out of descriptors, most likely: at once would be a busy loop.
-            warn!(%error, "cannot accept a connection: is the limit on open files reached?");
-            sleep(ACCEPT_PAUSE).await;
-            return None;
+    listener: &TcpListener,
+    places: &Arc<Semaphore>,
+) -> (TcpStream, SocketAddr, OwnedSemaphorePermit) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, peer)) => match Arc::clone(places).try_acquire_owned() {
+                Ok(place) => return (stream, peer, place),
+                Err(_) => debug!(%peer, "connection refused: the limit is reached"),
+            },
+            Err(error) => {
+                // Out of descriptors, most likely: at once would be a busy loop.
+                warn!(%error, "cannot accept a connection: is the limit on open files reached?");
+                sleep(ACCEPT_PAUSE).await;
+            }
         }
-    };
-    let Ok(place) = places.try_acquire_owned() else {
-        debug!(peer = ?stream.peer_addr().ok(), "connection refused: the limit is reached");
-        return None;
-    };
-    if let Err(error) = stream.set_nodelay(true) {
-        debug!(%error, "connection lost at once");
-        return None;
     }
-    Some(Connection {
+}
+
+async fn begin(
+    stream: TcpStream,
+    peer: SocketAddr,
+    place: OwnedSemaphorePermit,
+    gate: &Gate,
+    limits: Limits,
+) -> io::Result<Connection> {
+    let deadline = Instant::now() + limits.begin_within;
+    stream.set_nodelay(true)?;
+    let stream = timeout_at(deadline, gate.accept(stream, Protocol::Grpc)).await??;
+    Ok(Connection {
+        origin: Arc::new(Origin::of(&stream, peer)),
         stream,
         missing: BEGINNING,
-        unread: Arc::default(),
-        next_look: Box::pin(sleep(limits.begin_within)),
+        next_look: Box::pin(sleep_until(deadline)),
         read_within: limits.read_within,
         _place: place,
     })
+}
+
+/// A caller that speaks TLS to a plain port cannot be answered, and its own error says little.
+fn hint_at_tls(peer: SocketAddr) {
+    static LAST: Mutex<Option<Instant>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    if last.is_none_or(|last| last.elapsed() >= HINT_EVERY) {
+        *last = Some(Instant::now());
+        warn!(%peer, "a caller speaks TLS, but this replica does not: see --tls-cert");
+    }
 }
 
 /// How many connections there is room for: raises the limit on descriptors as far as it may be.
@@ -135,10 +173,10 @@ fn room() -> usize {
 
 impl Connected for Connection {
     /// Each call gets it among its request's extensions.
-    type ConnectInfo = Arc<Unread>;
+    type ConnectInfo = Arc<Origin>;
 
-    fn connect_info(&self) -> Arc<Unread> {
-        Arc::clone(&self.unread)
+    fn connect_info(&self) -> Arc<Origin> {
+        Arc::clone(&self.origin)
     }
 }
 
@@ -146,7 +184,7 @@ impl Connection {
     /// What comes of waiting for the caller: an error when he has had his time.
     fn wait<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
         while self.next_look.as_mut().poll(context).is_ready() {
-            if self.missing > 0 || self.unread.has_waited_for_a_turn() {
+            if self.missing > 0 || self.origin.unread.has_waited_for_a_turn() {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
             self.next_look.as_mut().reset(Instant::now() + self.read_within);
@@ -174,6 +212,12 @@ impl AsyncRead for Connection {
         let polled = Pin::new(&mut self.stream).poll_read(context, buffer);
         let read = buffer.filled().len() - before;
         spend(context, read);
+        if self.missing == BEGINNING
+            && !self.origin.is_tls
+            && buffer.filled().get(before) == Some(&HANDSHAKE)
+        {
+            hint_at_tls(self.origin.address);
+        }
         self.missing = self.missing.saturating_sub(read);
         if polled.is_pending() { self.wait(context) } else { polled }
     }
@@ -190,11 +234,15 @@ impl AsyncWrite for Connection {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
+        // TLS has a buffer of its own, so this too can wait for a caller that does not read.
+        let polled = Pin::new(&mut self.stream).poll_flush(context);
+        if polled.is_pending() { self.wait(context) } else { polled }
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
+        // The answers were flushed before. TLS's goodbye is not worth keeping a place for a caller that does not read.
+        let polled = Pin::new(&mut self.stream).poll_shutdown(context);
+        if polled.is_pending() { Poll::Ready(Ok(())) } else { polled }
     }
 
     fn poll_write_vectored(
@@ -216,10 +264,11 @@ mod tests {
     use std::pin::pin;
 
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio_stream::StreamExt as _;
 
     use super::*;
 
-    async fn bind() -> (TcpListener, std::net::SocketAddr) {
+    async fn bind() -> (TcpListener, SocketAddr) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         (listener, address)
@@ -233,7 +282,7 @@ mod tests {
     /// A caller, and his connection, which has begun.
     async fn begun() -> (TcpStream, Connection) {
         let (listener, address) = bind().await;
-        let mut connections = pin!(accept_within(limits(1), listener));
+        let mut connections = pin!(accept_within(limits(1), listener, Arc::default()));
         let mut caller = TcpStream::connect(address).await.unwrap();
         let mut connection = connections.next().await.unwrap().unwrap();
         caller.write_all(&[7; BEGINNING]).await.unwrap();
@@ -244,7 +293,7 @@ mod tests {
     #[tokio::test]
     async fn one_too_many_is_closed_until_there_is_room() {
         let (listener, address) = bind().await;
-        let mut connections = pin!(accept_within(limits(1), listener));
+        let mut connections = pin!(accept_within(limits(1), listener, Arc::default()));
 
         let _first_caller = TcpStream::connect(address).await.unwrap();
         let first = connections.next().await.unwrap().unwrap();
@@ -265,7 +314,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_does_not_begin_is_cut() {
         let (listener, address) = bind().await;
-        let mut connections = pin!(accept_within(limits(1), listener));
+        let mut connections = pin!(accept_within(limits(1), listener, Arc::default()));
 
         let mut slow_caller = TcpStream::connect(address).await.unwrap();
         let mut slow = connections.next().await.unwrap().unwrap();
@@ -311,7 +360,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_does_not_read_its_answers_is_cut() {
         let (_caller, mut connection) = begun().await;
-        let _answer = connection.connect_info().add();
+        let _answer = connection.connect_info().unread.add();
         let error = connection.read(&mut [0; 64]).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }

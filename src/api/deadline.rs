@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 use tokio::time::{Sleep, sleep};
-use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http;
+use tonic::{Request, Status};
 
 use super::errors::Failure;
 use crate::runtime::Refusal;
@@ -94,6 +94,22 @@ pub(super) fn patience(header: Option<&str>) -> Duration {
     match header.and_then(parse) {
         Some(timeout) => (timeout - margin(timeout)).min(LONGEST),
         None => DEFAULT,
+    }
+}
+
+/// How long a call may wait for its answer yet.
+pub(super) fn patience_of<T>(request: &Request<T>) -> Duration {
+    let header = request.metadata().get(HEADER);
+    let since = request.extensions().get::<Arrived>().map_or(Duration::ZERO, |at| at.elapsed());
+    patience(header.and_then(|value| value.to_str().ok())).saturating_sub(since)
+}
+
+/// What a call is refused with that may not wait at all.
+pub(super) fn no_time() -> Refusal {
+    Refusal::DeadlineExceeded {
+        sent: false,
+        waited: Duration::ZERO,
+        waiting_for: "nothing, since the call came with no time left".to_owned(),
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, FieldViolation, StatusExt as _};
 
+use super::denial::Denial;
 use super::request::Violation;
 use crate::queue::{Rejection, RequestName};
 use crate::runtime::{Refusal, Unavailable};
@@ -37,6 +38,8 @@ pub(super) enum Unread {
 pub(super) enum Failure {
     /// The request could not be read. Nothing was executed.
     Unread(Unread),
+    /// The caller is unknown, or lacks a right. Nothing was executed.
+    Denied(Denial),
     /// The request breaks the rules; there is at least one violation. Nothing was executed.
     Invalid(Vec<Violation>),
     /// The operation has this place in the order, and changed nothing there.
@@ -110,6 +113,7 @@ fn row(failure: Failure) -> Row {
             message: "this server has no such service or method".to_owned(),
             metadata: vec![outcome(false)],
         },
+        Failure::Denied(denial) => denied(denial),
         Failure::Invalid(violations) => Row {
             code: Code::InvalidArgument,
             reason: violations.first().map_or("INVALID", reason_of),
@@ -186,6 +190,17 @@ fn row(failure: Failure) -> Row {
             metadata: vec![outcome(false)],
         },
     }
+}
+
+fn denied(denial: Denial) -> Row {
+    let (reason, message) = (denial.reason(), denial.to_string());
+    let mut metadata = vec![outcome(false)];
+    let Denial::RightMissing { caller, missing } = denial else {
+        return Row { code: Code::Unauthenticated, reason, message, metadata };
+    };
+    let right = missing.right.name().to_owned();
+    metadata.extend([("caller", caller), ("right", right), ("queue", missing.queue)]);
+    Row { code: Code::PermissionDenied, reason, message, metadata }
 }
 
 fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
@@ -292,6 +307,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::callers::{Missing, Right};
     use crate::types::ReplicaId;
 
     /// A status as a client sees it: code, reason, sorted metadata, message.
@@ -324,6 +340,38 @@ mod tests {
             })
         };
         vec![
+            (
+                Failure::Denied(Denial::TlsRequired { had_token: false }),
+                (Code::Unauthenticated, "TLS_REQUIRED", "outcome=not_executed"),
+                "this replica requires TLS: give the client its CA (--tls-ca)",
+            ),
+            (
+                Failure::Denied(Denial::CredentialsMissing { advice: "send a token" }),
+                (Code::Unauthenticated, "CREDENTIALS_MISSING", "outcome=not_executed"),
+                "the caller is unknown: send a token",
+            ),
+            (
+                Failure::Denied(Denial::TokenUnknown { hash: "9f86d081".to_owned() }),
+                (Code::Unauthenticated, "TOKEN_INVALID", "outcome=not_executed"),
+                "this replica's callers file does not have the token sha256:9f86d081…",
+            ),
+            (
+                Failure::Denied(Denial::CertificateInvalid { why: "it is revoked" }),
+                (Code::Unauthenticated, "CERTIFICATE_INVALID", "outcome=not_executed"),
+                "the caller's certificate is refused: it is revoked",
+            ),
+            (
+                Failure::Denied(Denial::RightMissing {
+                    caller: "billing".to_owned(),
+                    missing: Missing::on("invoices", Right::Work),
+                }),
+                (
+                    Code::PermissionDenied,
+                    "RIGHT_MISSING",
+                    "caller=billing outcome=not_executed queue=invoices right=work",
+                ),
+                "caller billing lacks the right work on queue invoices",
+            ),
             (
                 Failure::Unread(Unread::TooLarge { limit: 4_096 }),
                 (Code::InvalidArgument, "REQUEST_TOO_LARGE", "limit=4096 outcome=not_executed"),

@@ -4,6 +4,7 @@ mod admin;
 mod admission;
 #[cfg(test)]
 mod any_request;
+mod audit;
 mod backup;
 #[cfg(test)]
 mod by_hand;
@@ -11,11 +12,17 @@ mod calls;
 mod compression;
 mod connections;
 mod deadline;
+mod denial;
 mod errors;
+mod executor;
+mod gate;
 mod health;
+mod identify;
+mod origin;
 mod queues;
 mod reflection;
 mod request;
+mod security;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -35,6 +42,9 @@ use crate::proto::queues_server::QueuesServer;
 use crate::runtime::{Backups, Durability, Handle};
 
 pub(crate) use calls::CallStats;
+pub(crate) use gate::{Gate, Purpose};
+pub(crate) use origin::Origin;
+pub(crate) use security::Security;
 
 /// The largest request, in bytes. The largest that makes sense has less than 200.
 const MAX_REQUEST: usize = 4 << 10;
@@ -74,12 +84,16 @@ pub(crate) async fn serve(
     replica: Handle,
     backups: Backups,
     durability: Durability,
+    security: Security,
     stop: impl Future<Output = ()>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let health = HealthServer::new(health::Health::new(replica.readiness()));
-    let admin = FtQueueAdminServer::new(admin::Admin::new(replica.clone(), backups, durability));
-    let queues = QueuesServer::new(queues::QueuesService::new(replica.clone()));
-    let queue = FtQueueServer::new(service::Service::new(replica));
+    let gate = security.gate.clone();
+    let admin = admin::Admin::new(replica.clone(), backups, durability, security);
+    let admin = FtQueueAdminServer::new(admin);
+    let executor = || executor::Executor::new(replica.clone(), gate.clone());
+    let queues = QueuesServer::new(queues::QueuesService::new(executor()));
+    let queue = FtQueueServer::new(service::Service::new(executor()));
     Server::builder()
         .max_concurrent_streams(MAX_STREAMS)
         .initial_stream_window_size(WINDOWS.0)
@@ -90,6 +104,7 @@ pub(crate) async fn serve(
         .http2_keepalive_interval(Some(KEEPALIVE.0))
         .http2_keepalive_timeout(Some(KEEPALIVE.1))
         .layer(calls)
+        .layer(identify::Identify(gate.clone()))
         .layer(admission::Admission::new(MAX_CALLS, MAX_OPEN_STREAMS))
         .layer(MapRequestLayer::new(deadline::begin))
         .layer(MapRequestLayer::new(compression::look_at_messages))
@@ -100,7 +115,7 @@ pub(crate) async fn serve(
         .add_service(admin.max_decoding_message_size(MAX_REQUEST))
         .add_service(health.max_decoding_message_size(MAX_REQUEST))
         .add_service(reflection::service()?.max_decoding_message_size(MAX_REQUEST))
-        .serve_with_incoming_shutdown(connections::accept(listener), stop)
+        .serve_with_incoming_shutdown(connections::accept(listener, gate), stop)
         .await?;
     Ok(())
 }

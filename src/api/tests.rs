@@ -15,6 +15,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 use tonic_types::StatusExt as _;
 
+use super::executor::Executor;
 use super::service::Service;
 use crate::proto::ft_queue_admin_client::FtQueueAdminClient;
 use crate::proto::ft_queue_client::FtQueueClient;
@@ -56,7 +57,17 @@ impl Edge {
         let served = tokio::spawn(async move {
             let stop = async move { drop(stopping.wait_for(|stop| *stop).await) };
             let calls = super::CallStats::new();
-            super::serve(listener, calls, handle, backups, Durability::Fsync, stop).await.unwrap();
+            super::serve(
+                listener,
+                calls,
+                handle,
+                backups,
+                Durability::Fsync,
+                Default::default(),
+                stop,
+            )
+            .await
+            .unwrap();
         });
         Self { address, submissions, readiness, stop, served, _data: data }
     }
@@ -96,7 +107,7 @@ async fn refuse_at_the_deadline(mut submissions: mpsc::Receiver<Submission>) {
                 waited: patience,
                 waiting_for: "a majority".to_owned(),
             };
-            answer.send(Err(refusal)).ok();
+            answer.send(Err(refusal.into())).ok();
         });
     }
 }
@@ -122,7 +133,10 @@ async fn a_deadline_is_answered_before_the_caller_gives_up() {
 async fn a_call_without_time_is_not_executed() {
     let (submit, mut submissions) = mpsc::channel(ROOM);
     let (_readiness, watched) = watch::channel(Readiness::Ready);
-    let service = Service::new(Handle::new(submit, mpsc::channel(1).0, watched));
+    let service = Service::new(Executor::new(
+        Handle::new(submit, mpsc::channel(1).0, watched),
+        Default::default(),
+    ));
     let status = service.q_size(size(Some(Duration::ZERO))).await.unwrap_err();
     assert_eq!(status.code(), Code::DeadlineExceeded);
     let expected = ("DEADLINE_EXCEEDED".to_owned(), "not_executed".to_owned());
@@ -308,7 +322,7 @@ async fn a_replica_that_refuses_the_read_makes_no_backup() {
     let mut client = FtQueueAdminClient::new(edge.channel().await);
     let asked = tokio::spawn(async move { client.backup(BackupRequest {}).await });
     let read = timeout(LONG, edge.submissions.recv()).await.unwrap().unwrap();
-    read.answer.send(Err(Refusal::StorageFull)).unwrap();
+    read.answer.send(Err(Refusal::StorageFull.into())).unwrap();
     let status = timeout(LONG, asked).await.unwrap().unwrap().unwrap_err();
     assert_eq!(status.code(), Code::ResourceExhausted);
     assert_eq!(reason_and_outcome(&status).0, "STORAGE_FULL");

@@ -1,108 +1,93 @@
 //! The secret that the replicas of a cluster share.
 
-use std::fs::File;
-use std::io::Read as _;
-use std::path::Path;
+use ring::hmac;
+
+use crate::text::{hex, unhex};
+use crate::wire::{ClusterId, ClusterKey};
 
 /// The environment variable that may hold it. Not a flag: flags are seen by all users of a machine.
 pub(crate) const VARIABLE: &str = "FTQUEUE_CLUSTER_KEY";
 /// The bytes of a secret.
 const BYTES: usize = 32;
-/// What is known to all is no secret: it makes sealed datagrams checked for damage, and nothing more.
-const DEVELOPMENT: [u8; BYTES] = *b"ftqueue's well-known development";
+/// All secrets have one key id, because replicas of earlier versions accept no other.
+const KEY_ID: u8 = 0;
 
-/// The cluster's secret.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Secret {
-    /// One that the operator made.
-    Own([u8; BYTES]),
-    /// The well-known one.
-    Development,
-}
+/// The secret that seals, and a second one that only opens, while one replaces the other.
+#[derive(PartialEq, Eq)]
+pub(super) struct Secrets([u8; BYTES], Option<[u8; BYTES]>);
 
-impl Secret {
-    /// Takes the secret from the file or the variable's value, whichever is given.
+impl Secrets {
+    /// What is known to all is no secret: it makes sealed datagrams checked for damage, and nothing more.
+    pub(super) const WELL_KNOWN: Self = Self(*b"ftqueue's well-known development", None);
+
+    /// Reads one or two lines of 64 hexadecimal digits.
     ///
     /// # Errors
-    /// When both are given, the file cannot be read, or it is not 64 hexadecimal digits. No message shows them.
-    pub(crate) fn find(file: Option<&Path>, value: Option<String>) -> Result<Self, String> {
-        let (text, source) = match (file, value) {
-            (Some(_), Some(_)) => {
-                return Err(format!("--cluster-key-file and {VARIABLE} exclude each other"));
-            }
-            (Some(path), None) => (read(path)?, path.display().to_string()),
-            (None, Some(value)) => (value, VARIABLE.to_owned()),
-            (None, None) => return Ok(Self::Development),
-        };
+    /// Names the `source`, and never shows the text.
+    pub(super) fn parse(text: &[u8], source: &str) -> Result<Self, String> {
+        let text = String::from_utf8_lossy(text);
         // Some editors begin a file with a byte order mark.
-        let bytes = parse(text.trim_start_matches('\u{feff}').trim())
-            .ok_or_else(|| format!("{source} does not hold {} hexadecimal digits", 2 * BYTES))?;
-        Ok(Self::Own(bytes))
-    }
-
-    /// Its bytes.
-    pub(crate) fn bytes(&self) -> &[u8] {
-        match self {
-            Self::Own(bytes) => bytes,
-            Self::Development => &DEVELOPMENT,
+        let lines = text.split(|char: char| char.is_whitespace() || char == '\u{feff}');
+        let secrets = lines.filter(|line| !line.is_empty()).map(|line| unhex(line.as_bytes()));
+        match secrets.collect::<Option<Vec<_>>>().unwrap_or_default()[..] {
+            [] => Err(format!("{source} does not hold {} hexadecimal digits", 2 * BYTES)),
+            [first] => Ok(Self(first, None)),
+            [first, second] => Ok(Self(first, Some(second))),
+            _ => Err(format!("{source} holds more than two keys")),
         }
     }
-}
 
-fn read(path: &Path) -> Result<String, String> {
-    let mut text = String::new();
-    // Bounded: the path may lead anywhere.
-    File::open(path)
-        .and_then(|file| file.take(1_024).read_to_string(&mut text))
-        .map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
-    Ok(text)
-}
+    /// What seals and opens the datagrams of a cluster.
+    pub(super) fn key(&self, cluster: ClusterId) -> ClusterKey {
+        let key = ClusterKey::new(KEY_ID, &self.0, cluster);
+        match &self.1 {
+            Some(second) => key.also_opening(second),
+            None => key,
+        }
+    }
 
-fn parse(hex: &str) -> Option<[u8; BYTES]> {
-    let mut bytes = [0; BYTES];
-    if hex.len() != 2 * BYTES || !hex.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return None;
+    /// 8 digits for each secret, by which an operator sees whether all replicas have it.
+    pub(super) fn fingerprints(&self) -> Vec<String> {
+        let fingerprint = |secret: [u8; BYTES]| {
+            let key = hmac::Key::new(hmac::HMAC_SHA256, &secret);
+            hex(&hmac::sign(&key, b"ftqueue fingerprint").as_ref()[..4])
+        };
+        [self.0].into_iter().chain(self.1).map(fingerprint).collect()
     }
-    for (byte, digits) in bytes.iter_mut().zip(hex.as_bytes().chunks_exact(2)) {
-        *byte = u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?;
-    }
-    Some(bytes)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_tools::Random;
 
     const HEX: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191A1B1C1D1E1F";
 
-    fn found(file: Option<&Path>, value: Option<&str>) -> Result<Vec<u8>, String> {
-        Secret::find(file, value.map(str::to_owned)).map(|secret| secret.bytes().to_owned())
+    fn parse(text: &str) -> Result<Secrets, String> {
+        Secrets::parse(text.as_bytes(), "it")
     }
 
     #[test]
-    fn a_secret_comes_from_the_variable_or_the_file() {
-        let expected: Vec<u8> = (0..32).collect();
-        assert_eq!(found(None, Some(HEX)).unwrap(), expected);
-        let file = tempfile::NamedTempFile::new().unwrap();
-        for text in [format!("{HEX}\n"), format!("\u{feff}{HEX}\r\n\r\n")] {
-            std::fs::write(file.path(), text).unwrap();
-            assert_eq!(found(Some(file.path()), None).unwrap(), expected);
+    fn one_or_two_secrets_are_read_as_people_save_them() {
+        let first = std::array::from_fn(|place| u8::try_from(place).unwrap());
+        let mut random = Random::new(1);
+        for _ in 0..500 {
+            let second: [u8; BYTES] = random.bytes(BYTES).try_into().unwrap();
+            let mut gap = || ["\n", "\r\n", " \r\n\r\n", "\n\u{feff}"][random.index(4)];
+            assert!(parse(&format!("\u{feff}{HEX}{}", gap())) == Ok(Secrets(first, None)));
+            let two = format!("{HEX}{}{}", gap(), hex(&second));
+            assert!(parse(&two) == Ok(Secrets(first, Some(second))));
+            assert!(parse(&two[..two.len() - 1 - random.index(63)]).is_err());
         }
-        assert!(found(Some(file.path()), Some(HEX)).unwrap_err().contains("exclude each other"));
     }
 
     #[test]
     fn a_bad_secret_is_refused_and_not_shown() {
-        let long = format!("{HEX}00");
-        for bad in ["", "abc", &HEX[1..], &long, &HEX.replace('0', "g"), &HEX.replace("00", "é")] {
-            let error = found(None, Some(bad)).unwrap_err();
-            assert_eq!(error, "FTQUEUE_CLUSTER_KEY does not hold 64 hexadecimal digits");
+        let (long, signed) = (format!("{HEX}00"), HEX.replace("00", "+0"));
+        for bad in ["", &HEX[1..], &long, &signed, &HEX.replace('0', "g"), &HEX.replace("00", "é")]
+        {
+            assert_eq!(parse(bad).err().unwrap(), "it does not hold 64 hexadecimal digits");
         }
-        assert!(found(Some(Path::new("/nowhere/key")), None).unwrap_err().contains("/nowhere/key"));
-    }
-
-    #[test]
-    fn without_one_the_development_key_is_taken() {
-        assert!(Secret::find(None, None).unwrap() == Secret::Development);
+        assert_eq!(parse(&[HEX; 3].join("\n")).err().unwrap(), "it holds more than two keys");
     }
 }

@@ -1,6 +1,5 @@
 //! `ftqueue serve`: one replica.
 
-use std::ffi::OsString;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -17,23 +16,21 @@ use tracing::{debug, info, warn};
 use super::exit::Exit;
 use super::logs;
 use super::members::Members;
-use super::secret::{self, Secret};
-use super::settings;
+use super::serve_security::{Keys, SecurityArguments};
 use super::signals::Signals;
 use super::stdin;
-use crate::api;
+use crate::api::{self, Security};
 use crate::config::Config;
 use crate::metrics;
 use crate::runtime;
 use crate::runtime::{Address, Backups, DRAIN_TIME, Durability, NotStarted, Start};
 use crate::storage::{self, DataDirectory, Owner, SEGMENT_LENGTH};
 use crate::types::{Incarnation, ReplicaId};
+use crate::watched::{Watcher, Watching};
 use crate::wire::{ClusterId, ClusterKey, MAX_DATAGRAM, MIN_MAX_DATAGRAM};
 
 /// How long connections may take to close once all calls are answered.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
-/// The key id of the only key that a cluster has so far.
-const KEY_ID: u8 = 0;
 /// The longest name of a cluster, in bytes.
 const MAX_NAME: usize = 64;
 
@@ -61,14 +58,18 @@ The cluster's key:
   in the file that --cluster-key-file names or in the environment variable
   FTQUEUE_CLUSTER_KEY. Make one with: openssl rand -hex 32
   Without one a well-known key is used: datagrams are then checked for damage,
-  but anyone can forge them.
+  but anyone can forge them. While the key is replaced, the file has two lines.
+
+TLS and callers:
+  `ftqueue certs DIR` writes all files that a secured cluster needs: see
+  docs/security.md.
 
 Exit codes (docs/deploy.md says what to do):
   0        stopped by SIGTERM or Ctrl-C
   1        failed while running; or another process was started with this id, or
            the clock or disk was set back; or the log has calls that this version
            does not know
-  2        invalid arguments
+  2        invalid arguments, certificates, callers or key
   3        cannot start: an address is in use, or the data directory is locked, or
            belongs to another replica, cluster or version
   4        a write or sync of the disk failed, or the disk is full at a start
@@ -127,10 +128,6 @@ pub(crate) struct ServeArguments {
     #[arg(value_parser = cluster_name)]
     cluster_name: String,
 
-    /// The file with the cluster's key
-    #[arg(long, env = "FTQUEUE_CLUSTER_KEY_FILE", value_name = "FILE")]
-    cluster_key_file: Option<PathBuf>,
-
     /// What is logged, to standard error: off, error, warn, info, debug, trace, or by module: info,ftqueue=debug
     #[arg(long, env = "FTQUEUE_LOG", value_name = "FILTER", default_value = "info")]
     #[arg(value_parser = logs::filter)]
@@ -139,6 +136,9 @@ pub(crate) struct ServeArguments {
     /// Stop when standard input ends: whoever started this replica is gone
     #[arg(long, hide = true)]
     stop_with_stdin: bool,
+
+    #[command(flatten)]
+    security: SecurityArguments,
 }
 
 /// Why the replica did not run, or did not end well.
@@ -193,15 +193,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let mut config =
         Config::new(ReplicaId(arguments.id), addresses.len()).map_err(Failure::Usage)?;
     config.max_datagram = arguments.max_datagram;
-    let secret = Secret::find(arguments.cluster_key_file.as_deref(), key_variable()?)
-        .map_err(Failure::Usage)?;
     logs::begin(&arguments.log).map_err(Failure::Start)?;
     warnings.iter().for_each(|warning| warn!("{warning}"));
-    if secret == Secret::Development {
-        warn!(
-            "no cluster key is set: anyone who can reach this replica's UDP port can forge datagrams; see --cluster-key-file"
-        );
-    }
+    let cluster = ClusterId::from_name(&arguments.cluster_name);
+    let (security, key) = secure(&arguments.security, cluster)?;
 
     let tokio = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -209,7 +204,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         .map_err(|error| Failure::Start(format!("no runtime: {error}")))?;
     let result = tokio.block_on(async {
         let hangups = signal(SignalKind::hangup()).map_err(no_signals)?;
-        tokio::spawn(log_hangups(hangups));
+        tokio::spawn(read_at_hangups(hangups, security.files.clone()));
         let sockets = Sockets {
             grpc: bind("gRPC", &arguments.listen).await?,
             metrics: match &arguments.metrics {
@@ -236,7 +231,6 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             })?;
         }
         let incarnation = directory.begin_life(&owner, last, unix_milliseconds())?;
-        let cluster = ClusterId::from_name(&owner.cluster);
         let start = Start {
             config,
             incarnation,
@@ -245,13 +239,14 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             owner: owner.hash(),
             durability: arguments.durability,
             segment_length: arguments.segment_length,
-            key: ClusterKey::new(KEY_ID, secret.bytes(), cluster),
+            key: key.borrow().clone(),
             addresses,
             listen: arguments.ring_listen,
             seed: seed()?,
         };
         let backups = Backups::new(&arguments.data, owner.cluster.clone(), owner.replica);
-        let ended = run_until_told(start, sockets, backups, arguments.stop_with_stdin).await;
+        let ended =
+            run_until_told(start, sockets, backups, security, key, arguments.stop_with_stdin).await;
         if let Err(Failure::Outlived(life)) = &ended {
             // The next start is after that one.
             directory.begin_life(&owner, *life, unix_milliseconds())?;
@@ -263,14 +258,34 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     result
 }
 
+/// Reads certificates, callers and the cluster key, and begins to watch their files.
+fn secure(
+    arguments: &SecurityArguments,
+    cluster: ClusterId,
+) -> Result<(Security, watch::Receiver<ClusterKey>), Failure> {
+    let mut files = Watcher::default();
+    let Keys { key, fingerprints } = arguments.keys(cluster, &mut files).map_err(Failure::Usage)?;
+    let gate = arguments.gate(&mut files).map_err(Failure::Usage)?.into();
+    if fingerprints.is_none() {
+        warn!("{}", Security::NO_KEY);
+    }
+    let files = files.start().map_err(|error| Failure::Start(format!("no thread: {error}")))?;
+    Ok((Security { gate, files, keys: fingerprints, ..Security::default() }, key))
+}
+
 fn no_signals(error: io::Error) -> Failure {
     Failure::Start(format!("no signals: {error}"))
 }
 
 /// SIGHUP tells a server to read its files again. It also comes when a terminal is closed, and must not end a replica.
-async fn log_hangups(mut hangups: Signal) {
+async fn read_at_hangups(mut hangups: Signal, files: Option<Watching>) {
     while hangups.recv().await.is_some() {
-        info!("SIGHUP received: there are no files to read again");
+        if let Some(files) = &files {
+            info!("SIGHUP received: reading the files again");
+            files.read_now();
+        } else {
+            info!("SIGHUP received: there are no files to read again");
+        }
     }
 }
 
@@ -288,6 +303,11 @@ struct Socket {
 }
 
 impl Socket {
+    /// Whether other machines may be able to connect.
+    fn is_exposed(&self) -> bool {
+        !self.bound.local_addr().is_ok_and(|local| local.ip().to_canonical().is_loopback())
+    }
+
     /// The address as it is, with the port that the system chose if it was left to it.
     fn local(&self) -> String {
         self.bound.local_addr().map_or_else(|_| self.address.to_string(), |local| local.to_string())
@@ -299,6 +319,8 @@ async fn run_until_told(
     start: Start,
     sockets: Sockets,
     backups: Backups,
+    mut security: Security,
+    key: watch::Receiver<ClusterKey>,
     stop_with_stdin: bool,
 ) -> Result<(), Failure> {
     let mut signals = Signals::new().map_err(no_signals)?;
@@ -323,14 +345,25 @@ async fn run_until_told(
         Err(NotStarted::Other(why)) => return Err(Failure::Start(why)),
         Err(NotStarted::Storage(error)) => return Err(error.into()),
     };
+    security.ring_exposed = !event_loop.address().to_canonical().is_loopback();
+    security.ports_exposed = sockets.metrics.iter().chain([&sockets.grpc]).any(Socket::is_exposed);
+    security.open_doors().for_each(|warning| warn!("{warning}"));
+    tokio::spawn(handle.clone().follow(key));
     let grpc = listen(sockets.grpc)?;
     let metrics = sockets.metrics.map(listen).transpose()?;
     let mut ring = tokio::spawn(event_loop.run());
     let calls = api::CallStats::new();
     if let Some(listener) = metrics {
-        tokio::spawn(metrics::serve(listener, handle.clone(), calls.clone(), durability));
+        tokio::spawn(metrics::serve(
+            listener,
+            handle.clone(),
+            calls.clone(),
+            durability,
+            security.clone(),
+        ));
     }
-    let api = api::serve(grpc, calls, handle, backups, durability, told_to_stop(stopping));
+    let api =
+        api::serve(grpc, calls, handle, backups, durability, security, told_to_stop(stopping));
     let mut api = tokio::spawn(api);
 
     tokio::select! {
@@ -450,11 +483,6 @@ fn cannot_serve(what: &str, address: &Address, error: &io::Error) -> Failure {
 /// From now on those who connect are heard. Somebody else may have begun that on the same address meanwhile.
 fn listen(Socket { what, address, bound }: Socket) -> Result<TcpListener, Failure> {
     bound.listen(BACKLOG).map_err(|error| cannot_serve(what, &address, &error))
-}
-
-fn key_variable() -> Result<Option<String>, Failure> {
-    let not_text = |_| Failure::Usage(format!("{} is not text", secret::VARIABLE));
-    settings::variable(secret::VARIABLE).map(OsString::into_string).transpose().map_err(not_text)
 }
 
 fn datagram_size(text: &str) -> Result<usize, String> {

@@ -9,8 +9,9 @@ use prometheus_client::registry::Registry;
 
 use super::format::Format;
 use super::queues::{of_events, of_queues, whole};
+use super::security::of_security;
 use super::writer::{Families, Histogram};
-use crate::api::CallStats;
+use crate::api::{CallStats, Security};
 use crate::runtime::{
     Counters, Durability, PeerReport, QueueStats, Readiness, Report, RingCounters,
 };
@@ -22,6 +23,7 @@ pub(super) struct Scrape {
     pub(super) durability: Durability,
     pub(super) queues: QueueStats,
     pub(super) calls: CallStats,
+    pub(super) security: Security,
     pub(super) now: SystemTime,
 }
 
@@ -50,6 +52,7 @@ impl Collector for Scrape {
         of_queues(&self.queues, self.now, &mut families)?;
         of_events(&self.report.item_events, &mut families)?;
         self.of_calls(&mut families)?;
+        of_security(&self.security, &mut families)?;
         self.of_progress(&mut families)?;
         self.of_peers(&mut families)?;
         for ((name, count), help) in self.report.counters.each().zip(RingCounters::meanings()) {

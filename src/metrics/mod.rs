@@ -3,6 +3,7 @@
 mod families;
 mod format;
 mod queues;
+mod security;
 mod server;
 mod writer;
 

@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::writer::Families;
 use crate::runtime::{ItemEvents, QueueLength, QueueStats};
+use crate::text::shown;
 
 /// Where items stand, in the order in which they are counted.
 const STATES: [&str; 4] = ["ready", "leased", "delayed", "dead"];
@@ -101,7 +102,7 @@ fn age(pushed_at: u64, now: SystemTime) -> Duration {
 /// cursor, colour, hide or reorder text is escaped, as `ftqueue queues` does it. A backslash becomes two, so no two queues have
 /// one label, which Prometheus would refuse with the whole page.
 fn label(name: &str) -> String {
-    name.escape_debug().to_string().replace("\\\"", "\"").replace("\\'", "'")
+    shown(name)
 }
 
 /// A count as gauges take it.

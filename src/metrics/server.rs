@@ -1,12 +1,13 @@
 //! The page that is scraped, over HTTP: one request a connection, few connections, and none for long.
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue};
+use hyper::header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
@@ -18,8 +19,10 @@ use tracing::{debug, warn};
 
 use super::families::Scrape;
 use super::format::Format;
-use crate::api::CallStats;
+use crate::api::{CallStats, Origin, Purpose, Security};
+use crate::callers::Right;
 use crate::runtime::{Durability, Handle, QueueStats, Refusal};
+use crate::tls::Protocol;
 
 /// Where the page is.
 const PATH: &str = "/metrics";
@@ -42,6 +45,7 @@ struct Source {
     replica: Handle,
     calls: CallStats,
     durability: Durability,
+    security: Security,
     /// What the queues had when they were looked at last.
     queues: Mutex<Option<Look>>,
 }
@@ -70,7 +74,8 @@ impl Source {
         let queues = self.queues().await?;
         let (report, counters) = self.replica.report_and_counters().await?;
         let (durability, calls, now) = (self.durability, self.calls.clone(), SystemTime::now());
-        Ok(Scrape { report, counters, durability, queues, calls, now })
+        let security = self.security.clone();
+        Ok(Scrape { report, counters, durability, queues, calls, security, now })
     }
 }
 
@@ -80,12 +85,14 @@ pub(crate) async fn serve(
     replica: Handle,
     calls: CallStats,
     durability: Durability,
+    security: Security,
 ) {
-    let source = Arc::new(Source { replica, calls, durability, queues: Mutex::new(None) });
+    let source =
+        Arc::new(Source { replica, calls, durability, security, queues: Mutex::new(None) });
     let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
+        let (stream, peer) = match listener.accept().await {
+            Ok(accepted) => accepted,
             Err(error) => {
                 warn!(%error, "cannot accept a connection for metrics: is the limit on open files reached?");
                 sleep(ACCEPT_PAUSE).await;
@@ -97,7 +104,7 @@ pub(crate) async fn serve(
         };
         let source = Arc::clone(&source);
         tokio::spawn(async move {
-            if timeout(PATIENCE, talk(stream, &source)).await.is_err() {
+            if timeout(PATIENCE, talk(stream, peer, &source)).await.is_err() {
                 debug!("a connection for metrics took too long");
             }
             drop(place);
@@ -105,9 +112,14 @@ pub(crate) async fn serve(
     }
 }
 
-async fn talk(stream: TcpStream, source: &Source) {
+async fn talk(stream: TcpStream, peer: SocketAddr, source: &Source) {
+    let stream = match source.security.gate.accept(stream, Protocol::Metrics).await {
+        Ok(stream) => stream,
+        Err(error) => return debug!(%peer, %error, "a handshake for metrics failed"),
+    };
+    let origin = &Origin::of(&stream, peer);
     let answer = |request: Request<hyper::body::Incoming>| async move {
-        Ok::<_, Infallible>(answer(&request, source).await)
+        Ok::<_, Infallible>(answer(&request, origin, source).await)
     };
     let served = http1::Builder::new()
         .keep_alive(false)
@@ -121,13 +133,25 @@ async fn talk(stream: TcpStream, source: &Source) {
     }
 }
 
-async fn answer<B>(request: &Request<B>, source: &Source) -> Response<Full<Bytes>> {
+async fn answer<B>(
+    request: &Request<B>,
+    origin: &Origin,
+    source: &Source,
+) -> Response<Full<Bytes>> {
     if request.uri().path() != PATH {
         return said(StatusCode::NOT_FOUND, format!("metrics are at {PATH}\n"));
     }
     if request.method() != Method::GET && request.method() != Method::HEAD {
         let mut refusal = said(StatusCode::METHOD_NOT_ALLOWED, format!("use {METHODS}\n"));
         refusal.headers_mut().insert(ALLOW, HeaderValue::from_static(METHODS));
+        return refusal;
+    }
+    let purpose = Purpose::AllQueues(Right::Read);
+    if let Err(denial) = source.security.gate.admit(origin, request.headers(), "metrics", purpose) {
+        let is_known = denial.caller().is_some();
+        let status = if is_known { StatusCode::FORBIDDEN } else { StatusCode::UNAUTHORIZED };
+        let mut refusal = said(status, format!("{}: {denial}\n", denial.reason()));
+        refusal.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         return refusal;
     }
     let scrape = match source.scrape().await {

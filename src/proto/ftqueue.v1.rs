@@ -235,6 +235,31 @@ pub struct StatusResponse {
     /// (two replicas have one id). Empty if it dropped none.
     #[prost(string, tag = "19")]
     pub rejects: ::prost::alloc::string::String,
+    /// How it is protected. Replicas without support for TLS do not set it.
+    #[prost(message, optional, tag = "20")]
+    pub security: ::core::option::Option<Security>,
+}
+/// How a replica is protected.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Security {
+    /// Whether callers use TLS: `off`, `optional` or `required`.
+    #[prost(string, tag = "1")]
+    pub tls: ::prost::alloc::string::String,
+    /// When its certificate expires, in seconds since 1970; 0 without TLS.
+    #[prost(uint64, tag = "2")]
+    pub certificate_expires: u64,
+    /// The first 16 hexadecimal digits of the SHA-256 of the callers file in force; empty without one.
+    #[prost(string, tag = "3")]
+    pub callers_hash: ::prost::alloc::string::String,
+    /// A fingerprint of each cluster key; the first key seals. Empty for the well-known key.
+    #[prost(string, repeated, tag = "4")]
+    pub cluster_keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// What is left open or expires soon, for people.
+    #[prost(string, repeated, tag = "5")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Why changes of its certificates, callers or cluster key are not in force, for people.
+    #[prost(string, repeated, tag = "6")]
+    pub file_errors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A view: the replicas that take part.
 #[derive(Clone, PartialEq, ::prost::Message)]

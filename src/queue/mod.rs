@@ -9,6 +9,7 @@ mod items;
 mod labelled;
 mod leases;
 mod listing;
+mod lookup;
 mod name;
 mod numbers;
 mod operation;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 
 use digest::Digest;
 use items::Queue;
+pub(crate) use lookup::{Lookup, Pattern};
 pub(crate) use parts::MAX_STATE_PART;
 use requests::{Asked, Judgement, Requests};
 pub(crate) use uploads::check_of;

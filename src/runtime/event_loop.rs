@@ -13,7 +13,7 @@ use super::clock::Clock;
 use super::copies::{CopyThread, Done, Job};
 use super::counters::Counters;
 use super::disk_thread::DiskThread;
-use super::handle::{Query, Submission, Wait, WaitsSince};
+use super::handle::{Query, Stopped, Submission, Wait, WaitsSince};
 use super::links::{Links, NotSent};
 use super::peers::Peers;
 use super::service_log::ServiceLog;
@@ -21,7 +21,7 @@ use super::socket::{Received, RingSocket};
 use super::timer::Timer;
 use crate::entry::Record;
 use crate::queue::Executed;
-use crate::replica::{CallId, Effect, Event, Readiness, Reason, Refusal, Replica, Unreadable};
+use crate::replica::{CallId, Effect, Event, Readiness, Reason, Replica, Unreadable};
 use crate::types::{Incarnation, Instant, ReplicaId};
 
 /// How many datagrams are taken in one turn at most. Enough for one turn to answer many, few enough that callers'
@@ -35,7 +35,7 @@ pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
 const LEAVE_TIME: Duration = Duration::from_secs(2);
 
 /// Where a call's answer goes.
-type Answered = oneshot::Sender<Result<Executed, Refusal>>;
+type Answered = oneshot::Sender<Result<Executed, Stopped>>;
 
 /// All that the task owns.
 pub(crate) struct EventLoop {
@@ -123,6 +123,11 @@ pub(super) struct Calls {
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl EventLoop {
+    /// The address at which the ring listens.
+    pub(crate) fn address(&self) -> IpAddr {
+        self.socket.local().ip()
+    }
+
     /// Runs until the stop was asked for, the calls that waited then are answered or given up, and the replica has left
     /// its view, or cannot.
     ///
@@ -292,6 +297,7 @@ impl EventLoop {
                 let is_all = self.replica.look_at_queues(&mut stats);
                 answer.send((stats, is_all)).ok();
             }
+            Some(Query::Rekey(key)) => self.replica.rekey(&key),
             None => {}
         }
     }
@@ -327,10 +333,16 @@ impl EventLoop {
     }
 
     fn take_call(&mut self, now: Instant, submission: Submission) {
-        let Submission { operation, patience, wait, answer } = submission;
+        let Submission { operation, patience, wait, screen, answer } = submission;
         if answer.is_closed() {
             // Its caller is gone: nothing of it was multicast, and nothing will be.
             self.counters.answers_unheard += 1;
+            return;
+        }
+        if let Some(screen) = screen
+            && let Err(held) = screen.check(&operation.command, self.replica.queues())
+        {
+            answer.send(Err(Stopped::Held(Box::new((operation, held))))).ok();
             return;
         }
         self.counters.calls += 1;
@@ -402,7 +414,7 @@ impl EventLoop {
                     if let (Ok(executed), Some(sent)) = (&mut result, sent) {
                         executed.shorten_times(self.clock.now().since(sent));
                     }
-                    if let Err(result) = self.calls.answer(call, result) {
+                    if let Err(result) = self.calls.answer(call, result.map_err(Stopped::from)) {
                         self.counters.answers_unheard += 1;
                         unheard.extend(result.iter().flat_map(Executed::leases));
                     }
@@ -489,8 +501,8 @@ impl Calls {
     fn answer(
         &mut self,
         call: CallId,
-        result: Result<Executed, Refusal>,
-    ) -> Result<(), Result<Executed, Refusal>> {
+        result: Result<Executed, Stopped>,
+    ) -> Result<(), Result<Executed, Stopped>> {
         self.may_wait.remove(&call);
         // Whoever was seen to be gone is here no more; the replica may have answered before it was told.
         match self.waiting.remove(&call) {

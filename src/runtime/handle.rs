@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::counters::Counters;
+use crate::callers::{Held, Screen};
 use crate::queue::{Executed, Operation, QueueStats};
 use crate::replica::{Readiness, Refusal, Report, Unavailable};
+use crate::wire::ClusterKey;
 
 /// An operation on its way to the event loop.
 pub(crate) struct Submission {
@@ -17,8 +19,35 @@ pub(crate) struct Submission {
     pub patience: Duration,
     /// A receive that may wait for items.
     pub wait: Option<Wait>,
+    /// The check of its caller's rights, if that needs the state of the queues.
+    pub screen: Option<Screen>,
     /// Where the answer goes.
-    pub answer: oneshot::Sender<Result<Executed, Refusal>>,
+    pub answer: oneshot::Sender<Result<Executed, Stopped>>,
+}
+
+/// Why a submission has no result.
+#[derive(Debug)]
+pub(crate) enum Stopped {
+    /// The replica refused it.
+    Refused(Refusal),
+    /// Its screen held it back, and it was not ordered.
+    Held(Box<(Operation, Held)>),
+}
+
+impl Stopped {
+    /// The refusal of a submission without a screen.
+    pub(crate) fn unscreened(self) -> Refusal {
+        match self {
+            Self::Refused(refusal) => refusal,
+            Self::Held(_) => unreachable!("only a screen holds an operation back"),
+        }
+    }
+}
+
+impl From<Refusal> for Stopped {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
 }
 
 /// How a receive waits for items.
@@ -52,12 +81,14 @@ impl WaitsSince {
     }
 }
 
-/// Somebody wants to know something of the replica.
+/// What is asked of the replica besides operations.
 pub(crate) enum Query {
     /// How it is, and what the event loop counted.
     Report(oneshot::Sender<(Report, Counters)>),
     /// What is in some more queues; true once that were all.
     Queues(QueueStats, oneshot::Sender<(QueueStats, bool)>),
+    /// To use another cluster key.
+    Rekey(Box<ClusterKey>),
 }
 
 /// A running replica, as the API sees it. Cheap to clone.
@@ -109,6 +140,16 @@ impl Handle {
         }
     }
 
+    /// Passes each change of the cluster key on to the replica, until one of them ends.
+    pub(crate) async fn follow(self, mut key: watch::Receiver<ClusterKey>) {
+        while key.changed().await.is_ok() {
+            let rekey = Query::Rekey(Box::new(key.borrow_and_update().clone()));
+            if self.queries.send(rekey).await.is_err() {
+                return;
+            }
+        }
+    }
+
     async fn ask<T>(&self, query: impl FnOnce(oneshot::Sender<T>) -> Query) -> Result<T, Refusal> {
         let (answer, answered) = oneshot::channel();
         match self.queries.try_send(query(answer)) {
@@ -129,27 +170,29 @@ impl Handle {
         operation: Operation,
         patience: Duration,
     ) -> Result<Executed, Refusal> {
-        self.submit_and_wait(operation, patience, None).await
+        self.submit_with(operation, patience, None, None).await.map_err(Stopped::unscreened)
     }
 
-    /// The same for a receive that may wait for items.
+    /// The same for a receive that may wait for items, or an operation that must pass a screen.
     ///
     /// # Errors
-    /// As [`Self::submit`].
-    pub(crate) async fn submit_and_wait(
+    /// See [`Stopped`].
+    pub(crate) async fn submit_with(
         &self,
         operation: Operation,
         patience: Duration,
         wait: Option<Wait>,
-    ) -> Result<Executed, Refusal> {
+        screen: Option<Screen>,
+    ) -> Result<Executed, Stopped> {
         let (answer, answered) = oneshot::channel();
-        match self.submissions.try_send(Submission { operation, patience, wait, answer }) {
-            Ok(()) => answered.await.unwrap_or_else(|_| Err(shutting_down(true))),
-            Err(mpsc::error::TrySendError::Full(_)) => {
-                Err(Refusal::Overloaded { limit: self.submissions.max_capacity() })
+        let submission = Submission { operation, patience, wait, screen, answer };
+        self.submissions.try_send(submission).map_err(|error| match error {
+            mpsc::error::TrySendError::Full(_) => {
+                Refusal::Overloaded { limit: self.submissions.max_capacity() }
             }
-            Err(mpsc::error::TrySendError::Closed(_)) => Err(shutting_down(false)),
-        }
+            mpsc::error::TrySendError::Closed(_) => shutting_down(false),
+        })?;
+        answered.await.unwrap_or_else(|_| Err(shutting_down(true).into()))
     }
 
     /// Whether the replica can answer calls, and every change of that.

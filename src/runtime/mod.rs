@@ -38,7 +38,7 @@ pub(crate) use durability::Durability;
 pub(crate) use event_loop::{DRAIN_TIME, EventLoop, Failure};
 #[cfg(test)]
 pub(crate) use handle::Submission;
-pub(crate) use handle::{Handle, Wait, WaitsSince};
+pub(crate) use handle::{Handle, Stopped, Wait, WaitsSince};
 use links::Links;
 use peers::Peers;
 use service_log::ServiceLog;

@@ -3,17 +3,13 @@
 mod request;
 mod response;
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
-
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use self::request::{Check, wait_of};
 use super::MAX_RECEIVES;
 use super::errors::Failure;
-use super::service::{no_time, patience};
+use super::executor::{Call, Executor};
 use crate::proto::queues_server::Queues;
 use crate::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, DeleteQueueResponse, ListItemsRequest,
@@ -23,36 +19,14 @@ use crate::proto::{
     SetQueueRequest, SetQueueResponse,
 };
 use crate::queue::work::{Done, Work};
-use crate::queue::{Executed, Operation, Reply, RequestName};
-use crate::runtime::{Handle, Refusal, Unavailable, Wait, WaitsSince};
+use crate::queue::{Executed, Reply};
+use crate::runtime::{Refusal, Wait, WaitsSince};
 
 /// The service of one replica.
 pub(super) struct QueuesService {
-    replica: Handle,
+    executor: Executor,
     /// Places of those who wait for items: however many there are, `Push` and `Ack` have room.
     receives: Semaphore,
-    /// Whether a call was executed: from then on all replicas know these calls.
-    is_known: AtomicBool,
-}
-
-/// How long a call waits until all replicas have said that they know it. After a start they need a moment for that.
-const KNOWN_WITHIN: Duration = Duration::from_secs(1);
-/// How often it is tried meanwhile.
-const TRIED_EVERY: Duration = Duration::from_millis(50);
-
-/// How a call is made.
-struct Call {
-    /// How long its caller waits for an answer.
-    patience: Duration,
-    /// How a receive waits for items.
-    wait: Option<Wait>,
-    request: Option<RequestName>,
-}
-
-impl Call {
-    fn of<T>(request: &Request<T>) -> Self {
-        Self { patience: patience(request), wait: None, request: None }
-    }
 }
 
 /// What came of a call.
@@ -63,51 +37,20 @@ struct Answered {
 }
 
 impl QueuesService {
-    /// A service that has its operations executed by `replica`.
-    pub(super) fn new(replica: Handle) -> Self {
-        let receives = Semaphore::new(MAX_RECEIVES);
-        Self { replica, receives, is_known: AtomicBool::new(false) }
+    /// A service that has its operations executed by `executor`.
+    pub(super) fn new(executor: Executor) -> Self {
+        Self { executor, receives: Semaphore::new(MAX_RECEIVES) }
     }
 
     async fn execute(&self, call: Call, check: Check, work: Work) -> Result<Answered, Status> {
-        let Call { patience, wait, request } = call;
         check.finish().map_err(Failure::Invalid)?;
-        if patience.is_zero() {
-            return Err(Failure::Refused(no_time()).into());
-        }
-        let operation = Operation::new(work, request);
-        let executed = self.submit(operation, patience, wait).await;
-        let Executed { sequence, duplicate, result } = executed.map_err(Failure::Refused)?;
+        let executed = self.executor.execute(call, work.into()).await?;
+        let Executed { sequence, duplicate, result } = executed;
         match result {
             Ok(Reply::Done(done)) => Ok(Answered { done, sequence, duplicate }),
             Ok(reply) => panic!("a call of Queues was answered {reply:?}"),
             Err(rejection) => Err(Failure::Rejected { rejection, sequence, duplicate }.into()),
         }
-    }
-
-    async fn submit(
-        &self,
-        operation: Operation,
-        patience: Duration,
-        wait: Option<Wait>,
-    ) -> Result<Executed, Refusal> {
-        let begun = Instant::now();
-        while !self.is_known.load(Ordering::Relaxed) {
-            let left = patience.saturating_sub(begun.elapsed());
-            let answer = self.replica.submit_and_wait(operation.clone(), left, wait.clone()).await;
-            match &answer {
-                Err(Refusal::Unavailable {
-                    reason: Unavailable::UpgradeUnderWay { .. }, ..
-                }) if begun.elapsed() < KNOWN_WITHIN.min(patience) => {
-                    tokio::time::sleep(TRIED_EVERY).await;
-                }
-                _ => {
-                    self.is_known.fetch_or(answer.is_ok(), Ordering::Relaxed);
-                    return answer;
-                }
-            }
-        }
-        self.replica.submit_and_wait(operation, patience, wait).await
     }
 }
 
@@ -140,12 +83,12 @@ impl Queues for QueuesService {
         let wait = check.wait(request.get_ref().wait.as_ref());
         let (patience, most) = wait_of(&request, wait);
         let since = request.extensions().get::<WaitsSince>().cloned().unwrap_or_default();
-        let wait = Some(Wait { most, since });
+        let mut call = Call::of(&request);
+        (call.patience, call.wait) = (patience, Some(Wait { most, since }));
         let ReceiveRequest { queues, max_items, lease_duration, wait: _ } = request.into_inner();
         let queues = check.queues(queues);
         let most = check.most_items(max_items);
         let lease = check.lease(lease_duration);
-        let call = Call { patience, wait, request: None };
         let answered = self.execute(call, check, Work::Receive { queues, most, lease }).await?;
         let Answered { done: Done::Received(items), sequence, .. } = answered else {
             unanswerable(&answered.done)

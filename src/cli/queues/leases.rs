@@ -10,8 +10,8 @@ use super::json::ItemRecord;
 use super::{Caller, names, print, queue_name};
 use crate::cli::arguments::{ConnectionArguments, OutputArguments, duration, positive_duration};
 use crate::cli::exit::Exit;
-use crate::cli::text::shown;
 use crate::client::{Item, Receive, Release};
+use crate::text::shown;
 
 /// What `--timeout` is besides `--wait`.
 const TIMEOUT: &str =

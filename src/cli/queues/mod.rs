@@ -24,9 +24,9 @@ use super::arguments::{ConnectionArguments, OutputArguments};
 use super::call::{explain, still_trying};
 use super::exit::Exit;
 use super::signals::Signals;
-use super::text::shown;
 use crate::client::{CallError, Client};
 use crate::queue::work::limits::MAX_NAME;
+use crate::text::shown;
 
 /// The commands for work queues.
 #[derive(Subcommand, Debug)]

@@ -15,10 +15,10 @@ use crate::cli::call::{NameArguments, explain, line_to_paste, still_trying};
 use crate::cli::exit::Exit;
 use crate::cli::paste::quoted;
 use crate::cli::signals::Signals;
-use crate::cli::text::shown;
 use crate::client::{Called, Client, Failure, Outcome, push_request};
 use crate::proto::PushResponse;
 use crate::queue::RequestName;
+use crate::text::shown;
 
 /// The longest line that repeats a command, in bytes.
 const MOST_TO_PASTE: usize = 4_000;

@@ -13,8 +13,8 @@ use super::{Caller, named, names, print, queue_name, tell};
 use crate::cli::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::exit::Exit;
 use crate::cli::signals::Signals;
-use crate::cli::text::{beginning, shown};
 use crate::client::{CallError, Item, ItemState, Queue};
+use crate::text::{beginning, shown};
 
 /// The width of a table, whatever the terminal's: a line can be pasted anywhere.
 const WIDTH: u16 = 80;

@@ -15,8 +15,8 @@ use super::{failed, named, names, queue_name, tell};
 use crate::cli::arguments::{ConnectionArguments, positive_duration};
 use crate::cli::exit::Exit;
 use crate::cli::signals::Signals;
-use crate::cli::text::shown;
 use crate::client::{CallError, Client, Endpoint, Item, Release, Trouble, Worker};
+use crate::text::shown;
 
 /// The arguments of `work`.
 #[derive(Args, Debug)]

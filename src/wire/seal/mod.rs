@@ -20,7 +20,10 @@
 //!
 //! The receiver takes each counter once (see [`Window`]), and remembers the highest incarnation of each sender. It
 //! believes nothing before the tag verified: forged datagrams move no window, raise no incarnation, and neither put
-//! a key into the cache nor drive one out. What a flood of them costs is one key derivation each.
+//! a key into the cache nor drive one out. What a flood of them costs is one key derivation each, for each secret.
+//!
+//! While the cluster's secret is replaced there are two: the first seals, and both are tried. Counters and windows go on
+//! across the change, so no nonce repeats and no datagram counts twice, even if an old secret comes back.
 //!
 //! Two replicas may have been given one id. So a later incarnation from another address counts only once the present
 //! one is no longer there. Addresses are compared and never trusted: anybody can write one into a datagram.
@@ -84,29 +87,63 @@ pub struct ClusterKey {
     key_id: u8,
     cluster: ClusterId,
     root: hkdf::Prk,
+    /// Of a second secret, which only opens.
+    second: Option<hkdf::Prk>,
 }
 
 impl ClusterKey {
     /// The key of a cluster from its secret: at least 32 bytes of a random source (HKDF does not make a weak
     /// password strong). `key_id` tells the secrets of one cluster apart when they are changed.
     pub fn new(key_id: u8, secret: &[u8], cluster: ClusterId) -> Self {
-        let mut salt = b"ftqueue datagram".to_vec();
-        salt.extend_from_slice(&cluster.0.to_le_bytes());
-        let root = hkdf::Salt::new(hkdf::HKDF_SHA256, &salt).extract(secret);
-        Self { key_id, cluster, root }
+        Self { key_id, cluster, root: root_of(secret, cluster), second: None }
+    }
+
+    /// The same key, which also opens what was sealed with another secret.
+    #[must_use]
+    pub fn also_opening(self, secret: &[u8]) -> Self {
+        Self { second: Some(root_of(secret, self.cluster)), ..self }
     }
 
     /// The key under which `sender` seals the datagrams with these counters.
     fn derive(&self, sender: ReplicaId, incarnation: Incarnation, key_number: u64) -> LessSafeKey {
-        let mut info = Vec::with_capacity(17);
-        let mut writer = Writer::new(&mut info);
-        writer.u8(sender.0);
-        writer.u64(incarnation.0);
-        writer.u64(key_number);
-        let info = [info.as_slice()];
-        let key = self.root.expand(&info, &AES_256_GCM).expect("a key is shorter than 255 hashes");
-        LessSafeKey::new(UnboundKey::from(key))
+        derive(&self.root, sender, incarnation, key_number)
     }
+
+    /// Tries each secret. Gives the body, and the key that opened it.
+    fn decrypt(
+        &self,
+        fields: &Prefix,
+        prefix: &[u8],
+        sealed: &[u8],
+    ) -> Result<(Bytes, LessSafeKey), Dropped> {
+        let with = |root| {
+            let key = derive(root, fields.sender, fields.incarnation, fields.key_number());
+            decrypt(&key, fields, prefix, sealed).map(|body| (body, key))
+        };
+        with(&self.root).or_else(|dropped| self.second.as_ref().map_or(Err(dropped), with))
+    }
+}
+
+fn root_of(secret: &[u8], cluster: ClusterId) -> hkdf::Prk {
+    let mut salt = b"ftqueue datagram".to_vec();
+    salt.extend_from_slice(&cluster.0.to_le_bytes());
+    hkdf::Salt::new(hkdf::HKDF_SHA256, &salt).extract(secret)
+}
+
+fn derive(
+    root: &hkdf::Prk,
+    sender: ReplicaId,
+    incarnation: Incarnation,
+    key_number: u64,
+) -> LessSafeKey {
+    let mut info = Vec::with_capacity(17);
+    let mut writer = Writer::new(&mut info);
+    writer.u8(sender.0);
+    writer.u64(incarnation.0);
+    writer.u64(key_number);
+    let info = [info.as_slice()];
+    let key = root.expand(&info, &AES_256_GCM).expect("a key is shorter than 255 hashes");
+    LessSafeKey::new(UnboundKey::from(key))
 }
 
 /// What stands in clear at the head of a datagram.
@@ -181,6 +218,12 @@ impl Sealer {
             },
             key: cluster_key.derive(sender, incarnation, 0),
         }
+    }
+
+    /// Seals further datagrams with another key of the same cluster and key id.
+    pub(crate) fn rekey(&mut self, cluster_key: &ClusterKey) {
+        self.cluster_key = cluster_key.clone();
+        self.key = cluster_key.derive(self.sender(), self.incarnation(), self.prefix.key_number());
     }
 
     /// Whose datagrams it seals.
@@ -298,6 +341,12 @@ impl Opener {
         }
     }
 
+    /// Opens further datagrams with this key, and with no earlier one.
+    pub(crate) fn rekey(&mut self, cluster_key: &ClusterKey) {
+        self.cluster_key = cluster_key.clone();
+        self.peers.iter_mut().flatten().for_each(|peer| peer.keys = [None, None]);
+    }
+
     /// How many replicas there are.
     pub fn replicas(&self) -> usize {
         self.peers.len()
@@ -332,12 +381,14 @@ impl Opener {
             }
         }
 
-        let (body, new_key) = match peer.as_ref().and_then(|peer| peer.key(&fields)) {
-            Some(key) => (decrypt(key, &fields, prefix, sealed)?, None),
-            None => {
-                let key =
-                    self.cluster_key.derive(fields.sender, fields.incarnation, fields.key_number());
-                (decrypt(&key, &fields, prefix, sealed)?, Some(key))
+        let kept = peer.as_ref().and_then(|peer| peer.key(&fields));
+        let (body, new_key) = match kept.map(|key| decrypt(key, &fields, prefix, sealed)) {
+            Some(Ok(body)) => (body, None),
+            Some(Err(dropped)) if self.cluster_key.second.is_none() => return Err(dropped),
+            // The sender may have changed to the other secret.
+            Some(Err(_)) | None => {
+                let (body, key) = self.cluster_key.decrypt(&fields, prefix, sealed)?;
+                (body, Some(key))
             }
         };
 
@@ -365,8 +416,7 @@ impl Opener {
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
         self.check_address(&fields, &[NOTICE])?;
         let Prefix { sender, incarnation, counter: number, .. } = fields;
-        let key = self.cluster_key.derive(sender, incarnation, fields.key_number());
-        let body = decrypt(&key, &fields, prefix, sealed)?;
+        let (body, _) = self.cluster_key.decrypt(&fields, prefix, sealed)?;
         Ok(OpenedNotice { sender, incarnation, number, body })
     }
 

@@ -325,3 +325,22 @@ fn keys_change_in_passing() {
     assert!(open(&mut opener, &self::sealer(SENDER, Incarnation(8)).seal(b"body")).is_ok());
     assert_eq!(kept_keys(&opener), [Some(0), None]);
 }
+
+#[test]
+fn a_secret_is_replaced_in_three_steps_and_then_opens_nothing() {
+    let new = || ClusterKey::new(5, &[1; 32], ClusterId(1));
+    let steps = [cluster_key().also_opening(&[1; 32]), new().also_opening(&[9; 32]), new()];
+    let (mut sealer, mut opener) = (sealer(SENDER, LIFE), opener());
+    for step in &steps {
+        sealer.rekey(step);
+        let before = sealer.seal(b"the sender is a step ahead");
+        open(&mut opener, &before).unwrap();
+        assert!(opener.open_notice(&sealer.seal_notice(b"")).is_ok());
+        opener.rekey(step);
+        assert_eq!(dropped(&mut opener, &before), Dropped::Replayed);
+        open(&mut opener, &sealer.seal(b"both have taken the step")).unwrap();
+    }
+    // Not even by a key that the opener has kept.
+    opener.rekey(&cluster_key());
+    assert_eq!(dropped(&mut opener, &sealer.seal(b"")), Dropped::BadTag);
+}

@@ -1,4 +1,4 @@
-//! Text of users on a terminal: it stays text, whatever it is.
+//! Text from and for people. What users wrote stays text wherever it is shown: in terminals, logs, JSON and metrics.
 
 use std::fmt::Write as _;
 
@@ -25,6 +25,31 @@ pub(crate) fn beginning(bytes: &[u8], most: usize) -> String {
         return shown;
     }
     shown.chars().take(most - 1).chain(['…']).collect()
+}
+
+/// A file without the byte order mark that some editors begin it with.
+pub(crate) fn without_bom(file: &[u8]) -> &[u8] {
+    file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file)
+}
+
+/// Bytes as hexadecimal digits, in lower case.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(2 * bytes.len());
+    push_hex(&mut text, bytes);
+    text
+}
+
+/// Appends the same to a text.
+pub(crate) fn push_hex(text: &mut String, bytes: &[u8]) {
+    let halves = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    text.extend(halves.map(|half| char::from(b"0123456789abcdef"[usize::from(half)])));
+}
+
+/// The bytes of exactly `2 * N` hexadecimal digits, in either case.
+pub(crate) fn unhex<const N: usize>(digits: &[u8]) -> Option<[u8; N]> {
+    let value = |digit: u8| char::from(digit).to_digit(16);
+    let byte = |pair: &[u8]| u8::try_from(value(pair[0])? << 4 | value(*pair.get(1)?)?).ok();
+    digits.chunks(2).map(byte).collect::<Option<Vec<_>>>()?.try_into().ok()
 }
 
 #[cfg(test)]

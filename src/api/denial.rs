@@ -1,0 +1,74 @@
+//! Why a caller is not let in.
+
+use std::fmt;
+
+use crate::callers::{Missing, Right};
+use crate::text::shown;
+
+/// A refusal because of who calls, or how. Nothing was executed. Its text is safe to log.
+#[derive(Debug)]
+pub(crate) enum Denial {
+    /// The call came without TLS.
+    TlsRequired { had_token: bool },
+    /// Nothing says who calls.
+    CredentialsMissing { advice: &'static str },
+    /// The header has no whole token.
+    TokenMalformed,
+    /// No caller has the token whose hash begins with these digits.
+    TokenUnknown { hash: String },
+    /// The caller's certificate is refused.
+    CertificateInvalid { why: &'static str },
+    /// The caller is known, but may not do this.
+    RightMissing { caller: String, missing: Missing },
+}
+
+impl Denial {
+    /// The reason in the error's details.
+    pub(crate) fn reason(&self) -> &'static str {
+        match self {
+            Self::TlsRequired { .. } => "TLS_REQUIRED",
+            Self::CredentialsMissing { .. } => "CREDENTIALS_MISSING",
+            Self::TokenMalformed | Self::TokenUnknown { .. } => "TOKEN_INVALID",
+            Self::CertificateInvalid { .. } => "CERTIFICATE_INVALID",
+            Self::RightMissing { .. } => "RIGHT_MISSING",
+        }
+    }
+
+    /// Who was refused, if that is known.
+    pub(crate) fn caller(&self) -> Option<&str> {
+        if let Self::RightMissing { caller, .. } = self { Some(caller) } else { None }
+    }
+}
+
+impl fmt::Display for Denial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::TlsRequired { had_token } => {
+                f.write_str("this replica requires TLS: give the client its CA (--tls-ca)")?;
+                if *had_token {
+                    f.write_str("; the token of this call was sent unencrypted, so replace it")?;
+                }
+                Ok(())
+            }
+            Self::CredentialsMissing { advice } => write!(f, "the caller is unknown: {advice}"),
+            Self::TokenMalformed => f.write_str(
+                "the token is cut or mistyped: expected one header `authorization: Bearer TOKEN`, \
+                 with the 52 characters that `ftqueue token` printed",
+            ),
+            Self::TokenUnknown { hash } => {
+                write!(f, "this replica's callers file does not have the token sha256:{hash}…")
+            }
+            Self::CertificateInvalid { why } => {
+                write!(f, "the caller's certificate is refused: {why}")
+            }
+            Self::RightMissing { caller, missing: Missing { right, queue } } => {
+                let (name, queue) = (right.name(), shown(queue));
+                match right {
+                    Right::Admin => write!(f, "caller {caller} lacks the right {name}"),
+                    Right::Any => write!(f, "caller {caller} has no right on queue {queue}"),
+                    _ => write!(f, "caller {caller} lacks the right {name} on queue {queue}"),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The one way from both services to the replica. It checks the caller's rights for each operation.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tonic::Request;
+
+use super::audit;
+use super::deadline::{no_time, patience_of};
+use super::denial::Denial;
+use super::errors::Failure;
+use super::gate::{Gate, Pass};
+use crate::callers::{Caller, Decision, Held, Missing, Right, Screen, needs};
+use crate::queue::{Action, Command, Executed, Operation, Rejection, Reply, RequestName};
+use crate::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
+
+/// How long a call of `Queues` waits until all replicas have said that they know it. After a start they need a moment for that.
+const KNOWN_WITHIN: Duration = Duration::from_secs(1);
+/// How often it is tried meanwhile.
+const TRIED_EVERY: Duration = Duration::from_millis(50);
+
+/// How a call is made.
+pub(super) struct Call {
+    /// How long its caller waits for an answer.
+    pub patience: Duration,
+    /// How a receive waits for items.
+    pub wait: Option<Wait>,
+    pub request: Option<RequestName>,
+    pass: Option<Pass>,
+}
+
+impl Call {
+    /// What the headers of a request say.
+    pub(super) fn of<T>(request: &Request<T>) -> Self {
+        let pass = request.extensions().get().cloned();
+        Self { patience: patience_of(request), wait: None, request: None, pass }
+    }
+}
+
+/// Has a replica execute what callers may ask for.
+pub(super) struct Executor {
+    replica: Handle,
+    gate: Arc<Gate>,
+    /// Whether a call of `Queues` was executed: from then on all replicas know these calls.
+    work_is_known: AtomicBool,
+}
+
+impl Executor {
+    pub(super) fn new(replica: Handle, gate: Arc<Gate>) -> Self {
+        Self { replica, gate, work_is_known: AtomicBool::new(false) }
+    }
+
+    /// Executes the command of a valid request.
+    ///
+    /// # Errors
+    /// If the caller lacks a right, or the replica refuses.
+    pub(super) async fn execute(&self, call: Call, command: Command) -> Result<Executed, Failure> {
+        let Call { patience, wait, request, pass } = call;
+        if patience.is_zero() {
+            return Err(Failure::Refused(no_time()));
+        }
+        let mut operation = Operation::new(command, request);
+        let screen = self.authorize(pass.as_ref(), &mut operation)?;
+        let deadline = screen.as_ref().map(|_| Instant::now() + patience);
+        match (self.submit(operation, patience, wait, screen).await, pass.zip(deadline)) {
+            (Ok(executed), _) => Ok(executed),
+            // Boxed, so that the future of every other call stays small.
+            (Err(Stopped::Held(held)), Some((pass, deadline))) => {
+                Box::pin(self.go_on(*held, &pass, deadline)).await
+            }
+            (Err(stopped), _) => Err(Failure::Refused(stopped.unscreened())),
+        }
+    }
+
+    /// Decides what the operation alone can decide. Gives the check that is left for the replica, if any.
+    fn authorize(
+        &self,
+        pass: Option<&Pass>,
+        operation: &mut Operation,
+    ) -> Result<Option<Screen>, Failure> {
+        if !self.gate.asks_who() {
+            return Ok(None);
+        }
+        let pass = pass.expect("the call has passed the gate");
+        let needs = needs(&operation.command);
+        let mut screen = None;
+        if let Some(caller) = &pass.caller {
+            match needs.decide(caller) {
+                Decision::Allowed => {}
+                Decision::Denied(missing) => return Err(self.deny(pass, needs.call, missing)),
+                Decision::LookUp => {
+                    screen = Some(Screen { caller: Arc::clone(caller), caught_up: false });
+                }
+            }
+            operation.request.iter_mut().for_each(|request| caller.own(request));
+        }
+        let caller = pass.caller.as_deref();
+        // A caller that manages nothing must not be able to flood the log by QDestroy.
+        if needs.right == Right::Manage && caller.is_none_or(|it| it.has_on_some(Right::Manage)) {
+            let queue = (needs.queue(), needs.queue_id());
+            audit::requested(caller.map(Caller::name), pass.address, needs.call, queue);
+        }
+        Ok(screen)
+    }
+
+    /// Goes on with an operation that the replica did not order as it was.
+    async fn go_on(
+        &self,
+        (mut operation, mut held): (Operation, Held),
+        pass: &Pass,
+        deadline: Instant,
+    ) -> Result<Executed, Failure> {
+        let left = || deadline.saturating_duration_since(Instant::now());
+        let needs = needs(&operation.command);
+        let (call, asked_id) = (needs.call, needs.queue_id());
+        let mut sequence = 0;
+        let mut executed = loop {
+            let screen = match held {
+                Held::Denied(missing) => return Err(self.deny(pass, call, missing)),
+                Held::Listed(page) => {
+                    break Executed { sequence, duplicate: false, result: Ok(Reply::Done(page)) };
+                }
+                Held::Behind => {
+                    sequence = self.catch_up(left()).await?;
+                    let caller = pass.caller.clone().expect("only callers are screened");
+                    Some(Screen { caller, caught_up: true })
+                }
+                Held::Replaced(command, foreign) => {
+                    if let Some(missing) = foreign {
+                        // Only the log is told.
+                        self.deny(pass, call, missing);
+                    }
+                    operation.command = command;
+                    None
+                }
+            };
+            match self.submit(operation, left(), None, screen).await {
+                Ok(executed) => break executed,
+                Err(Stopped::Refused(refusal)) => return Err(Failure::Refused(refusal)),
+                Err(Stopped::Held(again)) => (operation, held) = *again,
+            }
+        };
+        if let Err(Rejection::QueueNotFound { queue }) = &mut executed.result {
+            *queue = asked_id.unwrap_or(*queue);
+        }
+        Ok(executed)
+    }
+
+    /// Orders a read, and gives its sequence. After it the replica knows all that was answered anywhere before.
+    async fn catch_up(&self, patience: Duration) -> Result<u64, Failure> {
+        let read = self.replica.submit(Operation::new(Action::Id { label: 0 }, None), patience);
+        read.await.map(|read| read.sequence).map_err(|mut refusal| {
+            // At most the read was sent, not the caller's operation.
+            if let Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. } =
+                &mut refusal
+            {
+                *sent = false;
+            }
+            Failure::Refused(refusal)
+        })
+    }
+
+    fn deny(&self, pass: &Pass, call: &str, missing: Missing) -> Failure {
+        let caller = pass.caller.as_deref().map(Caller::name).unwrap_or_default().to_owned();
+        let denial = Denial::RightMissing { caller, missing };
+        self.gate.audit.refused(pass.address, call, &denial);
+        Failure::Denied(denial)
+    }
+
+    async fn submit(
+        &self,
+        operation: Operation,
+        patience: Duration,
+        wait: Option<Wait>,
+        screen: Option<Screen>,
+    ) -> Result<Executed, Stopped> {
+        if matches!(operation.command, Command::Action(_)) || self.work_is_known.load(Relaxed) {
+            return self.replica.submit_with(operation, patience, wait, screen).await;
+        }
+        let begun = Instant::now();
+        loop {
+            let left = patience.saturating_sub(begun.elapsed());
+            let (wait, screen) = (wait.clone(), screen.clone());
+            match self.replica.submit_with(operation.clone(), left, wait, screen).await {
+                Err(Stopped::Refused(Refusal::Unavailable {
+                    reason: Unavailable::UpgradeUnderWay { .. },
+                    ..
+                })) if begun.elapsed() < KNOWN_WITHIN.min(patience) => {}
+                answer => {
+                    self.work_is_known.fetch_or(answer.is_ok(), Relaxed);
+                    return answer;
+                }
+            }
+            tokio::time::sleep(TRIED_EVERY).await;
+        }
+    }
+}

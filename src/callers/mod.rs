@@ -1,0 +1,21 @@
+//! Who may do what: the callers file, tokens, and the right that each operation needs. docs/security.md has the rules.
+//!
+//! Nothing here reads a file, a clock or a socket.
+
+mod caller;
+mod file;
+mod needs;
+mod rights;
+mod roster;
+mod screen;
+#[cfg(test)]
+mod tests;
+mod token;
+
+pub(crate) use caller::Caller;
+pub(crate) use file::parse;
+pub(crate) use needs::{Decision, needs};
+pub(crate) use rights::{Missing, Right};
+pub(crate) use roster::Roster;
+pub(crate) use screen::{Held, Screen};
+pub(crate) use token::{TokenHash, is_whole_token};

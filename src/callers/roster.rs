@@ -1,0 +1,46 @@
+//! All callers, and how each is recognised.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::caller::Caller;
+use super::token::TokenHash;
+
+/// The content of a callers file.
+#[derive(Default, Debug)]
+pub(crate) struct Roster {
+    /// The callers with credentials, by name.
+    pub named: Vec<Arc<Caller>>,
+    /// What calls without credentials may do. None if they are refused.
+    pub anonymous: Option<Arc<Caller>>,
+    /// The first 16 digits of the file's SHA-256.
+    pub hash: String,
+    /// Places in `named`, by [`TokenHash::key`].
+    pub(super) tokens: BTreeMap<u64, (TokenHash, usize)>,
+    /// Places in `named`, by a URI or a DNS name in lower case.
+    pub(super) certificates: BTreeMap<Box<str>, usize>,
+}
+
+impl Roster {
+    /// The owner of a token.
+    pub(crate) fn by_token(&self, hash: &TokenHash) -> Option<&Arc<Caller>> {
+        let (known, place) = self.tokens.get(&hash.key())?;
+        self.named.get(*place).filter(|_| known.is(hash))
+    }
+
+    /// The owner of a verified certificate with these names.
+    ///
+    /// # Errors
+    /// If the names belong to several callers: their order must not decide about rights.
+    pub(crate) fn by_certificate(
+        &self,
+        names: &[Box<str>],
+    ) -> Result<Option<&Arc<Caller>>, &'static str> {
+        let mut places = names.iter().filter_map(|name| self.certificates.get(name));
+        let Some(first) = places.next() else { return Ok(None) };
+        if places.any(|other| other != first) {
+            return Err("it names more than one caller");
+        }
+        Ok(self.named.get(*first))
+    }
+}

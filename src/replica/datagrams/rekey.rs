@@ -1,0 +1,12 @@
+//! The cluster key changes while the replica runs.
+
+use crate::replica::Replica;
+use crate::wire::ClusterKey;
+
+impl Replica {
+    /// Seals and opens further datagrams with this key, which must be of the same cluster.
+    pub(crate) fn rekey(&mut self, key: &ClusterKey) {
+        self.sealer.rekey(key);
+        self.opener.rekey(key);
+    }
+}

@@ -1,0 +1,130 @@
+//! The verdict on a caller's certificate.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use ring::digest::{Context, SHA256};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
+use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{CertificateError, Error};
+use webpki::EndEntityCert;
+
+use super::pem::{self, PROVIDER};
+use crate::watched::File;
+
+/// How long a verdict is kept, and so how long a certificate can outlive its expiry.
+const KEPT_FOR: Duration = Duration::from_secs(60);
+/// How many verdicts are kept: twice as many as there can be connections.
+const MAX_KEPT: usize = 8_192;
+
+/// The certificates that a caller sent, its own first. They are private, so only a verdict gives their names.
+pub(crate) struct Chain {
+    certificates: Vec<CertificateDer<'static>>,
+    hash: [u8; 32],
+}
+
+impl Chain {
+    pub(super) fn new(certificates: &[CertificateDer<'static>]) -> Self {
+        let mut hash = Context::new(&SHA256);
+        for certificate in certificates {
+            hash.update(&certificate.len().to_le_bytes());
+            hash.update(certificate);
+        }
+        let hash = hash.finish().as_ref().try_into().expect("SHA-256 has 32 bytes");
+        Self { certificates: certificates.to_vec(), hash }
+    }
+}
+
+/// The URIs and lower-case DNS names of a good certificate, or what is wrong with it.
+type Verdict = Result<Arc<[Box<str>]>, &'static str>;
+
+/// Who signs callers' certificates, and which are revoked. A changed file makes a new one, without verdicts.
+pub(crate) struct ClientCa {
+    /// One for each revocation list, and at least one. A single verifier would read only the first list of each CA, and miss
+    /// a newer list that was appended to the file.
+    verifiers: Vec<Arc<dyn ClientCertVerifier>>,
+    /// By chain and not by connection: a thousand workers with one certificate cost one verification.
+    verdicts: Mutex<BTreeMap<[u8; 32], (Instant, Verdict)>>,
+}
+
+impl ClientCa {
+    /// Reads certificates and revocation lists.
+    ///
+    /// # Errors
+    /// Names the file and the cause.
+    pub(crate) fn parse(file: &File) -> Result<Self, String> {
+        let roots = pem::roots(file)?;
+        let verifier = |list: Option<CertificateRevocationListDer<'static>>| {
+            WebPkiClientVerifier::builder_with_provider(roots.clone(), PROVIDER.clone())
+                .with_crls(list)
+                // A CA need not have a list.
+                .allow_unknown_revocation_status()
+                .build()
+                .map_err(|error| file.error(&format!("a revocation list is unusable: {error}")))
+        };
+        let mut lists = pem::sections(file)?.into_iter();
+        let mut verifiers = vec![verifier(lists.next())?];
+        for list in lists {
+            verifiers.push(verifier(Some(list))?);
+        }
+        Ok(Self { verifiers, verdicts: Mutex::default() })
+    }
+
+    /// The names in a caller's certificate.
+    ///
+    /// # Errors
+    /// Why the certificate is refused, for its owner.
+    pub(crate) fn verify(&self, chain: &Chain) -> Verdict {
+        self.verify_at(chain, Instant::now(), UnixTime::now)
+    }
+
+    pub(super) fn verify_at(&self, chain: &Chain, now: Instant, date: fn() -> UnixTime) -> Verdict {
+        let mut verdicts = self.verdicts.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, verdict)) = verdicts.get(&chain.hash).filter(|(ends, _)| now < *ends) {
+            return verdict.clone();
+        }
+        if verdicts.len() >= MAX_KEPT {
+            // Anybody can make bad certificates. They must not push out the good ones.
+            verdicts.retain(|_, (ends, verdict)| now < *ends && verdict.is_ok());
+            while verdicts.len() > MAX_KEPT / 2 {
+                verdicts.pop_last();
+            }
+        }
+        let verdict = self.judge(chain, date());
+        verdicts.insert(chain.hash, (now + KEPT_FOR, verdict.clone()));
+        verdict
+    }
+
+    fn judge(&self, chain: &Chain, date: UnixTime) -> Verdict {
+        let (own, intermediates) = chain.certificates.split_first().ok_or(UNUSABLE)?;
+        for verifier in &self.verifiers {
+            verifier.verify_client_cert(own, intermediates, date).map_err(|error| why(&error))?;
+        }
+        let own = EndEntityCert::try_from(own).map_err(|_| UNUSABLE)?;
+        // Without a scheme, a URI could pass for a DNS name that its CA is not allowed to sign.
+        let uris = own.valid_uri_names().filter(|uri| uri.contains(':')).map(Box::from);
+        Ok(uris.chain(own.valid_dns_names().map(|name| name.to_ascii_lowercase().into())).collect())
+    }
+}
+
+const UNUSABLE: &str = "it is malformed, uses an unsupported algorithm, or is that of a CA";
+
+fn why(error: &Error) -> &'static str {
+    use CertificateError as Bad;
+    match error {
+        Error::InvalidCertificate(bad) => match bad {
+            Bad::Expired | Bad::ExpiredContext { .. } => "it has expired",
+            Bad::NotValidYet | Bad::NotValidYetContext { .. } => "it is not valid yet",
+            Bad::Revoked => "it is revoked",
+            Bad::UnknownIssuer | Bad::BadSignature => "it is not signed by a CA in --tls-client-ca",
+            Bad::InvalidPurpose | Bad::InvalidPurposeContext { .. } => {
+                "it is not for clients: its extended key usage lacks clientAuth"
+            }
+            _ => UNUSABLE,
+        },
+        Error::InvalidCertRevocationList(_) => "the revocation list of its CA cannot be verified",
+        _ => UNUSABLE,
+    }
+}

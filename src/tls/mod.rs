@@ -1,0 +1,16 @@
+//! TLS, by rustls: certificates in files, both sides of the handshake, and the verdict on a caller's certificate.
+//!
+//! The handshake encrypts and carries certificates, but refuses nobody. `api` decides about each call, so that a refusal can say
+//! why, and a revoked certificate stops working on connections that are already open.
+
+mod acceptor;
+mod client_ca;
+mod identity;
+mod key_holder;
+mod pem;
+mod stream;
+
+pub(crate) use acceptor::{Acceptor, HANDSHAKE};
+pub(crate) use client_ca::{Chain, ClientCa};
+pub(crate) use identity::{Identity, Protocol};
+pub(crate) use stream::Stream;
