@@ -4,13 +4,12 @@
 //! done, removed or deleted. So a queue of integers that the seven calls use has no records.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::digest::Digest;
 use super::fresh::{Fresh, ITEM_BYTES, Value};
 use super::name::Name;
-use super::records::{Error, LEASE_ENDED, NO_PLACE, NOT_KEPT, Record, Stand, Wait, Work, end_of};
+use super::records::{Error, NO_PLACE, Record, Stand, Wait, Work, end_of};
 use super::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
 use super::work::{Item, Released, Settings, State};
 
@@ -124,30 +123,27 @@ impl Queue {
         clock: u64,
     ) -> Option<(Item, Option<u64>)> {
         let seconds = seconds.unwrap_or_else(|| self.settings().lease);
-        let first = self.first_record();
-        let fresh = if first.is_none() { Some(self.fresh.pop_front()?) } else { None };
+        let until = end_of(clock, seconds);
+        let stand = Stand::Leased { until };
+        if let Some(id) = self.first_record() {
+            let work = self.work.as_mut()?;
+            work.put(id, stand);
+            let record = work.records.get_mut(&id)?;
+            let before = std::mem::replace(&mut record.lease, lease);
+            record.seconds = seconds;
+            record.attempts = record.attempts.saturating_add(1);
+            return Some((record.item(self.name.clone(), id, clock), Some(before)));
+        }
+        let (id, value) = self.fresh.pop_front()?;
+        self.bytes -= value.bytes();
+        let (attempts, place, error) = (1, (id, 0), Error::None);
+        let record = Record { value, lease, seconds, attempts, place, stand, error };
+        self.bytes += record.bytes();
+        let item = record.item(self.name.clone(), id, clock);
         let work = self.work.get_or_insert_default();
-        let (id, before) = match (first, fresh) {
-            (Some(id), _) => (id, Some(work.records.get(&id)?.lease)),
-            (None, Some((id, value))) => {
-                let stand = Stand::Dead;
-                let (attempts, place, error) = (0, (id, 0), Error::None);
-                self.bytes -= value.bytes();
-                let record = Record { value, lease, seconds, attempts, place, stand, error };
-                self.bytes += record.bytes();
-                work.records.insert(id, record);
-                (id, None)
-            }
-            (None, None) => return None,
-        };
-        let record = work.records.get_mut(&id)?;
-        record.lease = lease;
-        record.seconds = seconds;
-        record.attempts = record.attempts.saturating_add(1);
-        work.put(id, Stand::Leased { until: end_of(clock, seconds) });
-        let mut item = self.item(id, clock)?;
-        item.time_left = Duration::from_secs(seconds.into());
-        Some((item, before))
+        work.records.insert(id, record);
+        work.leased.insert((until, id));
+        Some((item, None))
     }
 
     /// An item is done. None where the lease does not count any more.
@@ -340,25 +336,7 @@ impl Queue {
                 time_left: Duration::ZERO,
             });
         };
-        let until = match record.stand {
-            Stand::Leased { until } | Stand::Delayed { until } => until,
-            Stand::Ready { .. } | Stand::Dead => 0,
-        };
-        Some(Item {
-            queue,
-            id,
-            lease: record.lease,
-            content: record.value.content(),
-            attempts: record.attempts,
-            last_error: match &record.error {
-                Error::None => None,
-                Error::LeaseEnded => Some(LEASE_ENDED.into()),
-                Error::Told(error) => Some(Arc::clone(error)),
-                Error::NotKept => Some(NOT_KEPT.into()),
-            },
-            state: record.state(),
-            time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
-        })
+        Some(record.item(queue, id, clock))
     }
 
     /// The items, which are integers that were never handed out, get the ids from 1 on.

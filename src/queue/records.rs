@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::digest::Digest;
 use super::fresh::{ITEM_BYTES, Value};
-use super::work::{Settings, State};
+use super::name::Name;
+use super::work::{Item, Settings, State};
 
 /// What a queue has only while workers use it.
 #[derive(Debug, Default)]
@@ -125,6 +127,29 @@ impl Record {
         }
     }
 
+    /// Its item as callers see it.
+    pub(super) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
+        let until = match self.stand {
+            Stand::Leased { until } | Stand::Delayed { until } => until,
+            Stand::Ready { .. } | Stand::Dead => 0,
+        };
+        Item {
+            queue,
+            id,
+            lease: self.lease,
+            content: self.value.content(),
+            attempts: self.attempts,
+            last_error: match &self.error {
+                Error::None => None,
+                Error::LeaseEnded => Some(LEASE_ENDED.into()),
+                Error::Told(error) => Some(Arc::clone(error)),
+                Error::NotKept => Some(NOT_KEPT.into()),
+            },
+            state: self.state(),
+            time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
+        }
+    }
+
     pub(super) fn state(&self) -> State {
         match self.stand {
             Stand::Ready { .. } => State::Ready,
@@ -141,14 +166,19 @@ impl Work {
         let Some(record) = self.records.get_mut(&id) else {
             return;
         };
-        match record.stand {
-            Stand::Ready { .. } => drop(self.line.remove(&record.place)),
+        let (before, place) = (std::mem::replace(&mut record.stand, stand), record.place);
+        self.leave(id, before, place);
+        self.enter(id);
+    }
+
+    /// Takes an item out of the list in which it stood.
+    fn leave(&mut self, id: u64, stand: Stand, place: Place) {
+        match stand {
+            Stand::Ready { .. } => drop(self.line.remove(&place)),
             Stand::Leased { until } => drop(self.leased.remove(&(until, id))),
             Stand::Delayed { until } => drop(self.delayed.remove(&(until, id))),
             Stand::Dead => drop(self.dead.remove(&id)),
         }
-        record.stand = stand;
-        self.enter(id);
     }
 
     /// Notes where a record's item stands. False where another one has its place.
@@ -166,10 +196,9 @@ impl Work {
 
     /// Takes an item away.
     pub(super) fn take(&mut self, id: u64) -> Option<Record> {
-        // Out of all lists but the one of the dead, which is the easiest to leave.
-        self.put(id, Stand::Dead);
-        self.dead.remove(&id);
-        self.records.remove(&id)
+        let record = self.records.remove(&id)?;
+        self.leave(id, record.stand, record.place);
+        Some(record)
     }
 
     /// The item joins the end of the line, behind the item with the id `last` and all that joined it before.
