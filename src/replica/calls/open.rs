@@ -330,7 +330,7 @@ impl Calls {
             calls.push(Some(call));
         }
         if with_piece {
-            calls.extend(self.uploads.pack(local, largest, payload));
+            calls.extend(self.uploads.pack(now, local, largest, payload));
         }
         for call in calls.iter().flatten() {
             self.open.get_mut(call).expect("a waiting call is open").sent = Some(now);

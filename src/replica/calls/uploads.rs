@@ -1,55 +1,109 @@
 //! Operations that are longer than a message leave in pieces, each in what room a message has left. So the operations of
 //! others wait for a datagram at most, never for a whole upload.
+//!
+//! Uploads wait in two lanes, so that a batch of small items never waits behind a megabyte.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::queue::{Operation, Upkeep, check_of};
 use crate::replica::event::CallId;
-use crate::types::LocalSeq;
+use crate::types::{Instant, LocalSeq};
 
-/// How many messages with pieces may be undelivered. More carry hardly more bytes, and hold up the small operations that come
-/// after them.
-const UNDELIVERED: usize = 16;
+/// The longest upload of the short lane, in bytes.
+const SHORT: usize = 64 << 10;
+/// How many messages with pieces of one lane may be undelivered: enough to keep the ring busy during a sync.
+const UNDELIVERED: usize = 64;
+/// How many messages with pieces may be unnumbered. Small operations of this replica wait for their turns.
+const UNNUMBERED: u64 = 2;
 /// Not worth a piece.
 const LEAST_PIECE: usize = 64;
+/// While other calls are executed, each long upload earns its lane a piece in this time. A piece costs every replica about
+/// as much as a message full of calls.
+const PIECE_EVERY: Duration = Duration::from_millis(1);
+/// How long after the last executed call that limit ends, and how much time a lane can save up.
+const BUSY_FOR: Duration = Duration::from_millis(10);
 
 /// The uploads of this replica.
 #[derive(Debug, Default)]
 pub(crate) struct Uploads {
-    /// The number of the last one.
+    /// The number of the last one that began to leave.
     last: u64,
-    /// Those that have not left whole, in the order of their calls. Only the first one leaves.
-    leaving: VecDeque<Upload>,
-    /// Those that have left whole, until they are executed: where a piece was lost with a view, all are sent again.
+    short: Lane,
+    long: Lane,
+    /// Those that have left whole, until they are executed: if a piece was lost with a view, all are sent again.
     left: BTreeMap<CallId, Bytes>,
     /// The bytes of all.
     bytes: usize,
-    /// The messages with pieces that are not delivered yet.
+    /// The sequence of the last call that was executed, and until when long uploads give way because of it.
+    executed: u64,
+    busy_until: Instant,
+    /// When the long lane has earned its next piece.
+    earned_at: Instant,
+}
+
+#[derive(Debug, Default)]
+struct Lane {
+    /// The uploads that have not left whole, in the order of their calls. Only the first one leaves.
+    leaving: VecDeque<Upload>,
+    /// The messages with its pieces that are not delivered yet.
     messages: VecDeque<LocalSeq>,
 }
 
 #[derive(Debug)]
 struct Upload {
     call: CallId,
-    number: u64,
+    /// Given with its first piece: of too many unfinished uploads the state machine drops the one with the lowest number.
+    number: Option<u64>,
     operation: Bytes,
     /// How many bytes have left.
     sent: usize,
 }
 
+impl Lane {
+    fn may_send(&self) -> bool {
+        !self.leaving.is_empty() && self.messages.len() < UNDELIVERED
+    }
+}
+
+impl Upload {
+    /// Appends the next piece, as far as there is room. Says whether it did.
+    fn pack_piece(&mut self, upload: u64, largest: usize, payload: &mut Vec<u8>) -> bool {
+        let rest = self.operation.len() - self.sent;
+        let room = largest.saturating_sub(payload.len() + Upkeep::PIECE_OVERHEAD);
+        if rest == 0 || room < LEAST_PIECE.min(rest) {
+            return false;
+        }
+        let bytes = self.operation.slice(self.sent..self.sent + rest.min(room));
+        self.sent += bytes.len();
+        Operation::new(Upkeep::Piece { upload, bytes }, None).encode(payload);
+        true
+    }
+
+    /// Appends the end, if all pieces have left and there is room. Says whether it did.
+    fn pack_end(&self, upload: u64, largest: usize, payload: &mut Vec<u8>) -> bool {
+        if self.sent < self.operation.len() || payload.len() + Upkeep::WHOLE_LEN > largest {
+            return false;
+        }
+        let (length, check) = (self.operation.len() as u64, check_of(&self.operation));
+        Operation::new(Upkeep::Whole { upload, length, check }, None).encode(payload);
+        true
+    }
+}
+
 impl Uploads {
-    /// An operation is to leave in pieces.
+    /// An operation must leave in pieces.
     pub(crate) fn begin(&mut self, call: CallId, operation: Bytes) {
-        self.last += 1;
         self.bytes += operation.len();
-        self.leaving.push_back(Upload { call, number: self.last, operation, sent: 0 });
+        let lane = if operation.len() <= SHORT { &mut self.short } else { &mut self.long };
+        lane.leaving.push_back(Upload { call, number: None, operation, sent: 0 });
     }
 
     /// How many have not left whole.
     pub(crate) fn leaving(&self) -> usize {
-        self.leaving.len()
+        self.short.leaving.len() + self.long.leaving.len()
     }
 
     /// The bytes of all operations that are kept here.
@@ -57,58 +111,73 @@ impl Uploads {
         self.bytes
     }
 
-    /// Whether a message with a piece may leave, where messages through `numbered` have their numbers.
-    pub(crate) fn may_send(&self, numbered: LocalSeq) -> bool {
-        !self.leaving.is_empty()
-            && self.messages.len() < UNDELIVERED
-            && self.unnumbered(numbered) == 0
+    /// Notes the sequence of the last executed call: while it rises, long uploads give way.
+    pub(crate) fn watch_others(&mut self, now: Instant, executed: u64) {
+        if executed != self.executed {
+            (self.executed, self.busy_until) = (executed, now + BUSY_FOR);
+        }
+    }
+
+    /// Whether a message with a piece may leave, if messages through `numbered` have their numbers.
+    pub(crate) fn may_send(&self, now: Instant, numbered: LocalSeq) -> bool {
+        (self.short.may_send() || self.long_may_send(now)) && self.unnumbered(numbered) < UNNUMBERED
+    }
+
+    /// One piece may always be in flight: its delivery sends the next one, so no timer is needed.
+    fn long_may_send(&self, now: Instant) -> bool {
+        let gives_way = now < self.busy_until && now < self.earned_at;
+        self.long.may_send() && (!gives_way || self.long.messages.is_empty())
     }
 
     /// How many messages with pieces have no number yet.
     pub(crate) fn unnumbered(&self, numbered: LocalSeq) -> u64 {
-        self.messages.iter().filter(|local| **local > numbered).count() as u64
+        let of = |lane: &Lane| lane.messages.iter().rev().take_while(|it| **it > numbered).count();
+        (of(&self.short) + of(&self.long)) as u64
     }
 
-    /// Appends the next piece to message `local`, as far as there is room, and the end, if nothing is left. Gives the call
-    /// of each operation that was appended: only the end is one's.
+    /// Fills the rest of message `local` with pieces and ends. Gives the call of each operation that was appended: only an
+    /// end is a call's.
     pub(crate) fn pack(
         &mut self,
+        now: Instant,
         local: LocalSeq,
         largest: usize,
         payload: &mut Vec<u8>,
     ) -> Vec<Option<CallId>> {
+        // The lanes take turns.
+        let short_is_next = self.short.messages.back() < self.long.messages.back();
+        let is_long = self.long_may_send(now) && !(self.short.may_send() && short_is_next);
+        let lane = if is_long { &mut self.long } else { &mut self.short };
+        let callers = u32::try_from(lane.leaving.len()).unwrap_or(u32::MAX);
         let mut calls = Vec::new();
-        let Some(upload) = self.leaving.front_mut() else {
-            return calls;
-        };
-        let number = upload.number;
-        let rest = upload.operation.len() - upload.sent;
-        let room = largest.saturating_sub(payload.len() + Upkeep::PIECE_OVERHEAD);
-        if rest > 0 && room >= LEAST_PIECE.min(rest) {
-            let end = upload.sent + rest.min(room);
-            let bytes = upload.operation.slice(upload.sent..end);
-            Operation::new(Upkeep::Piece { upload: number, bytes }, None).encode(payload);
-            upload.sent = end;
-            calls.push(None);
-        }
-        if upload.sent == upload.operation.len() && payload.len() + Upkeep::WHOLE_LEN <= largest {
-            let (length, check) = (upload.operation.len() as u64, check_of(&upload.operation));
-            Operation::new(Upkeep::Whole { upload: number, length, check }, None).encode(payload);
-            calls.push(Some(upload.call));
-            if let Some(Upload { call, operation, .. }) = self.leaving.pop_front() {
-                self.left.insert(call, operation);
+        while let Some(upload) = lane.leaving.front_mut() {
+            let number = *upload.number.get_or_insert(self.last + 1);
+            self.last = self.last.max(number);
+            if upload.pack_piece(number, largest, payload) {
+                calls.push(None);
             }
+            if !upload.pack_end(number, largest, payload) {
+                break;
+            }
+            calls.push(Some(upload.call));
+            self.left.insert(upload.call, upload.operation.clone());
+            lane.leaving.pop_front();
         }
         if !calls.is_empty() {
-            self.messages.push_back(local);
+            lane.messages.push_back(local);
+            if is_long {
+                self.earned_at = self.earned_at.clamp(now - BUSY_FOR, now) + PIECE_EVERY / callers;
+            }
         }
         calls
     }
 
-    /// Own messages through this one are delivered.
+    /// This replica's messages through this one are delivered.
     pub(crate) fn delivered(&mut self, local: LocalSeq) {
-        while self.messages.front().is_some_and(|first| *first <= local) {
-            self.messages.pop_front();
+        for lane in [&mut self.short, &mut self.long] {
+            while lane.messages.front().is_some_and(|first| *first <= local) {
+                lane.messages.pop_front();
+            }
         }
     }
 
@@ -119,7 +188,7 @@ impl Uploads {
         }
     }
 
-    /// A call's operation left whole and lacked pieces where it was to be executed: all of it leaves again.
+    /// A call's operation left whole, but lacked pieces when its end was delivered: all of it leaves again.
     pub(crate) fn begin_again(&mut self, call: CallId) {
         if let Some(operation) = self.left.remove(&call) {
             self.bytes -= operation.len();
@@ -127,19 +196,75 @@ impl Uploads {
         }
     }
 
-    /// Takes back an operation that has not left whole: it never will be executed.
-    pub(super) fn withdraw(&mut self, call: CallId) {
-        if let Some(place) = self.leaving.iter().position(|upload| upload.call == call)
-            && let Some(upload) = self.leaving.remove(place)
-        {
-            self.bytes -= upload.operation.len();
+    /// Takes back an operation that has not left whole: it will never be executed.
+    pub(crate) fn withdraw(&mut self, call: CallId) {
+        for lane in [&mut self.short, &mut self.long] {
+            if let Some(place) = lane.leaving.iter().position(|upload| upload.call == call)
+                && let Some(upload) = lane.leaving.remove(place)
+            {
+                self.bytes -= upload.operation.len();
+            }
         }
     }
 
-    /// The calls whose operations have not left whole; none of them is to leave any more.
-    pub(super) fn take_leaving(&mut self) -> Vec<CallId> {
-        let uploads = std::mem::take(&mut self.leaving);
-        self.bytes -= uploads.iter().map(|upload| upload.operation.len()).sum::<usize>();
-        uploads.into_iter().map(|upload| upload.call).collect()
+    /// Takes back all operations that have not left whole; gives their calls.
+    pub(crate) fn take_leaving(&mut self) -> Vec<CallId> {
+        let uploads = self.short.leaving.drain(..).chain(self.long.leaving.drain(..));
+        let uploads = uploads.inspect(|upload| self.bytes -= upload.operation.len());
+        uploads.map(|upload| upload.call).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LARGEST: usize = 1_200;
+
+    /// Uploads of these lengths, on a ring that numbers a message every 10 µs and delivers it 10 messages later. Gives their
+    /// calls in the order in which they end, each with its message and time.
+    fn send(lengths: &[usize], others_call: bool) -> Vec<(u64, u64, Duration)> {
+        let mut uploads = Uploads::default();
+        for (call, length) in (0..).zip(lengths) {
+            uploads.begin(CallId(call), vec![0; *length].into());
+        }
+        let (mut ended, mut last, mut step) = (Vec::new(), LocalSeq(0), 0);
+        while uploads.leaving() > 0 {
+            step += 1;
+            let now = Instant(step * 10_000);
+            uploads.watch_others(now, if others_call { step } else { 0 });
+            uploads.delivered(LocalSeq(last.0.saturating_sub(10)));
+            if uploads.may_send(now, last) {
+                last = last.next();
+                let mut payload = Vec::new();
+                let calls = uploads.pack(now, last, LARGEST, &mut payload).into_iter().flatten();
+                assert!((1..=LARGEST).contains(&payload.len()));
+                ended.extend(calls.map(|call| (call.0, last.0, now.since(Instant(0)))));
+            }
+        }
+        ended
+    }
+
+    #[test]
+    fn neither_lane_waits_for_the_other() {
+        let ended = send(&[1 << 20, 10_000], false);
+        assert!(matches!(ended[0], (1, ..=18, _)), "{ended:?}");
+        let ended = send(&[SHORT, SHORT, SHORT, SHORT + 1], false);
+        assert_ne!(ended[3].0, 3, "{ended:?}");
+    }
+
+    #[test]
+    fn an_upload_begins_in_the_message_in_which_another_ends() {
+        let ended = send(&[LARGEST + 1; 10], false);
+        assert!(matches!(ended[9], (9, 11, _)), "{ended:?}");
+    }
+
+    #[test]
+    fn a_long_upload_gives_way_only_while_others_call() {
+        let [(_, pieces, alone), (_, _, busy)] =
+            [false, true].map(|busy| send(&[1 << 20], busy)[0]);
+        let pieces = u32::try_from(pieces).unwrap();
+        assert_eq!(alone, Duration::from_micros(10) * pieces);
+        assert!(busy >= PIECE_EVERY * (pieces - 1), "{busy:?}");
     }
 }

@@ -20,10 +20,11 @@ impl Replica {
         let unnumbered = self.unnumbered();
         let largest = max_payload(self.config.max_datagram);
         // A message with a piece of an upload holds up no small operations.
-        let uploads = &self.calls.uploads;
+        let uploads = &mut self.calls.uploads;
+        uploads.watch_others(now, self.queues.sequence());
         let numbered = self.order.own_numbered_through();
         let held_up = unnumbered > uploads.unnumbered(numbered);
-        let with_piece = uploads.may_send(numbered);
+        let with_piece = uploads.may_send(now, numbered);
         let enough = !held_up || self.calls.waiting_bytes() >= largest;
         let short = self.calls.has_short() && enough;
         if !with_piece && !short {
@@ -58,7 +59,7 @@ impl Replica {
     }
 
     /// Whether a message waits for its number, as far as this replica knows.
-    pub(in crate::replica) fn message_waits(&self) -> bool {
+    pub(crate) fn message_waits(&self) -> bool {
         let members = self.status.view().map_or(&[][..], |view| &view.members);
         self.unnumbered() > 0
             || members.iter().any(|member| {
