@@ -29,6 +29,8 @@ use crate::types::{Incarnation, Instant, ReplicaId};
 const DATAGRAMS_PER_TURN: usize = 64;
 /// How many calls are taken in one turn at most.
 const CALLS_PER_TURN: usize = 1_024;
+/// How long records wait for those that follow. Each sync costs every replica wake-ups and acks, which slow the ring down.
+const GATHER_TIME: Duration = Duration::from_millis(3);
 /// How long the stop may take: calls go on at first, then the others go on without this replica.
 pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
 /// How much of that is for leaving.
@@ -54,6 +56,8 @@ pub(crate) struct EventLoop {
     pub(super) unreadable: u64,
     /// What is to be written, in order.
     pub(super) records: Vec<Record>,
+    /// When those go to the disk at the latest.
+    pub(super) write_by: Option<Instant>,
     pub(super) submissions: mpsc::Receiver<Submission>,
     /// Who wants to know how the replica is.
     pub(super) queries: mpsc::Receiver<Query>,
@@ -178,7 +182,7 @@ impl EventLoop {
     fn next_deadline(&self) -> Instant {
         let replica = self.replica.next_timeout().min(self.peers.next_look_up());
         let leave = self.stopped_by.map(|by| if self.leaving { by } else { by - LEAVE_TIME });
-        leave.map_or(replica, |by| by.min(replica))
+        [leave, self.write_by].into_iter().flatten().fold(replica, Instant::min)
     }
 
     /// Waits until there is something to do. What can be counted off later stays where it is, for `take_in`.
@@ -387,9 +391,7 @@ impl EventLoop {
                 _ => unreachable!("no write"),
             }
         }
-        if !self.records.is_empty() {
-            self.disk.write(std::mem::take(&mut self.records));
-        }
+        self.write_unless_more_follow();
         let mut unread = false;
         let mut unheard = Vec::new();
         for effect in others {
@@ -430,6 +432,19 @@ impl EventLoop {
             let event = Event::Unheard { leases: unheard };
             self.replica.handle(self.clock.now(), event, &mut self.effects);
         }
+    }
+
+    /// Hands the records to the disk's thread. While the ring is about to order more, they wait a moment to share its sync.
+    fn write_unless_more_follow(&mut self) {
+        if !self.records.is_empty() {
+            let now = self.clock.now();
+            let by = *self.write_by.get_or_insert(now + GATHER_TIME);
+            if now < by && self.stopped_by.is_none() && self.replica.message_waits() {
+                return;
+            }
+            self.disk.write(std::mem::take(&mut self.records));
+        }
+        self.write_by = None;
     }
 
     /// Sends a datagram, or counts why not: the ring repairs what was lost.

@@ -174,6 +174,7 @@ pub(crate) async fn start(
         full: false,
         unreadable: 0,
         records: Vec::new(),
+        write_by: None,
         queries,
         replica,
         clock,
