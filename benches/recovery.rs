@@ -49,11 +49,7 @@ const STEADY: Duration = Duration::from_secs(10);
 
 /// The resident memory of a replica's process in bytes.
 fn memory(cluster: &Cluster, id: usize) -> u64 {
-    let path = format!("/proc/{}/status", cluster.replicas[id].process_id());
-    let status = std::fs::read_to_string(path).unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("it runs");
-    let kilobytes = line.split_whitespace().nth(1).and_then(|count| count.parse::<u64>().ok());
-    kilobytes.expect("a number") << 10
+    cluster.replicas[id].memory("VmRSS")
 }
 
 /// How many bytes the log's files have.

@@ -53,6 +53,8 @@ pub(super) enum Failure {
     Refused(Refusal),
     /// As many streams are open as may be.
     TooManyStreams { limit: usize },
+    /// Other long requests take all the bytes that there are for them.
+    TooManyBytes { limit: usize },
     /// The replica makes another backup.
     BackupUnderWay,
     /// The replica cannot make a backup; another one may be able to.
@@ -128,6 +130,15 @@ fn row(failure: Failure) -> Row {
             reason: "OVERLOADED",
             message: format!(
                 "{limit} calls are already waiting at this replica, the limit: try another one"
+            ),
+            metadata: vec![outcome(false), ("limit", limit.to_string())],
+        },
+        Failure::TooManyBytes { limit } => Row {
+            code: Code::ResourceExhausted,
+            reason: "OVERLOADED",
+            message: format!(
+                "long requests already take {} MiB at this replica, the limit: try again, or try another replica",
+                limit >> 20
             ),
             metadata: vec![outcome(false), ("limit", limit.to_string())],
         },

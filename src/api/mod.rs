@@ -18,10 +18,13 @@ mod executor;
 mod gate;
 mod health;
 mod identify;
+mod long_answers;
+mod long_requests;
 mod origin;
 mod queues;
 mod reflection;
 mod request;
+mod routes;
 mod security;
 mod service;
 #[cfg(test)]
@@ -38,18 +41,17 @@ use tower::util::{MapRequestLayer, MapResponseLayer};
 
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::proto::ft_queue_server::FtQueueServer;
-use crate::proto::queues_server::QueuesServer;
+use crate::proto::queues_server;
 use crate::runtime::{Backups, Durability, Handle};
 
 pub(crate) use calls::CallStats;
 pub(crate) use gate::{Gate, Purpose};
 pub(crate) use origin::Origin;
+pub(crate) use routes::Routes;
 pub(crate) use security::Security;
 
 /// The largest request, in bytes. The largest that makes sense has less than 200.
 const MAX_REQUEST: usize = 4 << 10;
-/// The largest request of `Queues`, in bytes: a push.
-const MAX_PUSH: usize = 64 << 10;
 /// Calls in progress at a time on all connections. One that was begun and not finished takes some 12 KiB.
 const MAX_CALLS: usize = 16_384;
 /// How many of them may receive items at a time.
@@ -92,8 +94,14 @@ pub(crate) async fn serve(
     let admin = admin::Admin::new(replica.clone(), backups, durability, security);
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
-    let queues = QueuesServer::new(queues::QueuesService::new(executor()));
+    let queues = queues::bounded(queues::QueuesService::new(executor()));
     let queue = FtQueueServer::new(service::Service::new(executor()));
+    let routes = Routes::default()
+        .with(queue.max_decoding_message_size(MAX_REQUEST))
+        .with_function(queues_server::SERVICE_NAME, queues)
+        .with(admin.max_decoding_message_size(MAX_REQUEST))
+        .with(health.max_decoding_message_size(MAX_REQUEST))
+        .with(reflection::service()?.max_decoding_message_size(MAX_REQUEST));
     Server::builder()
         .max_concurrent_streams(MAX_STREAMS)
         .initial_stream_window_size(WINDOWS.0)
@@ -110,12 +118,7 @@ pub(crate) async fn serve(
         .layer(MapRequestLayer::new(compression::look_at_messages))
         .layer(MapRequestLayer::new(reflection::in_one_version))
         .layer(MapResponseLayer::new(transport_errors::explain))
-        .add_service(queue.max_decoding_message_size(MAX_REQUEST))
-        .add_service(queues.max_decoding_message_size(MAX_PUSH))
-        .add_service(admin.max_decoding_message_size(MAX_REQUEST))
-        .add_service(health.max_decoding_message_size(MAX_REQUEST))
-        .add_service(reflection::service()?.max_decoding_message_size(MAX_REQUEST))
-        .serve_with_incoming_shutdown(connections::accept(listener, gate), stop)
+        .serve_with_incoming_shutdown(routes, connections::accept(listener, gate), stop)
         .await?;
     Ok(())
 }

@@ -7,13 +7,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::Args;
 use tokio::net::TcpListener;
-use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::Server;
+use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
 use super::exit::Exit;
 use super::signals::Signals;
 use super::stdin;
+use crate::api::Routes;
 use crate::proto::ft_queue_server::{FtQueue, FtQueueServer};
 use crate::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
@@ -43,11 +44,9 @@ pub(crate) async fn run(arguments: EchoServerArguments) -> io::Result<Exit> {
     writeln!(io::stdout(), "{}", listener.local_addr()?)?;
     let (reporter, health) = tonic_health::server::health_reporter();
     reporter.set_serving::<FtQueueServer<Echo>>().await;
-    let serving = Server::builder()
-        .tcp_nodelay(true)
-        .add_service(FtQueueServer::new(Echo::default()))
-        .add_service(health)
-        .serve_with_incoming(TcpListenerStream::new(listener));
+    let routes = Routes::default().with(FtQueueServer::new(Echo::default())).with(health);
+    let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
+    let serving = Server::builder().serve_with_incoming(routes, connections);
     let stop_with_stdin = async {
         if arguments.stop_with_stdin {
             drop(stdin::ended().await);

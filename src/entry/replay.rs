@@ -80,4 +80,4 @@ pub trait Salvage: Replay + Default {
 }
 
 /// The longest part of a snapshot, in bytes.
-pub(crate) const MAX_PART: usize = 1 << 20;
+pub(crate) const MAX_PART: usize = 2 << 20;

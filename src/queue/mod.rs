@@ -67,7 +67,7 @@ impl Limits {
     pub const DEFAULT: Self = Self {
         queues: 1_000_000,
         items: 100_000_000,
-        bytes: 2 << 30,
+        bytes: 4 << 30,
         answers: 1_000_000,
         answers_of_client: 32,
     };

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::digest::Digest;
+use super::work::limits::{MAX_ITEMS, MAX_PUSH};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{Incarnation, Member, ReplicaId};
 
-/// The longest operation, in bytes.
-const MAX_OPERATION: usize = 128 << 10;
+/// The longest operation, in bytes: the longest push, whose items each get a time and lengths.
+const MAX_OPERATION: usize = MAX_PUSH + MAX_ITEMS * 64;
 /// How many uploads of a replica are kept at a time.
 const UPLOADS: usize = 8;
 

@@ -247,6 +247,13 @@ impl Replica {
         self.process.as_ref().expect("it runs").id()
     }
 
+    /// Its memory in bytes: `VmRSS` is what it has now, `VmHWM` the most that it had.
+    pub(crate) fn memory(&self, kind: &str) -> u64 {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.process_id())).unwrap();
+        let line = status.lines().find(|line| line.starts_with(kind)).expect("it runs");
+        line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() << 10
+    }
+
     /// Sends the process a signal.
     pub(crate) fn signal(&self, signal: Signal) {
         let process = self.process.as_ref().expect("it runs");

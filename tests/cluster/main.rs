@@ -10,6 +10,7 @@ mod floods;
 mod health;
 mod hostile;
 mod keys;
+mod large;
 mod names;
 mod once;
 mod queues;

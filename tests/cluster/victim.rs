@@ -18,10 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The resident memory of a process, in bytes.
 pub(crate) fn resident(cluster: &Cluster, id: usize) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{}/status", cluster.replicas[id].process_id()));
-    let status = status.unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-    line.trim().strip_suffix(" kB").unwrap().parse::<u64>().unwrap() << 10
+    cluster.replicas[id].memory("VmRSS")
 }
 
 /// Asserts that the memory has not grown beyond the bound since it was `before`.

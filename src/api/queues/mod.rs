@@ -1,15 +1,19 @@
 //! The gRPC service `Queues`: its requests become operations, and what comes of those becomes responses.
 
+mod memory;
 mod request;
 mod response;
 
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
+use self::memory::Reservation;
+pub(super) use self::memory::bounded;
 use self::request::{Check, wait_of};
 use super::MAX_RECEIVES;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
+use super::long_answers::LongAnswers;
 use crate::proto::queues_server::Queues;
 use crate::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, DeleteQueueResponse, ListItemsRequest,
@@ -27,6 +31,7 @@ pub(super) struct QueuesService {
     executor: Executor,
     /// Places of those who wait for items: however many there are, `Push` and `Ack` have room.
     receives: Semaphore,
+    answers: LongAnswers,
 }
 
 /// What came of a call.
@@ -39,7 +44,7 @@ struct Answered {
 impl QueuesService {
     /// A service that has its operations executed by `executor`.
     pub(super) fn new(executor: Executor) -> Self {
-        Self { executor, receives: Semaphore::new(MAX_RECEIVES) }
+        Self { executor, receives: Semaphore::new(MAX_RECEIVES), answers: LongAnswers::new() }
     }
 
     async fn execute(&self, call: Call, check: Check, work: Work) -> Result<Answered, Status> {
@@ -85,16 +90,18 @@ impl Queues for QueuesService {
         let since = request.extensions().get::<WaitsSince>().cloned().unwrap_or_default();
         let mut call = Call::of(&request);
         (call.patience, call.wait) = (patience, Some(Wait { most, since }));
+        let mut room = Reservation::of(&request, call.patience, &self.answers);
         let ReceiveRequest { queues, max_items, lease_duration, wait: _ } = request.into_inner();
         let queues = check.queues(queues);
         let most = check.most_items(max_items);
         let lease = check.lease(lease_duration);
         let answered = self.execute(call, check, Work::Receive { queues, most, lease }).await?;
-        let Answered { done: Done::Received(items), sequence, .. } = answered else {
+        let Answered { done: Done::Received(mut items), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
+        room.for_received(&mut items).await?;
         let items = items.into_iter().map(response::item).collect();
-        Ok(Response::new(ReceiveResponse { items, sequence }))
+        Ok(room.respond(ReceiveResponse { items, sequence }))
     }
 
     async fn ack(&self, request: Request<AckRequest>) -> Result<Response<AckResponse>, Status> {
@@ -174,12 +181,14 @@ impl Queues for QueuesService {
         &self,
         request: Request<ListQueuesRequest>,
     ) -> Result<Response<ListQueuesResponse>, Status> {
-        let call = Call::of(&request);
+        let mut call = Call::of(&request);
+        let mut room = Reservation::of(&request, call.patience, &self.answers);
         let mut check = Check::default();
         let ListQueuesRequest { prefix, page_size, page_token } = request.into_inner();
         let prefix = check.prefix(prefix);
         let most = check.page_size(page_size);
         let after = check.name_token(page_token);
+        call.patience = room.for_queues(most).await?;
         let work = Work::ListQueues { prefix, after, most };
         let answered = self.execute(call, check, work).await?;
         let Answered { done: Done::Queues(queues, next), sequence, .. } = answered else {
@@ -187,20 +196,22 @@ impl Queues for QueuesService {
         };
         let queues = queues.iter().map(response::queue).collect();
         let next_page_token = next.map(|name| name.to_string()).unwrap_or_default();
-        Ok(Response::new(ListQueuesResponse { queues, next_page_token, sequence }))
+        Ok(room.respond(ListQueuesResponse { queues, next_page_token, sequence }))
     }
 
     async fn list_items(
         &self,
         request: Request<ListItemsRequest>,
     ) -> Result<Response<ListItemsResponse>, Status> {
-        let call = Call::of(&request);
+        let mut call = Call::of(&request);
+        let mut room = Reservation::of(&request, call.patience, &self.answers);
         let mut check = Check::default();
         let ListItemsRequest { queue, state, page_size, page_token } = request.into_inner();
         let queue = check.queue("queue", queue);
         let state = check.state(state);
         let most = check.page_size(page_size);
         let after = check.id_token(&page_token);
+        call.patience = room.for_items(most).await?;
         let work = Work::ListItems { queue, state, after, most };
         let answered = self.execute(call, check, work).await?;
         let Answered { done: Done::Items(items, next), sequence, .. } = answered else {
@@ -208,7 +219,7 @@ impl Queues for QueuesService {
         };
         let items = items.into_iter().map(response::item).collect();
         let next_page_token = next.map(|id| id.to_string()).unwrap_or_default();
-        Ok(Response::new(ListItemsResponse { items, next_page_token, sequence }))
+        Ok(room.respond(ListItemsResponse { items, next_page_token, sequence }))
     }
 
     async fn remove_items(

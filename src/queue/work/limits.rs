@@ -9,7 +9,9 @@ pub const MAX_IDS: usize = 100;
 /// The most names in a receive.
 pub const MAX_NAMES: usize = 8;
 /// The longest body of an item, in bytes.
-pub const MAX_BODY: usize = 60_000;
+pub const MAX_BODY: usize = 1 << 20;
+/// The longest request of a push, in bytes: the longest body, with room for its headers and the names.
+pub const MAX_PUSH: usize = MAX_BODY + (8 << 10);
 /// The most headers of an item, and their bytes in all, keys and values.
 pub const MAX_HEADERS: usize = 16;
 /// See [`MAX_HEADERS`].

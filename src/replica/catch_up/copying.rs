@@ -13,7 +13,7 @@ use crate::wire::CopyPlace;
 pub(super) const PIECES: u64 = 64;
 
 /// The most that is copied of a member, in bytes: more than full queues and a log take.
-const MOST: u64 = 8 << 30;
+const MOST: u64 = 16 << 30;
 
 /// No segment that another follows is shorter, in bytes.
 const SHORTEST_SEGMENT: u64 = 56;

@@ -1,0 +1,114 @@
+//! How the calls of `Queues` keep to the room for long requests and answers.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::time::timeout;
+use tonic::body::Body;
+use tonic::codegen::http;
+use tonic::{Request, Response};
+use tower::Service as _;
+
+use crate::api::errors::Failure;
+use crate::api::long_answers::{self, LongAnswers, Room};
+use crate::api::long_requests::LongRequests;
+use crate::api::origin::Origin;
+use crate::api::routes::Answer;
+use crate::proto::queues_server::{Queues, QueuesServer};
+use crate::queue::work::Item;
+use crate::queue::work::limits::{MAX_ERROR, MAX_NAME, MAX_PUSH};
+use crate::runtime::Refusal;
+
+/// The longest request that is no push, in bytes: the error of a `Release` can be a whole stack trace.
+const MAX_OTHER: usize = 64 << 10;
+/// What a queue takes in an answer, or an item besides its content and error, in bytes: a name and numbers.
+const PER_ROW: usize = MAX_NAME + 200;
+
+/// Serves `Queues` within the room for long requests and answers.
+pub(in crate::api) fn bounded(service: impl Queues) -> impl Fn(http::Request<Body>) -> Answer {
+    let server = QueuesServer::new(service).max_decoding_message_size(MAX_PUSH);
+    let requests = LongRequests::new();
+    move |request| {
+        let (head, body) = request.into_parts();
+        let limit = if head.uri.path().ends_with("/Push") { MAX_PUSH } else { MAX_OTHER };
+        let (body, taken) = requests.watch(body, limit);
+        let answer = server.clone().call(http::Request::from_parts(head, body));
+        Box::pin(async move {
+            let _taken = taken;
+            answer.await.map(long_answers::hold)
+        })
+    }
+}
+
+/// The room of one call's answer.
+pub(super) struct Reservation<'a> {
+    answers: &'a LongAnswers,
+    origin: Arc<Origin>,
+    begun: Instant,
+    patience: Duration,
+    room: Option<Room>,
+}
+
+impl<'a> Reservation<'a> {
+    /// No room yet, for a call that may take `patience` from now on.
+    pub(super) fn of<T>(
+        request: &Request<T>,
+        patience: Duration,
+        answers: &'a LongAnswers,
+    ) -> Self {
+        let origin = Arc::clone(request.extensions().get().expect("each connection has one"));
+        Self { answers, origin, begun: Instant::now(), patience, room: None }
+    }
+
+    /// Waits for room for a page of so many queues, before the call is executed. Gives the time that is left for the call.
+    pub(super) async fn for_queues(&mut self, most: u32) -> Result<Duration, Failure> {
+        self.take(most as usize * PER_ROW, false).await.map(|()| self.left())
+    }
+
+    /// The same for a page of items.
+    pub(super) async fn for_items(&mut self, most: u32) -> Result<Duration, Failure> {
+        let longest = MAX_PUSH + most as usize * (PER_ROW + MAX_ERROR);
+        self.take(longest, false).await.map(|()| self.left())
+    }
+
+    /// Waits for room for items that were handed out: a receive cannot hold room while it waits for them. Meanwhile they
+    /// share their contents with the queue, and their leases run.
+    pub(super) async fn for_received(&mut self, items: &mut [Item]) -> Result<(), Failure> {
+        let error = |item: &Item| item.last_error.as_deref().map_or(0, str::len);
+        let bytes = items.iter().map(|item| PER_ROW + item.content.len() + error(item)).sum();
+        let begun = Instant::now();
+        self.take(bytes, true).await?;
+        let waited = begun.elapsed();
+        items.iter_mut().for_each(|item| item.time_left = item.time_left.saturating_sub(waited));
+        Ok(())
+    }
+
+    /// The response, with its room.
+    pub(super) fn respond<T>(self, message: T) -> Response<T> {
+        let mut response = Response::new(message);
+        if let Some(room) = self.room {
+            response.extensions_mut().insert(room);
+        }
+        response
+    }
+
+    fn left(&self) -> Duration {
+        self.patience.saturating_sub(self.begun.elapsed())
+    }
+
+    /// `sent`: whether the call was executed.
+    async fn take(&mut self, bytes: usize, sent: bool) -> Result<(), Failure> {
+        if bytes <= long_answers::SHORT {
+            return Ok(());
+        }
+        let room = self.answers.take(bytes, &self.origin.share, &self.origin.unread);
+        let room = timeout(self.left(), room).await.map_err(|_| {
+            let waiting_for =
+                "memory for its answer: callers read earlier answers too slowly".into();
+            let waited = self.begun.elapsed();
+            Failure::Refused(Refusal::DeadlineExceeded { sent, waited, waiting_for })
+        })?;
+        self.room = Some(room);
+        Ok(())
+    }
+}
