@@ -56,7 +56,7 @@ const FOR_ALL: [&str; 2] = ["text", "test_tools"];
 /// Each room of `src/replica`, and its doors: the files that other rooms may import.
 const DOORS: &[(&str, &[&str])] = &[
     ("calls", &[]),
-    ("ring", &["commit", "messages", "order"]),
+    ("ring", &["messages"]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),
     ("detector", &["peers", "suspicion"]),

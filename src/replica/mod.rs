@@ -79,13 +79,11 @@ use self::ids::bit;
 use self::log::entries::Log;
 use self::log::last_names::LastNames;
 use self::log::writes::Writes;
-use self::repair::handover::Handover;
-use self::repair::nack::Repair;
 use self::repair::resend::Resend;
 use self::repair::sync_time::SyncTime;
-use self::ring::commit::{Acks, Quorum};
+use self::ring::commit::Quorum;
 use self::ring::messages::Messages;
-use self::ring::order::Order;
+use self::ring::state::Ring;
 use self::status::Status;
 use self::views::promise_time::PromiseTime;
 use self::views::wish::Wish;
@@ -107,6 +105,8 @@ pub struct Replica {
 
     status: Status,
     status_since: Instant,
+    /// The state of its last view, while it is no member: headers and reports still show its numbers.
+    past_ring: Option<Box<Ring>>,
     /// Invariant: it never goes down, and it is at least the present view's number.
     promised: ViewNumber,
     readiness: Readiness,
@@ -128,12 +128,8 @@ pub struct Replica {
     messages: Messages,
     /// Whose messages are held, by origin.
     message_lives: Vec<Option<Incarnation>>,
-    /// The messages of entries through this one are past need.
-    messages_trimmed_through: Seq,
-    order: Order,
     log: Log,
     writes: Writes,
-    acks: Acks,
     /// What others said that they hold, in whichever view.
     heard: Heard,
     /// Invariant: at most what is committed, and at most what is ordered.
@@ -144,9 +140,7 @@ pub struct Replica {
     unreadable: Option<Unreadable>,
     queues: Queues,
 
-    repair: Repair,
     resend: Resend,
-    handover: Handover,
     sync_time: SyncTime,
 
     detector: Detector,
@@ -200,6 +194,7 @@ impl Replica {
             jitter: Jitter::new(seed),
             status: Status::Outside(Learner::default()),
             status_since: now,
+            past_ring: None,
             promised: ViewNumber::NONE,
             readiness: Readiness::NotReady(Reason::Starting, "starting".to_owned()),
             readiness_since: now,
@@ -214,19 +209,14 @@ impl Replica {
             last_local: LocalSeq(0),
             messages: Messages::new(replicas, message_window),
             message_lives: vec![None; replicas],
-            messages_trimmed_through: Seq(0),
-            order: Order::new(id, Seq(0), &vec![LocalSeq(0); replicas]),
             log: Log::default(),
             writes: Writes::default(),
-            acks: Acks::new(quorum, std::iter::empty(), Seq(0), Seq(0)),
             heard: Heard::default(),
             delivered_through: Seq(0),
             delivered_names: LastNames::default(),
             unreadable: None,
             queues,
-            repair: Repair::default(),
             resend: Resend::default(),
-            handover: Handover::default(),
             sync_time: SyncTime::default(),
             detector: Detector::new(id, replicas, now),
             rivals: Rivals::default(),
@@ -338,7 +328,9 @@ impl Replica {
         }
         self.take_over_copied(now, effects);
         let before = self.writes.last();
-        while self.deliver(effects) | self.advance(now, effects) | self.pack_message(now) {
+        while self.status.is_member()
+            && (self.deliver(effects) | self.advance(now, effects) | self.pack_message(now))
+        {
             self.wake_parked();
             self.tick(now);
         }
@@ -352,14 +344,18 @@ impl Replica {
 
     /// Sends what has come together since the last time.
     pub fn send(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        self.watch_for_gaps(now);
-        self.watch_handovers(now);
+        if self.status.is_member() {
+            self.watch_for_gaps(now);
+            self.watch_handovers(now);
+        }
         self.watch_learner(now);
         self.inquire(now);
         self.ask_for_entries(now);
         self.ask_for_copy(now);
         self.ask_what_was_lost(now);
-        self.acknowledge();
+        if self.status.is_member() {
+            self.acknowledge();
+        }
         self.empty_outbox(effects);
         self.assert_invariants();
     }
@@ -381,8 +377,10 @@ impl Replica {
             self.consider_proposing(now, effects);
         }
         self.watch_proposal(now, effects);
-        self.ask_for_missing(now);
-        self.repeat_handovers(now);
+        if self.status.is_member() {
+            self.ask_for_missing(now);
+            self.repeat_handovers(now);
+        }
         if self.lending.due().is_some_and(|due| due <= now) {
             self.lend(now, effects);
         }
@@ -397,9 +395,10 @@ impl Replica {
             Status::Changing(change) => change.proposal.as_ref().and_then(|own| own.due()),
             _ => None,
         };
+        let ring = self.status.membership();
         let others = [
-            self.repair.due(),
-            self.handover.due(),
+            ring.and_then(|ring| ring.gaps.due()),
+            ring.and_then(|ring| ring.handover.due()),
             self.calls.first_deadline(),
             self.parked.due(),
             self.tick_due(),
@@ -503,10 +502,6 @@ impl Replica {
         assert!(self.delivered_through <= ordered, "only what is held is delivered");
         assert!(durable <= ordered, "only what is held is durable");
         assert!(
-            self.status.view().is_none() || self.acks.of(self.me.id) <= durable,
-            "only what is durable is acked"
-        );
-        assert!(
             self.log.trimmed_through() <= self.delivered_through,
             "only what is delivered is trimmed"
         );
@@ -523,13 +518,15 @@ impl Replica {
         let per_origin =
             self.config.unstable_window + self.config.unnumbered_window + 2 * self.known_window();
         assert!(held <= per_origin * self.config.replicas as u64, "the held messages are bounded");
-        assert!(self.repair.wanted() <= 256, "what is asked for is bounded");
-        assert!(
-            planted!(self, DeliverAtMinority)
-                || self.status.view().is_none()
-                || self.delivered_through <= self.acks.committed_through().max(self.acks.before()),
-            "only what is committed is delivered"
-        );
+        if let Some(Ring { acks, gaps, .. }) = self.status.membership() {
+            assert!(acks.of(self.me.id) <= durable, "only what is durable is acked");
+            assert!(gaps.wanted() <= 256, "what is asked for is bounded");
+            assert!(
+                planted!(self, DeliverAtMinority)
+                    || self.delivered_through <= acks.committed_through().max(acks.before()),
+                "only what is committed is delivered"
+            );
+        }
     }
 }
 

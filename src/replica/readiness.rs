@@ -89,9 +89,9 @@ impl Replica {
             Status::Member(_) if !self.has_majority_of_use(now) => {
                 because(Reason::NoMajority, "no majority yet: other replicas are still catching up")
             }
-            Status::Member(told) if self.delivered_through >= told.view.start => None,
-            Status::Member(told) => {
-                let why = format!("view {} is beginning", told.view.number);
+            Status::Member(ring) if self.delivered_through >= ring.told.view.start => None,
+            Status::Member(ring) => {
+                let why = format!("view {} is beginning", ring.told.view.number);
                 Some((Reason::ChangingView, why))
             }
             Status::Outside(_) if self.counters.impossible_views > 0 => because(

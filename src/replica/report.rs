@@ -6,6 +6,7 @@ use super::Replica;
 use super::catch_up::copying::Copying;
 use super::counters::Counters;
 use super::event::Readiness;
+use super::ring::commit::Acks;
 use super::status::Status;
 use super::view::View;
 use crate::entry::DiskState;
@@ -153,7 +154,7 @@ impl Replica {
             view: self.detector.view_of(id),
             hears: self.detector.hears(id),
             suspected: suspicion.map(|suspicion| suspicion.to_string()).or_else(kept_out),
-            acked: self.acks.of(id),
+            acked: self.latest_ring().map_or(Seq(0), |ring| ring.acks.of(id)),
             delivered: self.detector.delivered_by(id),
             round_trip: self.detector.round_trip_to(id).smoothed(),
         }
@@ -161,13 +162,14 @@ impl Replica {
 
     /// How far the log goes.
     pub(super) fn marks(&self) -> Marks {
+        let acks = self.latest_ring().map(|ring| &ring.acks);
         Marks {
             delivered: self.delivered_through,
-            committed: self.acks.committed_through(),
+            committed: acks.map_or(Seq(0), Acks::committed_through),
             durable: self.log.durable_through(),
             ordered: self.log.ordered_through(),
-            highest: self.order.highest_seq().max(self.log.ordered_through()),
-            held_by_members: self.acks.held_by_members(),
+            highest: self.highest_seq().max(self.log.ordered_through()),
+            held_by_members: acks.map_or(Seq(0), Acks::held_by_members),
             trimmed: self.log.trimmed_through(),
         }
     }

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::catch_up::learner::{Fetch, Learner};
-use super::view::View;
+use super::ring::state::Ring;
+use super::view::{Told, View};
 use super::views::proposal::Proposal;
 use crate::config::Config;
-use crate::types::{Boundary, Incarnation, Instant, ReplicaId, ViewNumber};
-use crate::wire::Chunk;
+use crate::types::{Incarnation, Instant, ViewNumber};
 
 /// What a replica is.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(super) enum Status {
     /// It was told the view and fetches what it lacks of the chosen log.
     Installing(Install),
     /// A member of a view.
-    Member(Told),
+    Member(Box<Ring>),
 }
 
 /// A view that was promised.
@@ -56,15 +56,6 @@ impl Change {
     }
 }
 
-/// A view as NEWVIEW told it: passed on unchanged.
-#[derive(Clone, Debug)]
-pub(super) struct Told {
-    pub(super) view: View,
-    /// Whose log was chosen, and its boundaries.
-    pub(super) source: ReplicaId,
-    pub(super) boundaries: Vec<Boundary>,
-}
-
 /// A view that is being installed.
 #[derive(Debug)]
 pub(super) struct Install {
@@ -77,12 +68,36 @@ pub(super) struct Install {
 }
 
 impl Status {
-    /// The view that this replica is a member of.
-    pub(super) fn view(&self) -> Option<&View> {
+    /// The state of the view that this replica is a member of.
+    pub(super) fn membership(&self) -> Option<&Ring> {
         match self {
-            Self::Member(told) => Some(&told.view),
+            Self::Member(ring) => Some(ring),
             _ => None,
         }
+    }
+
+    /// The same, for the code of `ring` and `repair`, which only members run.
+    #[track_caller]
+    pub(super) fn ring(&self) -> &Ring {
+        self.membership().expect("only members run the ring")
+    }
+
+    /// The same, to change it.
+    #[track_caller]
+    pub(super) fn ring_mut(&mut self) -> &mut Ring {
+        match self {
+            Self::Member(ring) => ring,
+            _ => panic!("only members run the ring"),
+        }
+    }
+
+    pub(super) fn is_member(&self) -> bool {
+        matches!(self, Self::Member(_))
+    }
+
+    /// The view that this replica is a member of.
+    pub(super) fn view(&self) -> Option<&View> {
+        self.membership().map(|ring| &ring.told.view)
     }
 
     /// Its number; `NONE` for no member.
@@ -93,7 +108,8 @@ impl Status {
     /// The view that was installed or is being installed, as it was told.
     pub(super) fn told(&self) -> Option<&Told> {
         match self {
-            Self::Member(told) | Self::Installing(Install { told, .. }) => Some(told),
+            Self::Member(ring) => Some(&ring.told),
+            Self::Installing(install) => Some(&install.told),
             _ => None,
         }
     }
@@ -108,11 +124,4 @@ impl Status {
             Self::Member(_) => "member",
         }
     }
-}
-
-/// A view as it is told.
-pub(super) fn new_view_chunk(told: &Told) -> Chunk {
-    let Told { view, source, boundaries } = told.clone();
-    let View { number, members, start } = view;
-    Chunk::NewView { number, members, start, source, boundaries }
 }

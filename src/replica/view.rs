@@ -2,7 +2,10 @@
 
 use std::fmt;
 
-use crate::types::{Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber};
+use crate::types::{
+    Boundary, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
+};
+use crate::wire::Chunk;
 
 /// A view: its number, its members in id order, and the entry number at which it starts.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -54,4 +57,20 @@ impl fmt::Display for View {
         self.members.iter().try_for_each(|member| write!(f, " {}", member.id))?;
         write!(f, " from {}", self.start)
     }
+}
+
+/// A view as NEWVIEW told it: passed on unchanged.
+#[derive(Clone, Debug)]
+pub(super) struct Told {
+    pub(super) view: View,
+    /// Whose log was chosen, and its boundaries.
+    pub(super) source: ReplicaId,
+    pub(super) boundaries: Vec<Boundary>,
+}
+
+/// A view as it is told.
+pub(super) fn new_view_chunk(told: &Told) -> Chunk {
+    let Told { view, source, boundaries } = told.clone();
+    let View { number, members, start } = view;
+    Chunk::NewView { number, members, start, source, boundaries }
 }

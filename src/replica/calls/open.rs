@@ -132,10 +132,10 @@ impl Replica {
 
     /// What a call that was multicast waits for.
     fn describe_undelivered(&self, now: Instant) -> String {
-        let committed = self.acks.committed_through();
+        let committed = self.marks().committed;
         if self.unnumbered() > 0 {
             self.describe_turn(now)
-        } else if self.log.ordered_through() < self.order.highest_seq() {
+        } else if self.log.ordered_through() < self.highest_seq() {
             format!("entry {}, which this replica lacks", self.log.ordered_through().next().0)
         } else {
             format!("acks of entry {} by {} replicas", committed.next().0, self.quorum.size())
@@ -143,7 +143,7 @@ impl Replica {
     }
 
     fn describe_turn(&self, now: Instant) -> String {
-        let seq = self.order.highest_seq().next();
+        let seq = self.highest_seq().next();
         match self.status.view() {
             None => "the next view".to_owned(),
             Some(view) => {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use crate::planted::planted;
 use crate::queue::Upkeep;
 use crate::replica::Replica;
-use crate::replica::status::Status;
 use crate::types::Instant;
 
 /// What a tick is.
@@ -47,13 +46,11 @@ impl Replica {
 
     /// When this replica sends the next tick, unless another one does so before.
     pub(in crate::replica) fn tick_due(&self) -> Option<Instant> {
-        let Status::Member(told) = &self.status else {
-            return None;
-        };
+        let view = self.status.view()?;
         if !self.queues.needs_clock() || self.leaving {
             return None;
         }
-        let rank = told.view.members.iter().position(|member| member.id == self.me.id)?;
+        let rank = view.members.iter().position(|member| member.id == self.me.id)?;
         if rank > 0 && planted!(self, FirstMemberTicksAlone) {
             return None;
         }

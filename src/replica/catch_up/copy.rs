@@ -203,7 +203,6 @@ impl Replica {
             }
         }
         self.last_local = self.last_local.max(own);
-        self.messages_trimmed_through = through;
         self.view_attention = true;
         self.watch_learner(now);
         // What was fetched beside it was to follow the log that was there.

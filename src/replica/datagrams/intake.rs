@@ -9,8 +9,8 @@ use crate::replica::Replica;
 use crate::replica::detector::peers::Heartbeat;
 use crate::replica::event::Effect;
 use crate::replica::ring::messages::Arrival;
-use crate::replica::status::{Status, Told};
-use crate::replica::view::View;
+use crate::replica::status::Status;
+use crate::replica::view::{Told, View};
 use crate::types::{Instant, Member, MessageName, ReplicaId, ViewNumber};
 use crate::wire::{self, Chunk, Dropped, Header};
 
@@ -50,7 +50,8 @@ impl Replica {
             self.on_chunk(now, &header, chunk, effects);
         }
         if self.is_in_view(&header) {
-            self.order.note_highest(header.highest_seq, self.known_window());
+            let window = self.known_window();
+            self.status.ring_mut().order.note_highest(header.highest_seq, window);
             self.messages.note_highest(header.sender, header.highest_local);
         }
     }
@@ -156,12 +157,12 @@ impl Replica {
 
     /// A message arrived, from its origin or from another who holds it.
     fn on_data(&mut self, name: MessageName, payload: Bytes) {
-        let view = self.status.view().expect("ring chunks are for members");
+        let view = &self.status.ring().told.view;
         if !view.contains(name.origin, name.incarnation) || self.is_me(name.origin) {
             self.counters.foreign_names += 1;
             return;
         }
-        let next = self.order.next_local(name.origin);
+        let next = self.status.ring().order.next_local(name.origin);
         match self.messages.insert(name.origin, name.local, next, payload) {
             Arrival::New => {}
             Arrival::Duplicate => self.counters.messages_duplicate += 1,

@@ -5,7 +5,7 @@ use std::mem::discriminant;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::ids::replica_ids;
-use crate::replica::status::new_view_chunk;
+use crate::replica::view::new_view_chunk;
 use crate::types::ReplicaId;
 use crate::wire::{self, Chunk, Header};
 
@@ -104,13 +104,13 @@ impl Replica {
             incarnation: self.me.incarnation,
             view: self.status.view_number(),
             promised: self.promised,
-            highest_seq: self.order.highest_seq(),
+            highest_seq: self.highest_seq(),
             highest_local: self.last_local,
         }
     }
 
     fn next_sequencer(&self) -> ReplicaId {
-        let next = self.order.highest_seq().next();
+        let next = self.highest_seq().next();
         self.status.view().map_or(ReplicaId(0), |view| view.sequencer_of(next))
     }
 }

@@ -33,7 +33,7 @@ impl Replica {
 
     /// Sees whether somebody calls, here or elsewhere.
     pub(in crate::replica) fn watch_quiet(&mut self, now: Instant) {
-        let highest = self.order.highest_seq();
+        let highest = self.highest_seq();
         if self.calls.open() > 0 || highest != self.quiet.highest {
             self.quiet.highest = highest;
             self.end_quiet(now);

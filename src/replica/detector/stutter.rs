@@ -112,7 +112,11 @@ impl Replica {
         };
         for member in &view.members {
             let own = member.id == self.me.id;
-            let durable = if own { self.log.durable_through() } else { self.acks.of(member.id) };
+            let durable = if own {
+                self.log.durable_through()
+            } else {
+                self.status.ring().acks.of(member.id)
+            };
             if durable < self.steadiness.delivered {
                 let lagged = &mut self.steadiness.replicas[member.id.index()].lagged;
                 lagged.add(now, self.config.heartbeat_interval, self.config.view_timeout * 2);

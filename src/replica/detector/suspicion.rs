@@ -7,7 +7,6 @@ use std::time::Duration;
 use super::readmission::Times;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::status::Status;
 use crate::types::{Instant, ReplicaId, Seq};
 
 /// Why a replica is suspected.
@@ -121,16 +120,14 @@ impl Replica {
 
     /// Why another member of the present view is suspected, if it is.
     pub(in crate::replica) fn suspicion(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
-        let Status::Member(told) = &self.status else {
-            return None;
-        };
-        let life = told.view.incarnation_of(id)?;
+        let view = self.status.view()?;
+        let life = view.incarnation_of(id)?;
         if self.detector.incarnation_of(id).is_some_and(|heard| heard > life) {
             return Some(Suspicion::Restarted);
         }
         let in_view_for = now.since(self.status_since);
         // What it wanted before it promised this view is past: a disk that was new then is sound now.
-        if self.detector.is_leaving_since(id, told.view.number) {
+        if self.detector.is_leaving_since(id, view.number) {
             return Some(Suspicion::Leaving);
         }
         match self.unheard(id, now) {
@@ -140,16 +137,16 @@ impl Replica {
             None => {}
             unheard => return unheard,
         }
-        if self.stutters(id, &told.view, now) {
+        if self.stutters(id, view, now) {
             return Some(Suspicion::Stutters);
         }
-        let best = self.best_set(now, told.view.set());
+        let best = self.best_set(now, view.set());
         let (mine, its) = (1 << self.me.id.0, 1 << id.0);
         if best & mine != 0 && best & its == 0 && in_view_for > self.config.silence {
             return Some(Suspicion::CutOff);
         }
-        if self.detector.view_of(id) != told.view.number && in_view_for > self.config.view_timeout {
-            let elsewhere = self.detector.promised_by(id) > told.view.number;
+        if self.detector.view_of(id) != view.number && in_view_for > self.config.view_timeout {
+            let elsewhere = self.detector.promised_by(id) > view.number;
             let since = self.detector.absent_since(id).max(self.status_since);
             // Others sync their promises, too, each perhaps after a sync that was under way.
             let syncs = (self.promise_time.last() * 3).min(self.config.ack_timeout);
@@ -162,23 +159,25 @@ impl Replica {
         if let Some((seq, since)) = self.stall.undelivered
             && !planted!(self, NoAckTimeout)
             && now.since(since.max(self.status_since)) > self.config.ack_timeout
-            && self.acks.of(id) < seq
+            && self.status.ring().acks.of(id) < seq
         {
             return Some(Suspicion::HoldsAcks(seq));
         }
         // Heartbeats say how much it holds, too: its acks may not get here.
-        let holds = self.acks.of(id).max(self.detector.delivered_by(id));
+        let holds = self.status.ring().acks.of(id).max(self.detector.delivered_by(id));
         if let Some(first) = self.is_about_to_wait(now).filter(|first| holds < *first) {
             return Some(Suspicion::HoldsAcks(first));
         }
         let held = self.held_for_too_long(now)?;
         let withholding = self.withholding(now);
-        if withholding & told.view.set() != 0 {
+        if withholding & view.set() != 0 {
             return (withholding & its != 0).then_some(Suspicion::Withholds);
         }
         match held {
-            Held::Turn(seq) if told.view.sequencer_of(seq) == id => Some(Suspicion::HoldsTurn(seq)),
-            Held::Acks(seq) if self.acks.of(id) < seq => Some(Suspicion::HoldsAcks(seq)),
+            Held::Turn(seq) if view.sequencer_of(seq) == id => Some(Suspicion::HoldsTurn(seq)),
+            Held::Acks(seq) if self.status.ring().acks.of(id) < seq => {
+                Some(Suspicion::HoldsAcks(seq))
+            }
             _ => None,
         }
     }
@@ -199,7 +198,7 @@ impl Replica {
     /// time the numbers that may be given out past it are used up.
     fn is_about_to_wait(&self, now: Instant) -> Option<Seq> {
         let Lag { first, since, delivered } = self.stall.lag?;
-        let given_out = self.order.highest_seq().next().0.saturating_sub(first.0);
+        let given_out = self.highest_seq().next().0.saturating_sub(first.0);
         let left = self.config.unstable_window.saturating_sub(given_out);
         let (took, moment) =
             (now.since(since).as_micros(), self.config.view_timeout.as_micros() / 4);
@@ -232,7 +231,7 @@ impl Replica {
         let waits = self.status.view().is_some() && next <= self.log.durable_through();
         let since = self.stall.undelivered.filter(|(seq, _)| *seq == next);
         self.stall.undelivered = waits.then(|| since.unwrap_or((next, now)));
-        let (first, delivered) = (self.acks.held_by_members().next(), self.delivered_through);
+        let (first, delivered) = (self.marks().held_by_members.next(), self.delivered_through);
         let lags = self.status.view().is_some() && first <= delivered;
         let lag = self.stall.lag.filter(|lag| lag.first == first);
         self.stall.lag = lags.then(|| lag.unwrap_or(Lag { first, since: now, delivered }));
@@ -240,7 +239,7 @@ impl Replica {
 
     fn held_up(&self) -> Option<Held> {
         let view = self.status.view()?;
-        let next = self.order.highest_seq().next();
+        let next = self.highest_seq().next();
         if !self.message_waits() {
             return None;
         }
@@ -249,8 +248,10 @@ impl Replica {
             // A majority does not ack: there is nobody to go on with.
             return None;
         }
-        if next.0.saturating_sub(self.acks.held_by_members().0) > self.config.unstable_window {
-            return Some(Held::Acks(self.acks.held_by_members().next()));
+        if next.0.saturating_sub(self.status.ring().acks.held_by_members().0)
+            > self.config.unstable_window
+        {
+            return Some(Held::Acks(self.status.ring().acks.held_by_members().next()));
         }
         (view.sequencer_of(next) != self.me.id).then_some(Held::Turn(next))
     }

@@ -201,8 +201,7 @@ impl Replica {
 mod tests {
     use super::*;
     use crate::config::Config;
-    use crate::replica::status::Told;
-    use crate::replica::view::View;
+    use crate::replica::view::{Told, View};
     use crate::types::{Incarnation, Instant, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};
 
@@ -220,7 +219,8 @@ mod tests {
             let members = [replica.me].into_iter().chain(earlier).collect();
             let number = ViewNumber { round: 1, proposer: me };
             let view = View { number, members, start: Seq(1) };
-            replica.status = Status::Member(Told { view, source: me, boundaries: Vec::new() });
+            let ring = replica.begin_ring(Told { view, source: me, boundaries: Vec::new() });
+            replica.status = Status::Member(ring);
             (replica.own_disk.state, replica.delivered_through) = (disk, Seq(delivered));
             replica.on_recover(asker, &mut Vec::new());
             replica.log.lives().fences() == [asker]

@@ -7,7 +7,7 @@ use crate::entry::Body;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::backoff::Backoff;
-use crate::types::{Instant, LocalSeq, ReplicaId, Seq};
+use crate::types::{Instant, LocalSeq, Seq};
 use crate::wire::Chunk;
 
 /// The things that are waited for.
@@ -47,30 +47,29 @@ impl Handover {
 impl Replica {
     /// Starts and stops the waits by what has come to pass.
     pub(in crate::replica) fn watch_handovers(&mut self, now: Instant) {
-        if self.status.view().is_none() {
-            return;
-        }
         self.sync_time.watch(now, self.log.ordered_through(), self.log.durable_through());
         let due = now + self.detector.round_trip();
         let acks_due = now + self.ack_time();
-        let highest = self.order.highest_seq();
+        let highest = self.highest_seq();
         let oldest = self.oldest_unnumbered().map(|local| (local, highest));
-        watch(&mut self.handover.unnumbered, &mut self.handover.unnumbered_at, oldest, due);
+        let ring = self.status.ring_mut();
+        watch(&mut ring.handover.unnumbered, &mut ring.handover.unnumbered_at, oldest, due);
 
-        let given = self.handover.given_seq.filter(|seq| {
-            self.order.highest_seq() <= *seq && !self.lacking_ack_of(*seq).is_empty()
-        });
+        let given = ring
+            .handover
+            .given_seq
+            .filter(|seq| highest <= *seq && !ring.lacking_ack_of(*seq, self.me.id).is_empty());
         if given.is_none() {
-            self.handover.given_seq = None;
-            self.handover.given.stop();
+            ring.handover.given_seq = None;
+            ring.handover.given.stop();
         }
 
         let ordered = self.log.ordered_through();
         let past = |through: Seq| (through < ordered).then(|| through.next());
         let undelivered = past(self.delivered_through);
-        let waits = &mut self.handover;
+        let waits = &mut ring.handover;
         watch(&mut waits.undelivered, &mut waits.undelivered_seq, undelivered, acks_due);
-        let unstable = past(self.acks.held_by_members());
+        let unstable = past(ring.acks.held_by_members());
         watch(&mut waits.unstable, &mut waits.unstable_seq, unstable, acks_due);
     }
 
@@ -83,11 +82,12 @@ impl Replica {
     /// Repeats what is due.
     pub(in crate::replica) fn repeat_handovers(&mut self, now: Instant) {
         let bounds = self.backoff_bounds(self.detector.round_trip());
-        let unnumbered = self.handover.unnumbered.take_due(now, bounds, &mut self.jitter);
         let acks = self.backoff_bounds(self.ack_time());
-        let given = self.handover.given.take_due(now, acks, &mut self.jitter);
-        let undelivered = self.handover.undelivered.take_due(now, acks, &mut self.jitter);
-        let unstable = self.handover.unstable.take_due(now, acks, &mut self.jitter);
+        let waits = &mut self.status.ring_mut().handover;
+        let unnumbered = waits.unnumbered.take_due(now, bounds, &mut self.jitter);
+        let given = waits.given.take_due(now, acks, &mut self.jitter);
+        let undelivered = waits.undelivered.take_due(now, acks, &mut self.jitter);
+        let unstable = waits.unstable.take_due(now, acks, &mut self.jitter);
         if planted!(self, NoHandoverTimer) {
             return;
         }
@@ -104,10 +104,11 @@ impl Replica {
 
     /// Resends this replica's oldest unnumbered message to the member whose turn it is.
     fn resend_oldest_unnumbered(&mut self) {
-        let (Some(view), Some(local)) = (self.status.view(), self.oldest_unnumbered()) else {
+        let Some(local) = self.oldest_unnumbered() else {
             return;
         };
-        let sequencer = view.sequencer_of(self.order.highest_seq().next());
+        let view = &self.status.ring().told.view;
+        let sequencer = view.sequencer_of(self.highest_seq().next());
         if sequencer == self.me.id {
             return;
         }
@@ -121,7 +122,7 @@ impl Replica {
     /// Repeats the last number that this replica gave out to those that have not acked it, with the message where
     /// it is this replica's own: the two left in one datagram, and were lost together.
     fn repeat_last_sequence(&mut self) {
-        let Some(seq) = self.handover.given_seq else {
+        let Some(seq) = self.status.ring().handover.given_seq else {
             return;
         };
         let (first, names) = self.numberings_up_to(seq);
@@ -131,7 +132,7 @@ impl Replica {
             }
             _ => None,
         });
-        for to in self.lacking_ack_of(seq) {
+        for to in self.status.ring().lacking_ack_of(seq, self.me.id) {
             self.counters.handovers_resent += 1;
             if let Some((name, payload)) = own.clone() {
                 self.outbox.for_one(to, Chunk::Data { name, payload });
@@ -143,17 +144,10 @@ impl Replica {
 
     /// Asks those whose acks are missing for them.
     fn ask_for_acks(&mut self) {
-        for to in self.lacking_ack_of(self.log.ordered_through()) {
+        for to in self.status.ring().lacking_ack_of(self.log.ordered_through(), self.me.id) {
             self.counters.acks_asked_for += 1;
             self.ask_for_ack(to);
         }
-    }
-
-    /// The other members that have not acked `seq`.
-    fn lacking_ack_of(&self, seq: Seq) -> Vec<ReplicaId> {
-        let members = self.status.view().map_or(&[][..], |view| &view.members);
-        let others = members.iter().map(|member| member.id).filter(|id| *id != self.me.id);
-        others.filter(|id| self.acks.of(*id) < seq).collect()
     }
 }
 

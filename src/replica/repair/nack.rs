@@ -23,11 +23,11 @@ pub(super) enum Want {
 
 /// What is wanted, and when each thing is asked for next.
 #[derive(Debug, Default)]
-pub(crate) struct Repair {
+pub(crate) struct Gaps {
     wanted: BTreeMap<Want, Backoff>,
 }
 
-impl Repair {
+impl Gaps {
     /// When something is to be asked for next.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.wanted.values().filter_map(Backoff::due).min()
@@ -44,10 +44,10 @@ impl Replica {
     /// for after a quarter of a round trip (most of them are only reordered), those that have come no more.
     pub(in crate::replica) fn watch_for_gaps(&mut self, now: Instant) {
         let missing = self.missing();
-        if missing.is_empty() && self.repair.wanted.is_empty() {
+        if missing.is_empty() && self.status.ring().gaps.wanted.is_empty() {
             return;
         }
-        let mut before = std::mem::take(&mut self.repair.wanted);
+        let mut before = std::mem::take(&mut self.status.ring_mut().gaps.wanted);
         for want in missing {
             let backoff = before.remove(&want).unwrap_or_else(|| {
                 self.counters.gaps_seen += 1;
@@ -55,7 +55,7 @@ impl Replica {
                 backoff.start(now + self.detector.round_trip_to(self.source(want)).smoothed() / 4);
                 backoff
             });
-            self.repair.wanted.insert(want, backoff);
+            self.status.ring_mut().gaps.wanted.insert(want, backoff);
         }
     }
 
@@ -67,12 +67,10 @@ impl Replica {
 
     /// What exists and is not held, numberings first, at most `MOST_WANTED`.
     fn missing(&self) -> Vec<Want> {
-        let Some(view) = self.status.view() else {
-            return Vec::new();
-        };
+        let view = &self.status.ring().told.view;
         let mut missing = Vec::new();
         let window = usize::try_from(self.known_window()).unwrap_or(usize::MAX);
-        for (seq, name) in self.order.beyond_log().take(window) {
+        for (seq, name) in self.status.ring().order.beyond_log().take(window) {
             if name.is_none() && missing.len() < MOST_WANTED / 2 {
                 missing.push(Want::Numbering(seq));
             }
@@ -91,11 +89,11 @@ impl Replica {
 
     /// Asks for everything whose time has come: first the one who made it, then the other members in turn.
     pub(in crate::replica) fn ask_for_missing(&mut self, now: Instant) {
-        if self.repair.due().is_none_or(|due| now < due) {
+        if self.status.ring().gaps.due().is_none_or(|due| now < due) {
             return;
         }
         let mut asked: Vec<(ReplicaId, Want)> = Vec::new();
-        let mut wanted = std::mem::take(&mut self.repair.wanted);
+        let mut wanted = std::mem::take(&mut self.status.ring_mut().gaps.wanted);
         for (want, backoff) in &mut wanted {
             let Some(holder) = self.holder(*want, backoff.attempt()) else {
                 continue;
@@ -105,7 +103,7 @@ impl Replica {
                 asked.push((holder, *want));
             }
         }
-        self.repair.wanted = wanted;
+        self.status.ring_mut().gaps.wanted = wanted;
         if planted!(self, NoNacks) {
             asked.clear();
         }
@@ -122,16 +120,14 @@ impl Replica {
     /// Who surely had it.
     fn source(&self, want: Want) -> ReplicaId {
         match want {
-            Want::Numbering(seq) => {
-                self.status.view().expect("only members want numberings").sequencer_of(seq)
-            }
+            Want::Numbering(seq) => self.status.ring().told.view.sequencer_of(seq),
             Want::Message(name) => name.origin,
         }
     }
 
     /// Whom to ask at the `attempt`-th try: all members but this one in turn, from the one who surely had it.
     fn holder(&self, want: Want, attempt: u32) -> Option<ReplicaId> {
-        let view = self.status.view()?;
+        let view = &self.status.ring().told.view;
         let source = self.source(want);
         let others = view.members.iter().map(|member| member.id).filter(|id| *id != self.me.id);
         let (after, before): (Vec<_>, Vec<_>) = others.partition(|id| *id >= source);

@@ -2,6 +2,7 @@
 
 use crate::planted::planted;
 use crate::replica::Replica;
+use crate::replica::ids::replica_ids;
 use crate::types::{MAX_REPLICAS, ReplicaId, Seq};
 use crate::wire::Chunk;
 
@@ -10,48 +11,48 @@ impl Replica {
     pub(in crate::replica) fn note_own_ack(&mut self) {
         let durable = self.log.durable_through();
         if self.status.view().is_some_and(|view| durable >= view.start) {
-            self.acks.note(self.me.id, durable);
+            self.status.ring_mut().acks.note(self.me.id, durable);
         }
     }
 
     /// A member's log is durable through `through`.
     pub(in crate::replica) fn on_ack(&mut self, from: ReplicaId, through: Seq, reply: bool) {
-        self.acks.note(from, through);
+        let window = self.known_window();
+        let ring = self.status.ring_mut();
+        ring.acks.note(from, through);
         // A member that orders nothing yet can know from an ack that there is something to order.
-        self.order.note_highest(through, self.known_window());
-        self.acks.owed[from.index()] |= reply;
+        ring.order.note_highest(through, window);
+        ring.acks.owed[from.index()] |= reply;
     }
 
     /// Wants a member's ack; it is asked for with what is sent next.
     pub(in crate::replica) fn ask_for_ack(&mut self, of: ReplicaId) {
-        self.acks.asked[of.index()] = true;
+        self.status.ring_mut().acks.asked[of.index()] = true;
     }
 
     /// Tells all members how far the log is durable, if they were not told; and single ones, if they asked or are
     /// asked: once each, however often that was.
     pub(in crate::replica) fn acknowledge(&mut self) {
-        let Some(view) = self.status.view() else {
-            return;
-        };
+        let ring = self.status.ring_mut();
         // Before the view's beginning is durable there is nothing to ack in it.
-        let mut through = self.acks.of(self.me.id);
+        let mut through = ring.acks.of(self.me.id);
         if planted!(self, AckBeforeSync) {
             through = self.log.ordered_through();
         }
         if planted!(self, AckBeforeStart) {
-            through = self.log.durable_through().max(view.start);
+            through = self.log.durable_through().max(ring.told.view.start);
         }
         if planted!(self, AckUnheld) {
-            through = self.order.highest_seq();
+            through = ring.order.highest_seq();
         }
-        if self.acks.announced_through < through {
-            self.acks.announced_through = through;
+        if ring.acks.announced_through < through {
+            ring.acks.announced_through = through;
             self.outbox.for_all(Chunk::Ack { through, reply: false });
-            self.acks.owed.fill(false);
+            ring.acks.owed.fill(false);
         }
-        for to in self.replicas() {
-            let reply = std::mem::take(&mut self.acks.asked[to.index()]);
-            if std::mem::take(&mut self.acks.owed[to.index()]) | reply {
+        for to in replica_ids(self.config.replicas) {
+            let reply = std::mem::take(&mut ring.acks.asked[to.index()]);
+            if std::mem::take(&mut ring.acks.owed[to.index()]) | reply {
                 self.outbox.for_one(to, Chunk::Ack { through, reply });
             }
         }
@@ -118,8 +119,7 @@ impl Acks {
     }
 
     /// Takes over what others acked in an earlier view, which is a bug to plant.
-    #[cfg(feature = "planted-bugs")]
-    pub(crate) fn keep_earlier(&mut self, earlier: &Self, me: ReplicaId) {
+    pub(super) fn keep_earlier(&mut self, earlier: &Self, me: ReplicaId) {
         self.through.clone_from(&earlier.through);
         self.through[me.index()] = Seq(0);
     }

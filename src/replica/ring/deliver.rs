@@ -6,6 +6,7 @@ use crate::planted::planted;
 use crate::queue::{self, Command, Operation, Upkeep};
 use crate::replica::Replica;
 use crate::replica::event::Effect;
+use crate::replica::status::Status;
 use crate::types::{Member, Seq};
 
 /// How many entries are let go of in a turn: more than come in one, and none waits for it. Once all replicas are back after a
@@ -34,16 +35,15 @@ impl Replica {
 
     /// Delivers every entry that is committed in this view, held and next. Says whether it delivered any.
     pub(in crate::replica) fn deliver(&mut self, effects: &mut Vec<Effect>) -> bool {
-        let Some(view) = self.status.view() else {
-            return false;
-        };
+        let ring = self.status.ring();
+        let view = &ring.told.view;
         let start = view.start;
-        let mut committed = self.acks.committed_through();
+        let mut committed = ring.acks.committed_through();
         if planted!(self, DeliverAtMinority) {
             committed = self.log.durable_through();
         }
         if planted!(self, MajorityOfMembers) {
-            committed = self.acks.held_by(view.members.len() / 2 + 1);
+            committed = ring.acks.held_by(view.members.len() / 2 + 1);
         }
         let before = self.delivered_through;
         self.deliver_through(committed.min(self.log.ordered_through()), effects);
@@ -134,18 +134,21 @@ impl Replica {
     /// Lets go of what nobody needs any more: messages that all members hold as entries, and entries that all N hold,
     /// or that take more memory than past ones may.
     pub(in crate::replica) fn trim(&mut self) {
-        let held = self.acks.held_by_members().min(self.delivered_through);
-        while self.status.view().is_some() && self.messages_trimmed_through < held {
-            self.messages_trimmed_through = self.messages_trimmed_through.next();
-            let entry = self.log.get(self.messages_trimmed_through);
-            if let Some(name) = entry.and_then(Entry::name) {
-                self.messages.trim(name.origin, name.local);
+        let mut past = self.delivered_through.min(self.log.durable_through());
+        let mut in_all = Seq(0);
+        if let Status::Member(ring) = &mut self.status {
+            let held = ring.acks.held_by_members().min(self.delivered_through);
+            while ring.messages_trimmed_through < held {
+                ring.messages_trimmed_through = ring.messages_trimmed_through.next();
+                let entry = self.log.get(ring.messages_trimmed_through);
+                if let Some(name) = entry.and_then(Entry::name) {
+                    self.messages.trim(name.origin, name.local);
+                }
             }
+            in_all = ring.acks.stable_through();
+            // Members may still ask for the messages of entries past those that all of them hold.
+            past = past.min(held);
         }
-        let in_all = if self.status.view().is_some() { self.acks.stable_through() } else { Seq(0) };
-        let past = self.delivered_through.min(self.log.durable_through());
-        // Members may still ask for the messages of entries past those that all of them hold.
-        let past = if self.status.view().is_some() { past.min(held) } else { past };
         for _ in 0..TRIMMED_AT_ONCE {
             let trimmed = self.log.trimmed_through();
             let goes = trimmed < in_all || self.log.memory() > self.config.log_memory;

@@ -1,6 +1,7 @@
 //! One operation in one view. No member leads: entry number `k` is given out by `members[k mod m]`.
 //!
 //! ```text
+//! state      what a member keeps for one view
 //! multicast  waiting operations become a message                       -> DATA
 //! messages   every member keeps the messages that arrive
 //! order      the member whose turn it is gives a message its number    -> SEQUENCE
@@ -13,4 +14,5 @@ pub(super) mod commit;
 pub(super) mod deliver;
 pub(super) mod messages;
 mod multicast;
-pub(super) mod order;
+mod order;
+pub(super) mod state;

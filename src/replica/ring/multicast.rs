@@ -6,7 +6,6 @@ use bytes::Bytes;
 use super::messages::Arrival;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::status::{Status, Told};
 use crate::types::{Instant, LocalSeq};
 use crate::wire::{Chunk, max_payload};
 
@@ -14,15 +13,13 @@ impl Replica {
     /// Packs waiting operations into a message and sends it to all members, if the window and the waiting
     /// operations call for one. Says whether it did.
     pub(in crate::replica) fn pack_message(&mut self, now: Instant) -> bool {
-        let Status::Member(Told { view, .. }) = &self.status else {
-            return false;
-        };
+        let ring = self.status.ring();
         let unnumbered = self.unnumbered();
         let largest = max_payload(self.config.max_datagram);
         // A message with a piece of an upload holds up no small operations.
         let uploads = &mut self.calls.uploads;
         uploads.watch_others(now, self.queues.sequence());
-        let numbered = self.order.own_numbered_through();
+        let numbered = ring.order.own_numbered_through();
         let held_up = unnumbered > uploads.unnumbered(numbered);
         let with_piece = uploads.may_send(now, numbered);
         let enough = !held_up || self.calls.waiting_bytes() >= largest;
@@ -39,13 +36,13 @@ impl Replica {
             return false;
         }
         let local = self.last_local.next();
-        let name = view.name(self.me.id, local);
+        let name = ring.told.view.name(self.me.id, local);
         let room = if with_piece { largest } else { largest.min(self.calls.waiting_bytes()) };
         let mut payload = Vec::with_capacity(room);
         self.calls.pack(now, local, (largest, with_piece), &mut payload);
         let payload = Bytes::from(payload);
         self.last_local = local;
-        let next = self.order.next_local(self.me.id);
+        let next = ring.order.next_local(self.me.id);
         let arrival = self.messages.insert(self.me.id, local, next, payload.clone());
         assert_eq!(arrival, Arrival::New, "an own message is new and within the window");
         self.outbox.for_all(Chunk::Data { name, payload });
@@ -60,21 +57,24 @@ impl Replica {
 
     /// Whether a message waits for its number, as far as this replica knows.
     pub(crate) fn message_waits(&self) -> bool {
-        let members = self.status.view().map_or(&[][..], |view| &view.members);
+        let Some(ring) = self.status.membership() else {
+            return false;
+        };
         self.unnumbered() > 0
-            || members.iter().any(|member| {
-                let next = self.order.next_local(member.id);
+            || ring.told.view.members.iter().any(|member| {
+                let next = ring.order.next_local(member.id);
                 self.messages.get(member.id, next).is_some()
             })
     }
 
     /// How many of this replica's messages are not known to be numbered.
     pub(in crate::replica) fn unnumbered(&self) -> u64 {
-        self.last_local.0.saturating_sub(self.order.own_numbered_through().0)
+        let numbered = self.latest_ring().map_or(0, |ring| ring.order.own_numbered_through().0);
+        self.last_local.0.saturating_sub(numbered)
     }
 
     /// This replica's oldest message that is not known to be numbered.
     pub(in crate::replica) fn oldest_unnumbered(&self) -> Option<LocalSeq> {
-        (self.unnumbered() > 0).then(|| self.order.own_numbered_through().next())
+        (self.unnumbered() > 0).then(|| self.status.ring().order.own_numbered_through().next())
     }
 }

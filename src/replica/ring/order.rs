@@ -18,23 +18,21 @@ impl Replica {
     /// Appends every message that is numbered and held, and takes every turn that is this replica's. Says whether
     /// anything was appended.
     pub(in crate::replica) fn advance(&mut self, now: Instant, effects: &mut Vec<Effect>) -> bool {
-        let Some(number) = self.status.view().map(|view| view.number) else {
-            return false;
-        };
+        let number = self.status.view_number();
         let mut appended = false;
         loop {
             let seq = self.log.ordered_through().next();
-            let name = match self.order.numbered(seq) {
+            let name = match self.status.ring().order.numbered(seq) {
                 Some(name) => name,
                 None => match self.take_turn(now, seq) {
                     Some(name) => name,
                     None => return appended,
                 },
             };
-            if name.local != self.order.next_local(name.origin) {
+            if name.local != self.status.ring().order.next_local(name.origin) {
                 // Cannot come from a member that keeps the rules: it would break an origin's order.
                 self.counters.conflicting_numberings += 1;
-                self.order.forget(seq);
+                self.status.ring_mut().order.forget(seq);
                 return appended;
             }
             let Some(payload) = self.messages.get(name.origin, name.local) else {
@@ -43,7 +41,7 @@ impl Replica {
             let entry =
                 Entry { seq, view: number, body: Body::Message { name, payload: payload.clone() } };
             self.log.append(entry.clone());
-            self.order.appended(seq, name);
+            self.status.ring_mut().order.appended(seq, name);
             if planted!(self, AnswerBeforeDelivery) && name.origin == self.me.id {
                 for call in self.calls.of_message(name.local) {
                     if self.calls.end(call) {
@@ -58,11 +56,12 @@ impl Replica {
 
     /// Gives `seq` to a message if it is this replica's turn, a message waits and no bound forbids it.
     fn take_turn(&mut self, now: Instant, seq: Seq) -> Option<MessageName> {
-        let view = self.status.view()?;
+        let ring = self.status.ring();
+        let view = &ring.told.view;
         if view.sequencer_of(seq) != self.me.id && !planted!(self, NumberOutOfTurn) {
             return None;
         }
-        if seq <= self.order.highest_seq() && !planted!(self, NumberOutOfTurn) {
+        if seq <= ring.order.highest_seq() && !planted!(self, NumberOutOfTurn) {
             // Somebody heard of it, so it was given out: never a second time.
             return None;
         }
@@ -71,8 +70,7 @@ impl Replica {
             return None;
         }
         let origin = self.next_origin()?;
-        let view = self.status.view()?;
-        let mut local = self.order.next_local(origin);
+        let mut local = ring.order.next_local(origin);
         if planted!(self, NumberTwice) && seq.0.is_multiple_of(50) {
             local = LocalSeq(local.0.saturating_sub(1).max(1));
         }
@@ -80,8 +78,10 @@ impl Replica {
             local = local.next();
         }
         let name = view.name(origin, local);
-        self.order.note_numbering(seq, name);
-        self.handover.gave(seq, now + self.ack_time());
+        let acks_due = now + self.ack_time();
+        let ring = self.status.ring_mut();
+        ring.order.note_numbering(seq, name);
+        ring.handover.gave(seq, acks_due);
         let (first, names) = self.numberings_up_to(seq);
         self.outbox.for_all(Chunk::Sequence { first, names });
         self.counters.numbers_given += 1;
@@ -91,26 +91,27 @@ impl Replica {
     /// Whether `seq` stays within the windows past the delivered and past the stable number.
     fn numbers_may_advance(&self, seq: Seq) -> bool {
         let undelivered = seq.0.saturating_sub(self.delivered_through.0);
-        let unstable = seq.0.saturating_sub(self.acks.held_by_members().0);
+        let unstable = seq.0.saturating_sub(self.status.ring().acks.held_by_members().0);
         (undelivered <= self.config.undelivered_window || planted!(self, NoUndeliveredWindow))
             && (unstable <= self.config.unstable_window || planted!(self, NoUnstableWindow))
     }
 
     /// The member whose message is numbered next: origins in turn, from the one after the last numbered one's.
     fn next_origin(&self) -> Option<ReplicaId> {
-        let members = &self.status.view()?.members;
-        let last = self.order.last_origin();
+        let ring = self.status.ring();
+        let members = &ring.told.view.members;
+        let last = ring.order.last_origin();
         let after = members.iter().filter(|member| Some(member.id) > last);
         let before = members.iter().filter(|member| Some(member.id) <= last);
         after.chain(before).map(|member| member.id).find(|origin| {
-            let next = self.order.next_local(*origin);
+            let next = ring.order.next_local(*origin);
             self.messages.get(*origin, next).is_some()
         })
     }
 
     /// The numbering of `seq` and of the few before it, as far as they are held; `seq` itself is.
     pub(in crate::replica) fn numberings_up_to(&self, seq: Seq) -> (Seq, Vec<MessageName>) {
-        let start = self.status.view().map_or(Seq(0), |view| view.start);
+        let start = self.status.ring().told.view.start;
         let held_from = self.log.trimmed_through().max(start).next();
         let first = Seq(seq.0.saturating_sub(REPEATED)).max(held_from).min(seq);
         let names = (first.0..=seq.0).map_while(|seq| self.numbering(Seq(seq))).collect();
@@ -121,7 +122,7 @@ impl Replica {
     pub(in crate::replica) fn numbering(&self, seq: Seq) -> Option<MessageName> {
         match self.log.get(seq) {
             Some(entry) => entry.name(),
-            None => self.order.numbered(seq),
+            None => self.status.ring().order.numbered(seq),
         }
     }
 
@@ -129,7 +130,7 @@ impl Replica {
     pub(in crate::replica) fn on_sequence(&mut self, first: Seq, names: &[MessageName]) {
         for (offset, name) in names.iter().enumerate() {
             let seq = Seq(first.0.saturating_add(offset as u64));
-            let view = self.status.view().expect("ring chunks are for members");
+            let view = &self.status.ring().told.view;
             if !view.contains(name.origin, name.incarnation) {
                 self.counters.foreign_names += 1;
                 continue;
@@ -147,7 +148,7 @@ impl Replica {
                 }
                 None => {
                     self.messages.note_highest(name.origin, name.local);
-                    self.order.note_numbering(seq, *name);
+                    self.status.ring_mut().order.note_numbering(seq, *name);
                 }
             }
         }
@@ -156,7 +157,7 @@ impl Replica {
     /// Whether a message can have a number that is not known here: it is not behind its origin's next one, nor further
     /// ahead than an origin gets; an own one was sent.
     fn may_be_numbered(&self, name: MessageName) -> bool {
-        let next = self.order.next_local(name.origin);
+        let next = self.status.ring().order.next_local(name.origin);
         let last = if name.origin == self.me.id {
             self.last_local
         } else {

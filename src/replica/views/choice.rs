@@ -8,8 +8,7 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::ids::{bit, by_id};
 use crate::replica::log::boundaries::Boundaries;
-use crate::replica::status::Told;
-use crate::replica::view::View;
+use crate::replica::view::{Told, View};
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
 use crate::wire::{LogEnd, MAX_BOUNDARIES};
 

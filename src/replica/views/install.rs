@@ -6,7 +6,8 @@ use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::ids::bit;
 use crate::replica::log::boundaries::Boundaries;
-use crate::replica::status::{Install, Status, Told};
+use crate::replica::status::{Install, Status};
+use crate::replica::view::Told;
 use crate::types::{Boundary, Instant, Member, Seq};
 use crate::wire::{Chunk, Header, LogEnd, MAX_BOUNDARIES};
 

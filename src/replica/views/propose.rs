@@ -8,8 +8,8 @@ use crate::replica::Replica;
 use crate::replica::detector::suspicion::Suspicion;
 use crate::replica::event::Effect;
 use crate::replica::ids::{bit, by_id};
-use crate::replica::status::{Change, Status, new_view_chunk};
-use crate::replica::view::View;
+use crate::replica::status::{Change, Status};
+use crate::replica::view::{View, new_view_chunk};
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
 use crate::wire::{Chunk, LogEnd, MAX_NUMBER};
 
@@ -42,23 +42,23 @@ impl Replica {
 
     /// Who is not to be a member of the next view, whatever it promises: by bit.
     fn excluded(&self, now: Instant) -> u16 {
-        let Status::Member(told) = &self.status else {
+        let Some(view) = self.status.view() else {
             return 0;
         };
         let mut excluded = 0;
-        for member in &told.view.members {
+        for member in &view.members {
             let suspicion = self.suspicion(member.id, now).filter(|_| member.id != self.me.id);
             if suspicion.is_some_and(|suspicion| !self.is_over(member.id, suspicion)) {
                 excluded |= bit(member.id);
             }
         }
         if let Some(larger) = self.larger_set(now) {
-            excluded |= told.view.set() & !larger;
+            excluded |= view.set() & !larger;
         }
         // One that came to nothing lately and is not to join yet is not taken along when another does; but there may be no
         // majority without it.
         let outside = self.replicas();
-        let outside = outside.filter(|id| told.view.incarnation_of(*id).is_none());
+        let outside = outside.filter(|id| view.incarnation_of(*id).is_none());
         let late = outside.filter(|id| self.refused(*id, now) > 0 && !self.is_welcome(*id, now));
         let without = late.fold(excluded, |set, id| set | bit(id));
         let left = self.connected(now).into_iter().filter(|id| {

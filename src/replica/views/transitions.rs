@@ -7,12 +7,9 @@ use crate::replica::Replica;
 use crate::replica::catch_up::learner::{Fetch, Learner};
 use crate::replica::event::Effect;
 use crate::replica::log::boundaries::Boundaries;
-use crate::replica::repair::handover::Handover;
-use crate::replica::repair::nack::Repair;
-use crate::replica::ring::commit::Acks;
-use crate::replica::ring::order::Order;
-use crate::replica::status::{Change, Install, Status, Told};
-use crate::types::{Instant, LocalSeq, Seq, ViewNumber};
+use crate::replica::status::{Change, Install, Status};
+use crate::replica::view::Told;
+use crate::types::{Instant, Seq, ViewNumber};
 
 impl Replica {
     /// Takes no part in any view from now on, until one is formed that names this replica.
@@ -91,55 +88,18 @@ impl Replica {
             self.wish.fulfilled();
         }
         (self.copying, self.copied) = (None, None);
-        self.begin_ring(&told);
-        self.counters.views_installed += 1;
-        self.note_absent(now, &told.view);
-        self.enter(now, Status::Member(told), "the chosen log is complete");
-        self.heartbeat_due = now;
-    }
-
-    /// Prepares what the ring keeps for one view alone.
-    fn begin_ring(&mut self, told: &Told) {
-        let view = &told.view;
-        let mut last_local = vec![LocalSeq(0); self.config.replicas];
-        for member in &view.members {
-            let (id, incarnation) = (member.id, member.incarnation);
-            let last = self.log.last_names().of(id, incarnation);
-            last_local[id.index()] = last;
-            // Own messages are kept until they are delivered: their entries may be dropped by then.
-            let own = self.delivered_names.of(id, incarnation);
-            let past = if id == self.me.id { own } else { last };
-            let keep = self.message_lives[id.index()] == Some(incarnation);
-            self.messages.begin(id, past, keep);
-            self.message_lives[id.index()] = Some(incarnation);
-        }
-        // Nothing of this life is in a log that was not sent, unless a member lies: then its numbers are not used again.
-        self.last_local =
-            self.last_local.max(last_local[self.me.id.index()]).max(self.own_delivered());
-        self.messages_trimmed_through = self.log.ordered_through();
-        self.order = Order::new(self.me.id, self.log.ordered_through(), &last_local);
-        let members = view.members.iter().map(|member| member.id);
-        let before = Seq(view.start.0 - 1);
-        let acks = Acks::new(self.quorum, members, before, self.delivered_through);
-        #[cfg(feature = "planted-bugs")]
-        let acks = {
-            let mut acks = acks;
-            if planted!(self, CountEarlierAcks) {
-                acks.keep_earlier(&self.acks, self.me.id);
-            }
-            acks
-        };
-        self.acks = acks;
-        // What was held up in the view before says nothing of this one.
+        let ring = self.begin_ring(told);
         self.stall.begin_anew();
+        self.counters.views_installed += 1;
+        self.note_absent(now, &ring.told.view);
+        self.enter(now, Status::Member(ring), "the chosen log is complete");
+        self.heartbeat_due = now;
     }
 
     /// Takes no part in the ring any more.
     fn leave_ring(&mut self, now: Instant, status: Status, reason: &str) {
         self.outbox.clear();
-        self.repair = Repair::default();
         self.resend.begin_view();
-        self.handover = Handover::default();
         self.sync_time.begin_anew();
         self.enter(now, status, reason);
     }
@@ -149,7 +109,9 @@ impl Replica {
         let told = status.told().map(|told| told.view.to_string()).unwrap_or_default();
         tracing::debug!(replica = %self.me.id, from = self.status.name(), to = status.name(),
             %promised, view = told, reason, "status");
-        self.status = status;
+        if let Status::Member(ring) = std::mem::replace(&mut self.status, status) {
+            self.past_ring = Some(ring);
+        }
         self.status_since = now;
         self.view_attention = true;
         self.assess_readiness(now);

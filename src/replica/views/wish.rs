@@ -179,8 +179,8 @@ impl Replica {
             return None;
         }
         match &self.status {
-            Status::Member(told) => {
-                let members = told.view.members.iter().map(|member| member.id);
+            Status::Member(ring) => {
+                let members = ring.told.view.members.iter().map(|member| member.id);
                 let others = members.filter(|id| *id != self.me.id);
                 let suspected = others.filter_map(|id| Some((id, self.suspicion(id, now)?))).next();
                 if let Some((id, suspicion)) = suspected {
@@ -190,12 +190,12 @@ impl Replica {
                     return Some(format!("{id} is suspected: {suspicion}"));
                 }
                 let ids = self.replicas();
-                let mut joins = ids.filter(|id| self.may_join(*id, &told.view, now));
+                let mut joins = ids.filter(|id| self.may_join(*id, &ring.told.view, now));
                 if let Some(joins) = joins.next() {
                     return Some(format!("{joins} wants to join"));
                 }
                 let larger = self.larger_set(now)?;
-                let may_grow = self.may_grow(&told.view, now);
+                let may_grow = self.may_grow(&ring.told.view, now);
                 (may_grow && lasts > self.config.view_timeout)
                     .then(|| format!("{} replicas hear each other", larger.count_ones()))
             }

@@ -1,0 +1,79 @@
+//! What a member keeps for one view. It begins with the view, so nothing of an earlier view can count in it.
+
+use super::commit::Acks;
+use super::order::Order;
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::repair::handover::Handover;
+use crate::replica::repair::nack::Gaps;
+use crate::replica::view::Told;
+use crate::types::{LocalSeq, ReplicaId, Seq};
+
+/// A member's state in its view.
+#[derive(Debug)]
+pub(crate) struct Ring {
+    pub(crate) told: Told,
+    pub(crate) order: Order,
+    pub(crate) acks: Acks,
+    pub(crate) gaps: Gaps,
+    pub(crate) handover: Handover,
+    /// The messages of the entries through this one are trimmed.
+    pub(super) messages_trimmed_through: Seq,
+}
+
+impl Ring {
+    /// The other members that have not acked `seq`.
+    pub(crate) fn lacking_ack_of(&self, seq: Seq, me: ReplicaId) -> Vec<ReplicaId> {
+        let others = self.told.view.members.iter().map(|member| member.id).filter(|id| *id != me);
+        others.filter(|id| self.acks.of(*id) < seq).collect()
+    }
+}
+
+impl Replica {
+    /// Makes the state for a view whose first entry is in the log.
+    pub(in crate::replica) fn begin_ring(&mut self, told: Told) -> Box<Ring> {
+        let view = &told.view;
+        let mut last_local = vec![LocalSeq(0); self.config.replicas];
+        for member in &view.members {
+            let (id, incarnation) = (member.id, member.incarnation);
+            let last = self.log.last_names().of(id, incarnation);
+            last_local[id.index()] = last;
+            // Own messages are kept until they are delivered: their entries may be dropped by then.
+            let own = self.delivered_names.of(id, incarnation);
+            let past = if id == self.me.id { own } else { last };
+            let keep = self.message_lives[id.index()] == Some(incarnation);
+            self.messages.begin(id, past, keep);
+            self.message_lives[id.index()] = Some(incarnation);
+        }
+        // Nothing of this life is in a log that was not sent, unless a member lies: then its numbers are not used again.
+        self.last_local =
+            self.last_local.max(last_local[self.me.id.index()]).max(self.own_delivered());
+        let members = view.members.iter().map(|member| member.id);
+        let before = Seq(view.start.0 - 1);
+        let mut acks = Acks::new(self.quorum, members, before, self.delivered_through);
+        if let Some(earlier) = self.past_ring.take()
+            && planted!(self, CountEarlierAcks)
+        {
+            acks.keep_earlier(&earlier.acks, self.me.id);
+        }
+        let end = self.log.ordered_through();
+        Box::new(Ring {
+            told,
+            order: Order::new(self.me.id, end, &last_local),
+            acks,
+            gaps: Gaps::default(),
+            handover: Handover::default(),
+            messages_trimmed_through: end,
+        })
+    }
+
+    /// The state of the present view or, between views, of the last one.
+    pub(in crate::replica) fn latest_ring(&self) -> Option<&Ring> {
+        self.status.membership().or(self.past_ring.as_deref())
+    }
+
+    /// The highest number known to be given out in that view.
+    pub(in crate::replica) fn highest_seq(&self) -> Seq {
+        self.latest_ring().map_or(Seq(0), |ring| ring.order.highest_seq())
+    }
+}
