@@ -61,23 +61,15 @@ use self::backoff::Jitter;
 use self::calls::open::Calls;
 use self::calls::parked::Parked;
 use self::calls::ticks::Ticks;
-use self::catch_up::copying::Copying;
-use self::catch_up::givers::Givers;
+use self::catch_up::Copies;
 use self::catch_up::learner::Learner;
-use self::catch_up::lend::Lending;
+use self::datagrams::Datagrams;
 use self::datagrams::outbox::Outbox;
-use self::datagrams::rivals::Rivals;
-use self::datagrams::upgrade::Upgrade;
-use self::detector::pace::Quiet;
-use self::detector::peers::Detector;
-use self::detector::readmission::Readmission;
-use self::detector::stutter::Steadiness;
-use self::detector::suspicion::Stall;
-use self::disk::old_copy::Heard;
-use self::disk::own_disk::OwnDisk;
+use self::detector::Detector;
+use self::detector::peers::Peers;
+use self::disk::OwnDisk;
 use self::ids::bit;
 use self::log::entries::Log;
-use self::log::last_names::LastNames;
 use self::log::writes::Writes;
 use self::repair::resend::Resend;
 use self::repair::sync_time::SyncTime;
@@ -91,84 +83,59 @@ use crate::config::Config;
 use crate::entry::{DiskState, Record};
 use crate::planted::planted;
 use crate::queue::{ItemEvents, Queues};
-use crate::types::{DiskId, Incarnation, Instant, LocalSeq, Member, Seq, ViewNumber};
-use crate::wire::{ClusterKey, Dropped, Opener, Sealer};
+use crate::types::{Incarnation, Instant, LocalSeq, Member, Seq, ViewNumber};
+use crate::wire::ClusterKey;
 
 /// A replica without its socket, disk and clock.
 pub struct Replica {
     config: Config,
     me: Member,
     quorum: Quorum,
-    sealer: Sealer,
-    opener: Opener,
     jitter: Jitter,
 
+    // Where it stands in the protocol.
     status: Status,
     status_since: Instant,
     /// The state of its last view, while it is no member: headers and reports still show its numbers.
     past_ring: Option<Box<Ring>>,
-    /// Invariant: it never goes down, and it is at least the present view's number.
+    /// The highest view that it promised. It never goes down, and is at least the present view's number.
     promised: ViewNumber,
-    readiness: Readiness,
-    readiness_since: Instant,
-    /// Whether it is to stop.
+    /// Whether it was told to stop.
     leaving: bool,
-    storage_full: bool,
-    own_disk: OwnDisk,
-    /// The id of the own disk, should it be new.
-    new_disk_id: DiskId,
-    /// The write after which all fences are durable.
-    fences_since: u64,
 
+    // The path of an operation.
     calls: Calls,
     parked: Parked,
     ticks: Ticks,
-    /// The last own message; 0 before the first.
+    /// Its last message; 0 before the first.
     last_local: LocalSeq,
     messages: Messages,
-    /// Whose messages are held, by origin.
-    message_lives: Vec<Option<Incarnation>>,
     log: Log,
     writes: Writes,
-    /// What others said that they hold, in whichever view.
-    heard: Heard,
-    /// Invariant: at most what is committed, and at most what is ordered.
-    delivered_through: Seq,
-    /// Each origin's last delivered message.
-    delivered_names: LastNames,
-    /// The entry after that one, if it cannot be read.
-    unreadable: Option<Unreadable>,
     queues: Queues,
+    /// The next entry to deliver, if it cannot be read.
+    unreadable: Option<Unreadable>,
 
+    // Losses and failures.
     resend: Resend,
     sync_time: SyncTime,
-
+    peers: Peers,
     detector: Detector,
-    rivals: Rivals,
-    heartbeat_due: Instant,
-    quiet: Quiet,
-    stall: Stall,
-    steadiness: Steadiness,
     wish: Wish,
     promise_time: PromiseTime,
-    readmission: Vec<Readmission>,
-    /// Something happened that may call for another view.
+    /// Something happened that can call for another view.
     view_attention: bool,
+    copies: Copies,
+    own_disk: OwnDisk,
 
-    /// What a member's storage holds, being copied.
-    copying: Option<Copying>,
-    givers: Givers,
-    lending: Lending,
-    /// What a copy came to, until it can take the place of the own log.
-    copied: Option<Snapshot>,
-
+    // What it says.
+    datagrams: Datagrams,
     outbox: Outbox,
-    upgrade: Upgrade,
+    readiness: Readiness,
+    readiness_since: Instant,
     counters: Counters,
     /// What this replica's messages did to items.
     item_events: ItemEvents,
-    /// When a datagram was dropped last that a replica may have sent which is configured otherwise, and why.
-    stranger: Option<(Instant, Dropped)>,
 }
 
 impl Replica {
@@ -189,8 +156,6 @@ impl Replica {
         let mut replica = Self {
             me: Member { id, incarnation },
             quorum,
-            sealer: Sealer::new(key, id, incarnation),
-            opener: Opener::new(key, id, replicas),
             jitter: Jitter::new(seed),
             status: Status::Outside(Learner::default()),
             status_since: now,
@@ -199,50 +164,30 @@ impl Replica {
             readiness: Readiness::NotReady(Reason::Starting, "starting".to_owned()),
             readiness_since: now,
             leaving: false,
-            storage_full: false,
-            own_disk: OwnDisk::default(),
-            new_disk_id: DiskId(seed | 1),
-            fences_since: 0,
+            own_disk: OwnDisk::new(seed),
             calls: Calls::default(),
             parked: Parked::default(),
             ticks: Ticks::default(),
             last_local: LocalSeq(0),
             messages: Messages::new(replicas, message_window),
-            message_lives: vec![None; replicas],
             log: Log::default(),
             writes: Writes::default(),
-            heard: Heard::default(),
-            delivered_through: Seq(0),
-            delivered_names: LastNames::default(),
             unreadable: None,
             queues,
             resend: Resend::default(),
             sync_time: SyncTime::default(),
-            detector: Detector::new(id, replicas, now),
-            rivals: Rivals::default(),
-            heartbeat_due: now,
-            quiet: Quiet::default(),
-            stall: Stall::default(),
-            steadiness: Steadiness::new(replicas, now),
+            peers: Peers::new(id, replicas, now),
+            detector: Detector::new(replicas, now),
             wish: Wish::default(),
             promise_time: PromiseTime::new(config.ack_timeout),
-            readmission: vec![Readmission::default(); replicas],
             view_attention: true,
-            copying: None,
-            givers: Givers::default(),
-            lending: Lending::default(),
-            copied: None,
+            copies: Copies::default(),
             outbox: Outbox::new(replicas),
-            upgrade: Upgrade::default(),
             counters: Counters::default(),
             item_events: ItemEvents::default(),
-            stranger: None,
+            datagrams: Datagrams::new(&config, incarnation, key),
             config,
         };
-        #[cfg(feature = "planted-bugs")]
-        {
-            replica.opener.accept_replays = planted!(replica, AcceptReplays);
-        }
         replica.assess_readiness(now);
         replica
     }
@@ -262,7 +207,7 @@ impl Replica {
                 self.log.synced(seq);
             }
             Record::Drop { after } => {
-                self.log.drop_after(after, (self.delivered_through, &self.delivered_names));
+                self.log.drop_after(after);
             }
             Record::Promise(view) => {
                 assert!(view > self.promised, "promises rise");
@@ -285,14 +230,14 @@ impl Replica {
     /// Takes one event in. What follows from it comes with the next [`Self::settle`].
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
         self.note_own_pause(now);
-        if now.since(self.heartbeat_due) > self.config.silence / 2 {
-            self.detector.stood_still(now + self.config.heartbeat_interval * 4);
+        if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {
+            self.peers.stood_still(now + self.config.heartbeat_interval * 4);
             self.sync_time.begin_anew();
             self.promise_time.begin_anew();
             self.writes.begin_anew();
-            self.stall.begin_anew();
+            self.detector.forget_stall();
             self.count_second_again(now);
-            self.own_disk.stood_still(now, self.heartbeat_due, self.config.silence);
+            self.own_disk.stood_still(now, self.detector.heartbeat_due(), self.config.silence);
         }
         match event {
             Event::Call { call, operation, deadline, wait_until } => {
@@ -307,7 +252,7 @@ impl Replica {
             Event::Datagram { from, bytes } => self.on_datagram(now, from, &bytes, effects),
             Event::Synced { writes } => self.on_synced(now, writes, effects),
             Event::StorageFull(full) => {
-                self.storage_full = full;
+                self.own_disk.set_full(full);
                 self.assess_readiness(now);
             }
             Event::LogUnreadable => self.rewrite_log(effects),
@@ -361,7 +306,7 @@ impl Replica {
     }
 
     fn on_timeout(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        if self.heartbeat_due <= now {
+        if self.detector.heartbeat_due() <= now {
             self.pace_heartbeats(now);
             self.writes.watch(now, self.config.ack_timeout);
             self.watch_own_id(now, effects);
@@ -381,9 +326,7 @@ impl Replica {
             self.ask_for_missing(now);
             self.repeat_handovers(now);
         }
-        if self.lending.due().is_some_and(|due| due <= now) {
-            self.lend(now, effects);
-        }
+        self.go_on_lending(now, effects);
         self.end_waits(now, effects);
         self.tick(now);
         self.refuse_overdue_calls(now, effects);
@@ -404,18 +347,17 @@ impl Replica {
             self.tick_due(),
             self.wish.due(),
             self.fetch_due(),
-            self.copying.as_ref().and_then(Copying::due),
-            self.lending.due(),
-            self.own_disk.recovering.due(),
+            self.copies.due(),
+            self.own_disk.due(),
             proposal,
         ];
-        others.into_iter().flatten().fold(self.heartbeat_due, Instant::min)
+        others.into_iter().flatten().fold(self.detector.heartbeat_due(), Instant::min)
     }
 
     /// It is to stop: the others hear of it at once, and go on without it.
     fn on_leave(&mut self, now: Instant) {
         self.leaving = true;
-        self.heartbeat_due = now;
+        self.detector.hurry_heartbeat(now);
         self.assess_readiness(now);
     }
 
@@ -424,9 +366,9 @@ impl Replica {
     pub fn has_left(&self, now: Instant) -> bool {
         let of_use = self.of_use(now) & !bit(self.me.id);
         let others = self.connected(now).into_iter().filter(|id| of_use & bit(*id) != 0);
-        let staying = others.filter(|id| !self.detector.is_leaving(*id)).count();
+        let staying = others.filter(|id| !self.peers.is_leaving(*id)).count();
         let alone = staying < self.quorum.size() && !planted!(self, LeaveInVain);
-        let installed = |view: ViewNumber| self.detector.hears_from(view, now, self.config.silence);
+        let installed = |view: ViewNumber| self.peers.hears_from(view, now, self.config.silence);
         let dispensable = match &self.status {
             Status::Outside(learner) => learner.left_out_of.is_none_or(installed),
             _ => false,
@@ -441,7 +383,7 @@ impl Replica {
 
     /// The other replicas that may not be reached where they are looked for: their addresses may have changed.
     pub fn unreached_peers(&self, now: Instant) -> Vec<Unreached> {
-        self.detector.unreached(now, self.config.silence)
+        self.peers.unreached(now, self.config.silence)
     }
 
     /// What was counted since the start.
@@ -464,21 +406,14 @@ impl Replica {
         self.promised
     }
 
-    /// A life of this replica that is not before this one, but is known to others: its disk or its clock was put back, and
-    /// nothing that it says is heard. It is to begin a life above that one. None while another replica holds its id:
-    /// the next life would take that one's place.
-    pub fn outlived_by(&self) -> Option<Incarnation> {
-        self.own_disk.outlived_by.filter(|_| !self.rivals.has_holder())
-    }
-
     /// What the disk is good for, durably or not.
     pub fn disk_state(&self) -> DiskState {
-        self.own_disk.state
+        self.own_disk.state()
     }
 
     /// The last delivered entry number.
     pub fn delivered_through(&self) -> Seq {
-        self.delivered_through
+        self.log.delivered_through()
     }
 
     /// The last entry number through which the log has every entry.
@@ -499,10 +434,10 @@ impl Replica {
 
     fn assert_invariants(&self) {
         let (ordered, durable) = (self.log.ordered_through(), self.log.durable_through());
-        assert!(self.delivered_through <= ordered, "only what is held is delivered");
+        assert!(self.log.delivered_through() <= ordered, "only what is held is delivered");
         assert!(durable <= ordered, "only what is held is durable");
         assert!(
-            self.log.trimmed_through() <= self.delivered_through,
+            self.log.trimmed_through() <= self.log.delivered_through(),
             "only what is delivered is trimmed"
         );
         assert!(self.status.view_number() <= self.promised, "a view was promised");
@@ -523,7 +458,7 @@ impl Replica {
             assert!(gaps.wanted() <= 256, "what is asked for is bounded");
             assert!(
                 planted!(self, DeliverAtMinority)
-                    || self.delivered_through <= acks.committed_through().max(acks.before()),
+                    || self.log.delivered_through() <= acks.committed_through().max(acks.before()),
                 "only what is committed is delivered"
             );
         }

@@ -29,7 +29,7 @@ impl Replica {
     /// That this replica does not reach a majority that can take part, and which replicas it reaches, if that is so.
     pub(super) fn lacks_majority(&self, now: Instant) -> Option<(Unavailable, String)> {
         let reachable = self.connected(now);
-        let unable = reachable.iter().copied().filter(|id| self.detector.is_leaving(*id));
+        let unable = reachable.iter().copied().filter(|id| self.peers.is_leaving(*id));
         let unable: Vec<_> = unable.collect();
         let (replicas, needed) = (self.config.replicas, self.quorum.size());
         if reachable.len() - unable.len() >= needed {
@@ -43,12 +43,6 @@ impl Replica {
         }
         detail += &self.describe_rejected(now);
         Some((Unavailable::NoMajority { reachable }, detail))
-    }
-
-    /// Why datagrams were rejected lately that another replica of this cluster may have sent, if some were.
-    pub(super) fn rejects(&self, now: Instant) -> Option<Dropped> {
-        let (at, dropped) = self.stranger?;
-        (now.since(at) < self.config.silence).then_some(dropped)
     }
 
     /// The same for people, as the end of a sentence; empty if none were.
@@ -69,7 +63,7 @@ impl Replica {
         if self.leaving {
             return because(Reason::Stopping, "it is stopping");
         }
-        if self.storage_full {
+        if self.own_disk.is_full() {
             return because(Reason::StorageFull, "its disk is full");
         }
         if self.disk_hangs() {
@@ -89,7 +83,7 @@ impl Replica {
             Status::Member(_) if !self.has_majority_of_use(now) => {
                 because(Reason::NoMajority, "no majority yet: other replicas are still catching up")
             }
-            Status::Member(ring) if self.delivered_through >= ring.told.view.start => None,
+            Status::Member(ring) if self.log.delivered_through() >= ring.told.view.start => None,
             Status::Member(ring) => {
                 let why = format!("view {} is beginning", ring.told.view.number);
                 Some((Reason::ChangingView, why))
@@ -99,7 +93,7 @@ impl Replica {
                 "it has operations that the other replicas lack: was a loss accepted without it? see 'ftqueue recover \
                  --help'",
             ),
-            Status::Outside(learner) => Some(match &self.copying {
+            Status::Outside(learner) => Some(match self.copies.in_progress() {
                 Some(copying) => (Reason::CatchingUp, copying.describe()),
                 None => learner.describe(),
             }),
@@ -125,7 +119,7 @@ impl Replica {
             matches!(self.status, Status::Changing(_) | Status::Installing(_) | Status::Member(_))
                 && self.readiness == Readiness::Ready
                 && !self.leaving
-                && !self.storage_full
+                && !self.own_disk.is_full()
                 && !self.disk_hangs()
                 && self.lacks_majority(now).is_none()
                 && now.since(self.status_since) < self.config.view_timeout;
@@ -156,7 +150,7 @@ mod tests {
         let mut replica = Replica::new(config, Incarnation(7), &key, 1, began);
         let before = replica.readiness().clone();
         let later = began + Duration::from_secs(9);
-        replica.storage_full = true;
+        replica.own_disk.set_full(true);
         replica.assess_readiness(later);
         assert_ne!(*replica.readiness(), before);
         assert_eq!(replica.report(later).readiness_for, Duration::from_secs(9));

@@ -104,7 +104,7 @@ impl Replica {
         let status = match self.leaving {
             true if self.has_left(now) => "left",
             true => "leaving",
-            false => match (&self.status, self.own_disk.state) {
+            false => match (&self.status, self.own_disk.state()) {
                 (Status::Outside(_), DiskState::Empty | DiskState::New) => "new",
                 (Status::Outside(_), DiskState::Lost) => "recovering",
                 (status, _) => status.name(),
@@ -123,8 +123,8 @@ impl Replica {
             sequence: self.queues.sequence(),
             rejects: self.rejects(now).map(Dropped::name),
             open_calls: self.calls.open(),
-            disk: self.own_disk.state,
-            copied: self.copying.as_ref().map(Copying::bytes),
+            disk: self.own_disk.state(),
+            copied: self.copies.in_progress().map(Copying::bytes),
             counters: self.counters.clone(),
             item_events: self.item_events,
             peers: others.map(|id| self.peer_report(id, now)).collect(),
@@ -146,17 +146,17 @@ impl Replica {
                 "not in the view: its last attempt to join failed; next attempt in {waits} s"
             ))
         };
-        let incarnation = self.detector.incarnation_of(id);
+        let incarnation = self.peers.incarnation_of(id);
         PeerReport {
             id,
             incarnation,
-            unheard_for: incarnation.and_then(|_| self.detector.unheard_for(id, now)),
-            view: self.detector.view_of(id),
-            hears: self.detector.hears(id),
+            unheard_for: incarnation.and_then(|_| self.peers.unheard_for(id, now)),
+            view: self.peers.view_of(id),
+            hears: self.peers.hears(id),
             suspected: suspicion.map(|suspicion| suspicion.to_string()).or_else(kept_out),
             acked: self.latest_ring().map_or(Seq(0), |ring| ring.acks.of(id)),
-            delivered: self.detector.delivered_by(id),
-            round_trip: self.detector.round_trip_to(id).smoothed(),
+            delivered: self.peers.delivered_by(id),
+            round_trip: self.peers.round_trip_to(id).smoothed(),
         }
     }
 
@@ -164,7 +164,7 @@ impl Replica {
     pub(super) fn marks(&self) -> Marks {
         let acks = self.latest_ring().map(|ring| &ring.acks);
         Marks {
-            delivered: self.delivered_through,
+            delivered: self.log.delivered_through(),
             committed: acks.map_or(Seq(0), Acks::committed_through),
             durable: self.log.durable_through(),
             ordered: self.log.ordered_through(),

@@ -32,7 +32,7 @@ impl Replica {
         (deadline, wait_until): (Instant, Option<Instant>),
         effects: &mut Vec<Effect>,
     ) {
-        let refusal = if self.storage_full {
+        let refusal = if self.own_disk.is_full() {
             Refusal::StorageFull
         } else if let Some((reason, detail)) = self.cannot_answer(now) {
             Refusal::Unavailable { reason, sent: false, detail }
@@ -148,7 +148,7 @@ impl Replica {
             None => "the next view".to_owned(),
             Some(view) => {
                 let sequencer = view.sequencer_of(seq);
-                let heard = match self.detector.unheard_for(sequencer, now) {
+                let heard = match self.peers.unheard_for(sequencer, now) {
                     Some(unheard) => format!("last heard {} ms ago", unheard.as_millis()),
                     None => "this replica itself".to_owned(),
                 };
@@ -168,11 +168,11 @@ struct Open {
 }
 
 /// A call that waits no longer, without an answer.
-pub(crate) struct Dropped {
-    pub(crate) call: CallId,
-    pub(crate) since: Instant,
+struct Overdue {
+    pub(super) call: CallId,
+    pub(super) since: Instant,
     /// Whether its operation was multicast.
-    pub(crate) sent: bool,
+    pub(super) sent: bool,
 }
 
 /// An operation that waits to be multicast.
@@ -389,7 +389,7 @@ impl Calls {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    fn take_overdue(&mut self, now: Instant) -> Vec<Dropped> {
+    fn take_overdue(&mut self, now: Instant) -> Vec<Overdue> {
         let mut overdue = Vec::new();
         while let Some(&(deadline, call)) = self.deadlines.first()
             && deadline <= now
@@ -397,7 +397,7 @@ impl Calls {
             self.deadlines.pop_first();
             let open = self.open.remove(&call).expect("a call with a deadline is open");
             self.withdraw(call);
-            overdue.push(Dropped { call, since: open.since, sent: open.sent.is_some() });
+            overdue.push(Overdue { call, since: open.since, sent: open.sent.is_some() });
         }
         overdue
     }
@@ -411,7 +411,7 @@ impl Calls {
     }
 
     /// Ends a call whose caller is gone.
-    pub(super) fn abandon(&mut self, call: CallId) {
+    pub(crate) fn abandon(&mut self, call: CallId) {
         self.end(call);
         self.withdraw(call);
     }

@@ -24,9 +24,9 @@ impl Replica {
         // One that is being read needs its giver no more.
         let gone =
             |copying: &Copying| !copying.complete && self.unreachable(copying.giver, now).is_some();
-        if self.copying.as_ref().is_none_or(gone) {
+        if self.copies.copying.as_ref().is_none_or(gone) {
             tracing::debug!(replica = %self.me.id, peer = %giver, "copying from another replica");
-            self.copying = Some(Copying::new(giver, now));
+            self.copies.copying = Some(Copying::new(giver, now));
         }
     }
 
@@ -35,8 +35,8 @@ impl Replica {
     pub(in crate::replica) fn ask_for_copy(&mut self, now: Instant) {
         let longest = self.config.longest_repair_wait;
         let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_));
-        let patience = self.copying.as_ref().map(|copying| self.patience_with(copying, now));
-        let Some((copying, patience)) = self.copying.as_mut().zip(patience) else {
+        let patience = self.copies.copying.as_ref().map(|copying| self.patience_with(copying, now));
+        let Some((copying, patience)) = self.copies.copying.as_mut().zip(patience) else {
             return;
         };
         let overdue = copying.is_overdue(now, wanted, patience);
@@ -54,7 +54,7 @@ impl Replica {
             return;
         }
         copying.again.start(now);
-        let round_trip = self.detector.round_trip_to(copying.giver).bound();
+        let round_trip = self.peers.round_trip_to(copying.giver).bound();
         let bounds = (round_trip, longest.max(round_trip));
         if copying.again.take_due(now, bounds, &mut self.jitter) {
             copying.came = 0;
@@ -68,8 +68,8 @@ impl Replica {
     fn patience_with(&self, copying: &Copying, now: Instant) -> Duration {
         let longest = self.config.view_timeout * 5;
         // Its disk may be slow, as those of all may be: each is given more time once all were tried.
-        let untried = |id: &ReplicaId| *id != copying.giver && !self.givers.is_last(*id);
-        let members = || self.detector.members_heard(now, self.config.silence);
+        let untried = |id: &ReplicaId| *id != copying.giver && !self.copies.givers.is_last(*id);
+        let members = || self.peers.members_heard(now, self.config.silence);
         let least = match &self.status {
             // A view waits for this replica, and its source surely has all.
             Status::Installing(install) if install.told.source != copying.giver => {
@@ -91,8 +91,8 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         // The giver sends some in each of its budgets.
-        let due = now + self.detector.round_trip_to(from).bound() + BUDGET_EACH;
-        let Some(copying) = &mut self.copying else {
+        let due = now + self.peers.round_trip_to(from).bound() + BUDGET_EACH;
+        let Some(copying) = &mut self.copies.copying else {
             return;
         };
         if copying.giver != from || copying.complete {
@@ -114,17 +114,17 @@ impl Replica {
     /// What was lacking came otherwise, before the copy did.
     pub(super) fn stop_copying(&mut self) {
         // One that is being read is in memory, and the next one would be beside it.
-        self.copying.take_if(|copying| !copying.complete);
+        self.copies.copying.take_if(|copying| !copying.complete);
     }
 
     /// What was copied could not be read, or does not come: it is asked for anew, of others first.
     pub(in crate::replica) fn give_copy_up(&mut self) {
-        let Some(copying) = self.copying.take() else {
+        let Some(copying) = self.copies.copying.take() else {
             return;
         };
         let giver = copying.giver;
         tracing::info!(replica = %self.me.id, peer = %giver, "copying failed; retrying from another replica");
-        self.givers.gave_nothing(giver);
+        self.copies.givers.gave_nothing(giver);
         if let Status::Outside(learner) = &mut self.status {
             // A fetch beside it was not quicker: the members are asked anew, in their new order.
             learner.fetch = None;
@@ -136,7 +136,7 @@ impl Replica {
     /// The own log's undelivered entries go with it: they are below what is put there, and either the same or of a log that
     /// was never chosen.
     pub fn take_over(&mut self, now: Instant, copy: Snapshot, effects: &mut Vec<Effect>) {
-        self.copied = Some(copy);
+        self.copies.copied = Some(copy);
         self.take_over_copied(now, effects);
     }
 
@@ -145,7 +145,7 @@ impl Replica {
         if matches!(self.status, Status::Changing(_)) {
             return;
         }
-        let Some(mut copy) = self.copied.take() else {
+        let Some(mut copy) = self.copies.copied.take() else {
             return;
         };
         assert!(!self.has_new_disk(), "who has a new disk learns nothing");
@@ -153,7 +153,7 @@ impl Replica {
             self.counters.impossible_views += 1;
             return self.give_copy_up();
         }
-        self.copying = None;
+        self.copies.copying = None;
         if planted!(self, CopyUndelivered) {
             copy.deliver_all();
         }
@@ -181,13 +181,13 @@ impl Replica {
             return;
         }
         self.counters.copies_taken += 1;
-        self.givers.forgive();
+        self.copies.givers.forgive();
         tracing::debug!(replica = %self.me.id, %through, "installing the copy");
         if !planted!(self, LearnWithoutPromise) {
             // Before any of it counts: no view below the giver's is taken part in any more.
             copy.raise_promise(self.promised);
         }
-        copy.keep(self.own_disk.state, self.log.lives(), &self.own_disk.first_disks);
+        copy.keep(self.own_disk.state(), self.log.lives(), self.own_disk.first_disks());
         let replacement = copy.make_replacement();
         self.begin_with(copy);
         self.write_replacement(Arc::new(replacement), effects);

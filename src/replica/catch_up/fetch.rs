@@ -23,7 +23,7 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         let ordered = self.log.ordered_through();
-        let due = now + self.detector.round_trip_to(from).bound();
+        let due = now + self.peers.round_trip_to(from).bound();
         if matches!(&self.status, Status::Installing(install) if install.unlike) {
             return;
         }
@@ -57,7 +57,7 @@ impl Replica {
         let holders = self.holders(source, now);
         // What is not written yet is in memory: a disk that is slow or full is waited for.
         let unwritten = self.log.ordered_through().0 - self.log.durable_through().0;
-        let behind = self.storage_full || unwritten > MAX_UNWRITTEN;
+        let behind = self.own_disk.is_full() || unwritten > MAX_UNWRITTEN;
         let longest = self.config.longest_repair_wait;
         let jitter = &mut self.jitter;
         let Some(fetch) = fetch_of(&mut self.status) else {
@@ -72,7 +72,7 @@ impl Replica {
             fetch.again.restart(now);
         }
         let holder = holders.get(fetch.again.attempt() as usize % holders.len().max(1)).copied();
-        let round_trip = holder.map_or(longest, |id| self.detector.round_trip_to(id).bound());
+        let round_trip = holder.map_or(longest, |id| self.peers.round_trip_to(id).bound());
         let due = fetch.again.take_due(now, (round_trip, longest.max(round_trip)), jitter);
         let (Some(holder), true) = (holder, due) else {
             return;
@@ -86,8 +86,9 @@ impl Replica {
     /// Who may have entries: all that are heard, the source first. The one that is copied from has said that it has none in
     /// memory. Those whose copies came to nothing are last: what they say may begin the next copy.
     fn holders(&self, source: ReplicaId, now: Instant) -> Vec<ReplicaId> {
-        let giver = self.copying.as_ref().map(Copying::giver).filter(|giver| *giver != source);
-        let mut holders = self.givers.in_order(self.connected(now));
+        let giver =
+            self.copies.copying.as_ref().map(Copying::giver).filter(|giver| *giver != source);
+        let mut holders = self.copies.givers.in_order(self.connected(now));
         holders.retain(|id| *id != self.me.id && Some(*id) != giver);
         holders.sort_by_key(|id| *id != source);
         holders

@@ -4,7 +4,7 @@ use crate::types::ReplicaId;
 
 /// Whose copies came to nothing since one was of use.
 #[derive(Debug, Default)]
-pub(crate) struct Givers {
+pub(super) struct Givers {
     /// In the order in which they last did.
     gave_nothing: Vec<ReplicaId>,
 }

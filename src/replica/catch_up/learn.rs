@@ -13,11 +13,11 @@ use crate::wire::{Chunk, MAX_BOUNDARIES};
 impl Replica {
     /// Watches how far the members are, and asks them.
     pub(in crate::replica) fn watch_learner(&mut self, now: Instant) {
-        let (target, delivered) = (self.detector.delivered_by_members(), self.delivered_through);
+        let (target, delivered) = (self.peers.delivered_by_members(), self.log.delivered_through());
         let ordered = self.log.ordered_through();
         // What a new disk is to hold is not known yet.
         let new = self.has_new_disk();
-        let (due, full) = (now, self.storage_full || self.copying.is_some() || new);
+        let (due, full) = (now, self.own_disk.is_full() || self.copies.copying.is_some() || new);
         let Status::Outside(learner) = &mut self.status else {
             return;
         };
@@ -33,9 +33,9 @@ impl Replica {
 
     /// Asks a member what it delivered past what was delivered here.
     pub(in crate::replica) fn inquire(&mut self, now: Instant) {
-        let members = self.detector.members_heard(now, self.config.silence);
-        let members = self.givers.in_order(members);
-        let bounds = self.backoff_bounds(self.detector.round_trip());
+        let members = self.peers.members_heard(now, self.config.silence);
+        let members = self.copies.givers.in_order(members);
+        let bounds = self.backoff_bounds(self.peers.round_trip());
         let jitter = &mut self.jitter;
         let Status::Outside(learner) = &mut self.status else {
             return;
@@ -44,7 +44,7 @@ impl Replica {
         if !learner.inquiry.take_due(now, bounds, jitter) || members.is_empty() {
             return;
         }
-        let from = self.delivered_through.next();
+        let from = self.log.delivered_through().next();
         self.counters.inquiries_sent += 1;
         self.outbox.for_one(members[attempt % members.len()], Chunk::Inquiry { from });
     }
@@ -56,14 +56,16 @@ impl Replica {
             return;
         };
         let begins = now.since(self.status_since) <= self.config.silence;
-        if (self.delivered_through >= view.start || !begins) && from <= self.delivered_through {
+        if (self.log.delivered_through() >= view.start || !begins)
+            && from <= self.log.delivered_through()
+        {
             self.summarize(to, from);
         }
     }
 
     /// Tells another replica which views' entries were delivered here from a number on.
     pub(super) fn summarize(&mut self, to: ReplicaId, from: Seq) {
-        let mut last = self.delivered_through;
+        let mut last = self.log.delivered_through();
         if planted!(self, TeachUndelivered) {
             last = self.log.ordered_through();
         }
@@ -107,11 +109,11 @@ impl Replica {
             _ => return,
         }
         let told = Boundaries::told(boundaries);
-        let next = self.delivered_through.next();
+        let next = self.log.delivered_through().next();
         let behind = view != ViewNumber::NONE && next <= through && next < held_from;
         // Logs are compared from what was delivered last on.
         let comparable =
-            [self.delivered_through, next].iter().all(|seq| told.view_at(*seq).is_some());
+            [self.log.delivered_through(), next].iter().all(|seq| told.view_at(*seq).is_some());
         if behind && !comparable {
             // So far behind that the member does not remember of which view that was.
             return self.copy_instead(now, from);
@@ -131,8 +133,8 @@ impl Replica {
         // What is held and the same is delivered; what differs gives way.
         let last = self.log.ordered_through().min(through);
         let own = self.log.boundaries();
-        let common = own.common_with(&told, self.delivered_through, last);
-        let Some(common) = common.filter(|common| *common >= self.delivered_through) else {
+        let common = own.common_with(&told, self.log.delivered_through(), last);
+        let Some(common) = common.filter(|common| *common >= self.log.delivered_through()) else {
             self.counters.impossible_views += 1;
             return;
         };

@@ -19,7 +19,7 @@ pub(super) const BUDGET_EACH: Duration = Duration::from_millis(1);
 
 /// What other replicas asked for and was not read yet: a window is more than a budget. One of each replica, in turn.
 #[derive(Debug, Default)]
-pub(crate) struct Lending {
+pub(super) struct Lending {
     owed: VecDeque<Owed>,
     /// When there is more budget for it.
     due: Instant,
@@ -34,7 +34,7 @@ struct Owed {
 
 impl Lending {
     /// When more is to be read.
-    pub(crate) fn due(&self) -> Option<Instant> {
+    pub(super) fn due(&self) -> Option<Instant> {
         (!self.owed.is_empty()).then_some(self.due)
     }
 }
@@ -49,16 +49,24 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         // What it asks for now it has not, and what it asked for before it has, or asks for again.
-        self.lending.owed.retain(|owed| owed.to != to);
-        self.lending.owed.push_back(Owed { to, at, pieces: PIECES });
+        self.copies.lending.owed.retain(|owed| owed.to != to);
+        self.copies.lending.owed.push_back(Owed { to, at, pieces: PIECES });
         self.lend(now, effects);
+    }
+
+    /// Reads more pieces once there is a new budget.
+    pub(in crate::replica) fn go_on_lending(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        if self.copies.lending.due().is_some_and(|due| due <= now) {
+            self.lend(now, effects);
+        }
     }
 
     /// Has pieces read for others, as many as the budget allows.
     pub(in crate::replica) fn lend(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let length = max_payload(self.config.max_datagram);
-        for _ in 0..self.lending.owed.len() {
-            let Some(Owed { to, mut at, pieces: owed }) = self.lending.owed.pop_front() else {
+        for _ in 0..self.copies.lending.owed.len() {
+            let Some(Owed { to, mut at, pieces: owed }) = self.copies.lending.owed.pop_front()
+            else {
                 break;
             };
             let mut pieces = 0;
@@ -73,10 +81,10 @@ impl Replica {
                 self.counters.resends_held_back += 1;
             }
             if pieces < owed {
-                self.lending.owed.push_back(Owed { to, at, pieces: owed - pieces });
+                self.copies.lending.owed.push_back(Owed { to, at, pieces: owed - pieces });
             }
         }
-        self.lending.due = now + BUDGET_EACH;
+        self.copies.lending.due = now + BUDGET_EACH;
     }
 
     /// Pieces were read: they are sent.
@@ -88,7 +96,7 @@ impl Replica {
                 let goes_on = |owed: &Owed| {
                     owed.at.snapshot == at.snapshot && !(ends && owed.at.segment == at.segment)
                 };
-                self.lending.owed.retain(|owed| owed.to != to || goes_on(owed));
+                self.copies.lending.owed.retain(|owed| owed.to != to || goes_on(owed));
             }
             self.counters.copy_pieces_sent += 1;
             self.outbox.for_one(to, piece);

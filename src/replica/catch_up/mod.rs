@@ -14,7 +14,40 @@
 mod copy;
 pub(super) mod copying;
 mod fetch;
-pub(super) mod givers;
+mod givers;
 mod learn;
 pub(super) mod learner;
 pub(super) mod lend;
+
+use self::copying::Copying;
+use self::givers::Givers;
+use self::lend::Lending;
+use super::log::snapshot::Snapshot;
+use crate::types::Instant;
+
+/// Copies of storage, to this replica and from it.
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    copying: Option<Copying>,
+    /// A copy that was read, until it can replace the log.
+    copied: Option<Snapshot>,
+    givers: Givers,
+    lending: Lending,
+}
+
+impl Copies {
+    /// The copy that this replica is receiving.
+    pub(crate) fn in_progress(&self) -> Option<&Copying> {
+        self.copying.as_ref()
+    }
+
+    /// Discards that copy: the log is complete without it.
+    pub(crate) fn abandon(&mut self) {
+        (self.copying, self.copied) = (None, None);
+    }
+
+    /// When pieces must be asked for or sent next.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.in_progress().and_then(Copying::due).into_iter().chain(self.lending.due()).min()
+    }
+}

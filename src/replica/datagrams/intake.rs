@@ -26,8 +26,8 @@ impl Replica {
         if wire::is_notice(bytes) {
             return self.on_notice(now, from, bytes, effects);
         }
-        let is_there = |id| self.detector.is_connected(id, now, self.config.silence);
-        let datagram = match wire::open(&mut self.opener, bytes, from, is_there) {
+        let is_there = |id| self.peers.is_connected(id, now, self.config.silence);
+        let datagram = match wire::open(&mut self.datagrams.opener, bytes, from, is_there) {
             Ok(datagram) => datagram,
             Err(dropped) => {
                 self.count_dropped(now, dropped);
@@ -41,9 +41,9 @@ impl Replica {
         let header = datagram.header;
         let sender = Member { id: header.sender, incarnation: header.incarnation };
         self.note_version(sender, datagram.is_new);
-        self.heard.listen(&header, &datagram.chunks);
+        self.own_disk.listen(&header, &datagram.chunks);
         self.note_heard(now, header.sender, now);
-        self.view_attention |= self.detector.on_datagram(now, &header);
+        self.view_attention |= self.peers.on_datagram(now, &header);
         self.judge_view(now, &header);
         self.note_member(now, &header, effects);
         for chunk in datagram.chunks {
@@ -68,7 +68,7 @@ impl Replica {
                 );
             }
             self.counters.datagrams_of_strangers += 1;
-            self.stranger = Some((now, dropped));
+            self.datagrams.stranger = Some((now, dropped));
         }
         match dropped {
             Dropped::Replayed | Dropped::Late => self.counters.datagrams_replayed += 1,
@@ -76,6 +76,12 @@ impl Replica {
             Dropped::IdInUse(_) => self.counters.datagrams_of_rivals += 1,
             _ => {}
         }
+    }
+
+    /// Why datagrams were rejected lately that another replica of this cluster may have sent, if some were.
+    pub(in crate::replica) fn rejects(&self, now: Instant) -> Option<Dropped> {
+        let (at, dropped) = self.datagrams.stranger?;
+        (now.since(at) < self.config.silence).then_some(dropped)
     }
 
     /// Leaves a view that is past.

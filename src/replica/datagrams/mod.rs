@@ -11,5 +11,45 @@
 mod intake;
 pub(super) mod outbox;
 mod rekey;
-pub(super) mod rivals;
-pub(super) mod upgrade;
+mod rivals;
+mod upgrade;
+
+use self::rivals::Rivals;
+use self::upgrade::Upgrade;
+use crate::config::Config;
+use crate::types::{Incarnation, Instant};
+use crate::wire::{ClusterKey, Dropped, Opener, Sealer};
+
+/// What a replica needs to seal and open datagrams.
+pub(crate) struct Datagrams {
+    sealer: Sealer,
+    opener: Opener,
+    upgrade: Upgrade,
+    rivals: Rivals,
+    /// When and why a datagram was last dropped that can be from a replica with other settings.
+    stranger: Option<(Instant, Dropped)>,
+}
+
+impl Datagrams {
+    pub(crate) fn new(config: &Config, incarnation: Incarnation, key: &ClusterKey) -> Self {
+        let opener = Opener::new(key, config.id, config.replicas);
+        #[cfg(feature = "planted-bugs")]
+        let opener = {
+            let mut opener = opener;
+            opener.accept_replays = crate::planted::planted!(in config.planted, AcceptReplays);
+            opener
+        };
+        Self {
+            sealer: Sealer::new(key, config.id, incarnation),
+            opener,
+            upgrade: Upgrade::default(),
+            rivals: Rivals::default(),
+            stranger: None,
+        }
+    }
+
+    /// Whether another replica holds this one's id.
+    pub(crate) fn id_is_taken(&self) -> bool {
+        self.rivals.has_holder()
+    }
+}

@@ -56,7 +56,7 @@ impl Outbox {
 impl Replica {
     /// Packs, seals and sends what is in the outbox: to the next sequencer first, the ring waits for it.
     pub(in crate::replica) fn empty_outbox(&mut self, effects: &mut Vec<Effect>) {
-        if self.config.replicas == 1 || self.rivals.has_holder() {
+        if self.config.replicas == 1 || self.datagrams.rivals.has_holder() {
             return self.outbox.clear();
         }
         let header = self.header();
@@ -64,7 +64,8 @@ impl Replica {
         self.tell_of_view();
         if !self.outbox.all.is_empty() {
             let chunks = std::mem::take(&mut self.outbox.all);
-            for datagram in wire::pack(&mut self.sealer, &header, &chunks, self.config.max_datagram)
+            for datagram in
+                wire::pack(&mut self.datagrams.sealer, &header, &chunks, self.config.max_datagram)
             {
                 for to in others(self.me.id, self.config.replicas, first) {
                     effects.push(Effect::Send { to, datagram: datagram.clone() });
@@ -77,7 +78,8 @@ impl Replica {
                 continue;
             }
             let chunks = std::mem::take(&mut self.outbox.one[to.index()]);
-            for datagram in wire::pack(&mut self.sealer, &header, &chunks, self.config.max_datagram)
+            for datagram in
+                wire::pack(&mut self.datagrams.sealer, &header, &chunks, self.config.max_datagram)
             {
                 effects.push(Effect::Send { to, datagram });
                 self.counters.datagrams_sent += 1;

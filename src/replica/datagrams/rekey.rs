@@ -6,7 +6,7 @@ use crate::wire::ClusterKey;
 impl Replica {
     /// Seals and opens further datagrams with this key, which must be of the same cluster.
     pub(crate) fn rekey(&mut self, key: &ClusterKey) {
-        self.sealer.rekey(key);
-        self.opener.rekey(key);
+        self.datagrams.sealer.rekey(key);
+        self.datagrams.opener.rekey(key);
     }
 }

@@ -12,7 +12,7 @@ const ANNOUNCED: u64 = 8;
 
 /// What is known of the others' versions.
 #[derive(Debug, Default)]
-pub(crate) struct Upgrade {
+pub(super) struct Upgrade {
     /// The incarnation in which each replica was heard in the new version. The next one may run the release before.
     speak_new: [Option<Incarnation>; MAX_REPLICAS],
     heartbeats: u64,
@@ -21,7 +21,7 @@ pub(crate) struct Upgrade {
 impl Replica {
     /// Notes in which version a replica spoke.
     pub(super) fn note_version(&mut self, sender: Member, is_new: bool) {
-        let known = &mut self.upgrade.speak_new[sender.id.index()];
+        let known = &mut self.datagrams.upgrade.speak_new[sender.id.index()];
         if is_new {
             *known = Some(sender.incarnation);
         } else if *known != Some(sender.incarnation) {
@@ -37,8 +37,9 @@ impl Replica {
         if matches!(operation.command, Command::Action(_)) || self.queues.has_worked() {
             return None;
         }
-        let is_old =
-            |id: &ReplicaId| *id != self.me.id && self.upgrade.speak_new[id.index()].is_none();
+        let is_old = |id: &ReplicaId| {
+            *id != self.me.id && self.datagrams.upgrade.speak_new[id.index()].is_none()
+        };
         let waiting_for: Vec<ReplicaId> = self.replicas().filter(is_old).collect();
         let names: Vec<String> = waiting_for.iter().map(|id| id.0.to_string()).collect();
         let detail = format!(
@@ -50,14 +51,14 @@ impl Replica {
 
     /// Chooses the version in which the next heartbeat leaves.
     pub(in crate::replica) fn announce_version(&mut self) {
-        let announced = self.upgrade.heartbeats.is_multiple_of(ANNOUNCED);
-        self.upgrade.heartbeats += 1;
-        self.sealer.speak_new(announced || self.queues.has_worked());
+        let announced = self.datagrams.upgrade.heartbeats.is_multiple_of(ANNOUNCED);
+        self.datagrams.upgrade.heartbeats += 1;
+        self.datagrams.sealer.speak_new(announced || self.queues.has_worked());
     }
 
     /// Chooses the version in which all else leaves.
     pub(super) fn speak_usual_version(&mut self) {
-        self.sealer.speak_new(self.queues.has_worked());
+        self.datagrams.sealer.speak_new(self.queues.has_worked());
     }
 }
 

@@ -9,9 +9,53 @@
 //! readmission  when a replica can be added to the view
 //! ```
 
-pub(super) mod pace;
+mod pace;
 pub(super) mod peers;
-pub(super) mod readmission;
-pub(super) mod stutter;
+mod readmission;
+mod stutter;
 pub(super) mod suspicion;
 mod withholding;
+
+use self::pace::Quiet;
+use self::readmission::Readmission;
+use self::stutter::Steadiness;
+use self::suspicion::Stall;
+use crate::types::Instant;
+
+/// What the detector remembers besides the last words of each replica.
+#[derive(Debug)]
+pub(crate) struct Detector {
+    heartbeat_due: Instant,
+    quiet: Quiet,
+    stall: Stall,
+    steadiness: Steadiness,
+    /// By replica.
+    readmission: Vec<Readmission>,
+}
+
+impl Detector {
+    pub(crate) fn new(replicas: usize, now: Instant) -> Self {
+        Self {
+            heartbeat_due: now,
+            quiet: Quiet::default(),
+            stall: Stall::default(),
+            steadiness: Steadiness::new(replicas, now),
+            readmission: vec![Readmission::default(); replicas],
+        }
+    }
+
+    /// When the next heartbeat leaves.
+    pub(crate) fn heartbeat_due(&self) -> Instant {
+        self.heartbeat_due
+    }
+
+    /// Sends the next heartbeat at once: the others wait for what it says.
+    pub(crate) fn hurry_heartbeat(&mut self, now: Instant) {
+        self.heartbeat_due = now;
+    }
+
+    /// Forgets how long the ring has waited: that was in another view, or this replica stood still itself.
+    pub(crate) fn forget_stall(&mut self) {
+        self.stall.begin_anew();
+    }
+}

@@ -11,7 +11,7 @@ use crate::types::{Instant, Seq};
 
 /// Whether all is quiet: every replica is a member, none is missed, and nobody calls.
 #[derive(Debug, Default)]
-pub(crate) struct Quiet {
+pub(super) struct Quiet {
     since: Instant,
     /// The last number that was given out, as far as was known then.
     highest: Seq,
@@ -20,22 +20,22 @@ pub(crate) struct Quiet {
 impl Replica {
     /// A heartbeat is about to be sent: sets when the next one is due.
     pub(in crate::replica) fn pace_heartbeats(&mut self, now: Instant) {
-        let unheard = self.replicas().filter_map(|id| self.detector.unheard_for(id, now)).max();
+        let unheard = self.replicas().filter_map(|id| self.peers.unheard_for(id, now)).max();
         let members = self.status.view().map_or(0, |view| view.members.len());
         if members < self.config.replicas {
-            self.quiet.since = now;
+            self.detector.quiet.since = now;
         }
         self.note_unheard(now, unheard.unwrap_or_default());
-        let quiet = now.since(self.quiet.since) > self.config.view_timeout * 5;
+        let quiet = now.since(self.detector.quiet.since) > self.config.view_timeout * 5;
         let interval = self.config.heartbeat_interval;
-        self.heartbeat_due = now + if quiet { interval * 2 } else { interval };
+        self.detector.heartbeat_due = now + if quiet { interval * 2 } else { interval };
     }
 
     /// Sees whether somebody calls, here or elsewhere.
     pub(in crate::replica) fn watch_quiet(&mut self, now: Instant) {
         let highest = self.highest_seq();
-        if self.calls.open() > 0 || highest != self.quiet.highest {
-            self.quiet.highest = highest;
+        if self.calls.open() > 0 || highest != self.detector.quiet.highest {
+            self.detector.quiet.highest = highest;
             self.end_quiet(now);
         }
     }
@@ -48,8 +48,9 @@ impl Replica {
     }
 
     fn end_quiet(&mut self, now: Instant) {
-        self.quiet.since = now;
-        self.heartbeat_due = self.heartbeat_due.min(now + self.config.heartbeat_interval);
+        self.detector.quiet.since = now;
+        self.detector.heartbeat_due =
+            self.detector.heartbeat_due.min(now + self.config.heartbeat_interval);
     }
 }
 

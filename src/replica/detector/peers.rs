@@ -52,10 +52,10 @@ impl Replica {
     /// What this replica says of itself now.
     pub(in crate::replica) fn heartbeat(&self, now: Instant) -> Chunk {
         // What is delivered and not durable here would be learnt anew by the next life.
-        let delivered = self.delivered_through.min(self.log.durable_through());
-        let able = self.takes_part() && !self.storage_full && !self.disk_hangs();
+        let delivered = self.log.delivered_through().min(self.log.durable_through());
+        let able = self.takes_part() && !self.own_disk.is_full() && !self.disk_hangs();
         let leaving = self.leaving || !able;
-        let heard = self.detector.heard(now, self.config.silence);
+        let heard = self.peers.heard(now, self.config.silence);
         Chunk::Heartbeat { sent_at: microseconds(now), delivered, leaving, heard }
     }
 
@@ -70,7 +70,7 @@ impl Replica {
         if let Some(own) = heartbeat.heard.iter().find(|heard| heard.replica == self.me.id) {
             self.note_unheard(now, Duration::from_micros(own.held_for.into()));
         }
-        if self.detector.on_heartbeat(now, (self.me.id, self.me.incarnation), from, heartbeat) {
+        if self.peers.on_heartbeat(now, (self.me.id, self.me.incarnation), from, heartbeat) {
             self.view_attention = true;
         }
     }
@@ -78,15 +78,15 @@ impl Replica {
     /// A datagram to another replica came back refused. One alone may be of a moment before the other was there: what is sent
     /// now will tell.
     pub(in crate::replica) fn on_refused(&mut self, now: Instant, replica: ReplicaId) {
-        self.view_attention |= self.detector.on_refused(replica);
-        if !self.detector.is_refused(replica) {
-            self.heartbeat_due = now;
+        self.view_attention |= self.peers.on_refused(replica);
+        if !self.peers.is_refused(replica) {
+            self.detector.hurry_heartbeat(now);
         }
     }
 
     /// The replicas that this one is connected to, itself included, in id order: each hears the other.
     pub(in crate::replica) fn connected(&self, now: Instant) -> Vec<ReplicaId> {
-        let set = self.detector.connected_set(now, self.config.silence);
+        let set = self.peers.connected_set(now, self.config.silence);
         self.replicas().filter(|id| set & bit(*id) != 0).collect()
     }
 }
@@ -119,16 +119,16 @@ struct Peer {
 
 /// What is known of the other replicas.
 #[derive(Debug)]
-pub(crate) struct Detector {
+pub(crate) struct Peers {
     me: ReplicaId,
-    peers: Vec<Peer>,
+    all: Vec<Peer>,
     round_trip: Duration,
     highest_view: ViewNumber,
     /// Round trips are not measured before this time: what arrives has waited here.
     measures_from: Instant,
 }
 
-impl Detector {
+impl Peers {
     /// Of `replicas` replicas, none of them heard yet.
     pub(crate) fn new(me: ReplicaId, replicas: usize, now: Instant) -> Self {
         let unheard = || Peer {
@@ -145,17 +145,17 @@ impl Detector {
             last_heartbeat: None,
             round_trip: RoundTrip::default(),
         };
-        let peers = (0..replicas).map(|_| unheard()).collect();
+        let all = (0..replicas).map(|_| unheard()).collect();
         let round_trip = RoundTrip::default().bound();
         let highest_view = ViewNumber::NONE;
-        Self { me, peers, round_trip, highest_view, measures_from: now }
+        Self { me, all, round_trip, highest_view, measures_from: now }
     }
 
     /// A datagram of the replica in the header came. Its incarnation is at least the one known: the opener of
     /// datagrams drops older ones. Says whether it was started anew, or is in another view than before.
     pub(crate) fn on_datagram(&mut self, now: Instant, header: &Header) -> bool {
         self.highest_view = self.highest_view.max(header.promised).max(header.view);
-        let peer = &mut self.peers[header.sender.index()];
+        let peer = &mut self.all[header.sender.index()];
         let anew = peer.incarnation != Some(header.incarnation);
         if anew {
             peer.incarnation = Some(header.incarnation);
@@ -190,12 +190,12 @@ impl Detector {
             let before = Duration::from_micros(last.wrapping_sub(heartbeat.sent_at).into());
             now.since(at) < LONGEST_WAY && !before.is_zero() && before <= LONGEST_WAY
         };
-        if self.peers[from.index()].last_heartbeat.is_some_and(overtook) {
+        if self.all[from.index()].last_heartbeat.is_some_and(overtook) {
             return false;
         }
         let mut hears = 0;
         for heard in heartbeat.heard {
-            let known = self.peers[heard.replica.index()].incarnation;
+            let known = self.all[heard.replica.index()].incarnation;
             let present = if heard.replica == me { Some(life) } else { known };
             if present.is_none_or(|present| present == heard.incarnation) {
                 hears |= bit(heard.replica);
@@ -203,7 +203,7 @@ impl Detector {
         }
         let of_me =
             heartbeat.heard.iter().find(|heard| (heard.replica, heard.incarnation) == (me, life));
-        let peer = &mut self.peers[from.index()];
+        let peer = &mut self.all[from.index()];
         let leaving = heartbeat.leaving.then_some(heartbeat.promised);
         let news = peer.hears != hears || peer.leaving != leaving;
         peer.hears = hears;
@@ -237,7 +237,7 @@ impl Detector {
 
     /// A datagram to a replica came back refused. Gives whether it now counts as evidence.
     pub(crate) fn on_refused(&mut self, replica: ReplicaId) -> bool {
-        let refusals = &mut self.peers[replica.index()].refusals;
+        let refusals = &mut self.all[replica.index()].refusals;
         *refusals = refusals.saturating_add(1);
         *refusals == REFUSALS
     }
@@ -249,7 +249,7 @@ impl Detector {
 
     /// The round trip to that replica.
     pub(crate) fn round_trip_to(&self, replica: ReplicaId) -> RoundTrip {
-        self.peers[replica.index()].round_trip
+        self.all[replica.index()].round_trip
     }
 
     /// The highest view number that anybody was heard to know.
@@ -269,12 +269,12 @@ impl Detector {
     }
 
     fn others(&self) -> impl Iterator<Item = (ReplicaId, &Peer)> {
-        by_id(&self.peers).filter(|(replica, _)| *replica != self.me)
+        by_id(&self.all).filter(|(replica, _)| *replica != self.me)
     }
 
     /// How long ago another replica was last heard, or this one started; none for this one.
     pub(crate) fn unheard_for(&self, replica: ReplicaId, now: Instant) -> Option<Duration> {
-        (replica != self.me).then(|| now.since(self.peers[replica.index()].last_heard))
+        (replica != self.me).then(|| now.since(self.all[replica.index()].last_heard))
     }
 
     /// The other replicas that may not be reached where they are looked for.
@@ -288,32 +288,32 @@ impl Detector {
 
     /// The incarnation of another replica, if it was ever heard.
     pub(crate) fn incarnation_of(&self, replica: ReplicaId) -> Option<Incarnation> {
-        self.peers[replica.index()].incarnation
+        self.all[replica.index()].incarnation
     }
 
     /// The view that another replica said it is in.
     pub(crate) fn view_of(&self, replica: ReplicaId) -> ViewNumber {
-        self.peers[replica.index()].view
+        self.all[replica.index()].view
     }
 
     /// The highest view that another replica said it promised.
     pub(crate) fn promised_by(&self, replica: ReplicaId) -> ViewNumber {
-        self.peers[replica.index()].promised
+        self.all[replica.index()].promised
     }
 
     /// Since when another replica says that it promised that, if it said before that it had promised less.
     pub(crate) fn promised_since(&self, replica: ReplicaId) -> Option<Instant> {
-        self.peers[replica.index()].promised_more
+        self.all[replica.index()].promised_more
     }
 
     /// Since when another replica is where it is.
     pub(super) fn absent_since(&self, replica: ReplicaId) -> Instant {
-        self.peers[replica.index()].view_changed
+        self.all[replica.index()].view_changed
     }
 
     /// How far another replica said it has delivered.
     pub(crate) fn delivered_by(&self, replica: ReplicaId) -> Seq {
-        self.peers[replica.index()].delivered
+        self.all[replica.index()].delivered
     }
 
     /// How far any member of a view said it has delivered.
@@ -324,28 +324,28 @@ impl Detector {
 
     /// Whether another replica said that it wants a view without it: it is about to stop, or its disk is of no use.
     pub(crate) fn is_leaving(&self, replica: ReplicaId) -> bool {
-        self.peers[replica.index()].leaving.is_some()
+        self.all[replica.index()].leaving.is_some()
     }
 
     /// Whether it said so once it had promised that view.
     pub(super) fn is_leaving_since(&self, replica: ReplicaId, view: ViewNumber) -> bool {
-        self.peers[replica.index()].leaving.is_some_and(|promised| promised >= view)
+        self.all[replica.index()].leaving.is_some_and(|promised| promised >= view)
     }
 
     /// Whether datagrams to another replica come back refused.
     pub(super) fn is_refused(&self, replica: ReplicaId) -> bool {
-        self.peers[replica.index()].refusals >= REFUSALS
+        self.all[replica.index()].refusals >= REFUSALS
     }
 
     /// Whether another replica said that it hears this replica, in this life of both.
     pub(super) fn hears_me(&self, replica: ReplicaId) -> bool {
-        self.peers[replica.index()].hears & bit(self.me) != 0
+        self.all[replica.index()].hears & bit(self.me) != 0
     }
 
     /// The replicas that another one says it hears.
     pub(crate) fn hears(&self, replica: ReplicaId) -> Vec<ReplicaId> {
-        let hears = self.peers[replica.index()].hears;
-        replica_ids(self.peers.len()).filter(|id| hears & bit(*id) != 0).collect()
+        let hears = self.all[replica.index()].hears;
+        replica_ids(self.all.len()).filter(|id| hears & bit(*id) != 0).collect()
     }
 
     /// Whether somebody is heard who is in this view.
@@ -400,7 +400,7 @@ impl Detector {
 
     /// Whether this replica and another one hear each other.
     pub(crate) fn is_connected(&self, id: ReplicaId, now: Instant, silence: Duration) -> bool {
-        let peer = &self.peers[id.index()];
+        let peer = &self.all[id.index()];
         peer.is_heard(now, silence) && peer.hears & bit(self.me) != 0
     }
 
@@ -419,18 +419,18 @@ impl Detector {
         silence: Duration,
         quorum: usize,
     ) -> u16 {
-        let heard = |id: usize| id == self.me.index() || self.peers[id].is_heard(now, silence);
+        let heard = |id: usize| id == self.me.index() || self.all[id].is_heard(now, silence);
         let mut hears = [0_u16; 16];
-        for id in (0..self.peers.len()).filter(|id| heard(*id)) {
+        for id in (0..self.all.len()).filter(|id| heard(*id)) {
             hears[id] = if id == self.me.index() {
                 self.others()
                     .filter(|(_, peer)| peer.is_heard(now, silence))
                     .fold(0, |set, (id, _)| set | bit(id))
             } else {
-                self.peers[id].hears
+                self.all[id].hears
             };
         }
-        let present = (0..self.peers.len()).filter(|id| heard(*id));
+        let present = (0..self.all.len()).filter(|id| heard(*id));
         let present = present.fold(0, |set, id| set | 1 << id) & among;
         let connected = |set: u16| {
             let mut left = set;
@@ -447,7 +447,7 @@ impl Detector {
             // As nearly always: no need to try the others.
             return if present.count_ones() as usize >= quorum { present } else { 0 };
         }
-        let sets = 1..1_u16 << self.peers.len();
+        let sets = 1..1_u16 << self.all.len();
         sets.filter(|set| set & !present == 0)
             .filter(|set| set.count_ones() as usize >= quorum && connected(*set))
             // Of two sets the one with the lower ids has the greater reversed bits.
@@ -482,25 +482,21 @@ mod tests {
             let sent_at = u32::try_from(sent_at & u64::from(u32::MAX)).unwrap();
             let (delivered, promised) = (Seq(0), ViewNumber::NONE);
             let heartbeat = Heartbeat { sent_at, delivered, leaving: false, promised, heard };
-            let mut detector = Detector::new(me, 3, Instant(1));
-            detector.on_heartbeat(now, (me, life), other, &heartbeat);
-            (detector, heartbeat)
+            let mut peers = Peers::new(me, 3, Instant(1));
+            peers.on_heartbeat(now, (me, life), other, &heartbeat);
+            (peers, heartbeat)
         };
         let minute = 60_000_000;
         let now = Instant(100 * 60_000_000_000);
         for pause in [1, 35, 36, 40, 70, 72, 200] {
-            let (mut detector, _) = hears_me(5, &[], now);
-            assert_eq!(detector.hears(other), []);
+            let (mut peers, _) = hears_me(5, &[], now);
+            assert_eq!(peers.hears(other), []);
             let (_, fresh) = hears_me(5 + pause * minute, &heard, now);
-            detector.on_heartbeat(now, (me, life), other, &fresh);
-            assert_eq!(detector.hears(other), [me], "after {pause} minutes");
+            peers.on_heartbeat(now, (me, life), other, &fresh);
+            assert_eq!(peers.hears(other), [me], "after {pause} minutes");
             let (_, overtaken) = hears_me(4 + pause * minute, &[], now);
-            detector.on_heartbeat(now, (me, life), other, &overtaken);
-            assert_eq!(
-                detector.hears(other),
-                [me],
-                "after {pause} minutes, one that was overtaken"
-            );
+            peers.on_heartbeat(now, (me, life), other, &overtaken);
+            assert_eq!(peers.hears(other), [me], "after {pause} minutes, one that was overtaken");
         }
     }
 }

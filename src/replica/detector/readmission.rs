@@ -13,7 +13,7 @@ const MOMENT: u32 = 10;
 
 /// When a replica may be taken in again.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Readmission {
+pub(super) struct Readmission {
     /// When it was left out though it was there.
     refused: Times,
     /// When it was a member for but a moment: one that stalls or dies again and again would else stop the others each time.
@@ -21,14 +21,14 @@ pub(crate) struct Readmission {
     /// When what it was to send did not come ([`super::withholding`]).
     pub(super) withheld: Times,
     member_since: Option<Instant>,
-    pub(crate) not_before: Instant,
+    pub(super) not_before: Instant,
     /// How far it had delivered when it was left out though it was there, the first of several times.
     left_with: Option<Seq>,
 }
 
 /// How often something happened lately.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Times {
+pub(super) struct Times {
     count: u32,
     last: Instant,
 }
@@ -41,13 +41,13 @@ impl Times {
 
     /// It happened once more. Gives how long to wait before the next time: not at all after the first two, then for twice as
     /// long each time.
-    pub(crate) fn again(&mut self, now: Instant, unit: Duration) -> Duration {
+    pub(super) fn again(&mut self, now: Instant, unit: Duration) -> Duration {
         *self = Self { count: self.lately(now, unit) + 1, last: now };
         self.wait(now, unit)
     }
 
     /// How long to wait after so many times.
-    pub(crate) fn wait(self, now: Instant, unit: Duration) -> Duration {
+    pub(super) fn wait(self, now: Instant, unit: Duration) -> Duration {
         match self.lately(now, unit).saturating_sub(2).min(6) {
             0 => Duration::ZERO,
             doublings => unit / 4 * (1 << doublings),
@@ -100,7 +100,7 @@ impl Replica {
     /// Whether a replica that is no member is to be taken in.
     pub(in crate::replica) fn may_join(&self, id: ReplicaId, view: &View, now: Instant) -> bool {
         let outsider = id != self.me.id
-            && self.detector.incarnation_of(id).is_some_and(|life| !view.contains(id, life))
+            && self.peers.incarnation_of(id).is_some_and(|life| !view.contains(id, life))
             && view.incarnation_of(id).is_none();
         if !outsider
             || self.unreachable(id, now).is_some()
@@ -119,7 +119,7 @@ impl Replica {
     pub(in crate::replica) fn is_welcome(&self, id: ReplicaId, now: Instant) -> bool {
         let bound = self.config.view_timeout / 2;
         let view = self.status.view();
-        self.readmission[id.index()].not_before <= now
+        self.detector.readmission[id.index()].not_before <= now
             && self.can_be_brought_up(id, now)
             && self.shows_that_it_learns(id, now)
             && !self.may_stutter(id, now)
@@ -131,14 +131,15 @@ impl Replica {
     /// and all would wait each time. One that has proposed a view past the present one learns nothing before that is given up: it
     /// need show nothing, once.
     fn shows_that_it_learns(&self, id: ReplicaId, now: Instant) -> bool {
-        let Some(view) = self.status.view().filter(|view| view.start <= self.delivered_through)
+        let Some(view) =
+            self.status.view().filter(|view| view.start <= self.log.delivered_through())
         else {
             return true;
         };
-        let before = self.readmission[id.index()].left_with;
-        let (promised, refused) = (self.heard.promised_by(id), self.refused(id, now));
+        let before = self.detector.readmission[id.index()].left_with;
+        let (promised, refused) = (self.own_disk.promised_by(id), self.refused(id, now));
         before.filter(|_| refused > 0).is_none_or(|before| {
-            self.detector.delivered_by(id) > before
+            self.peers.delivered_by(id) > before
                 || refused == 1 && promised.proposer == id && promised > view.number
         })
     }
@@ -148,9 +149,10 @@ impl Replica {
     ///
     /// One that was left out lately must come nearer: it may fetch so slowly that the view gives it up before it has all.
     pub(super) fn can_be_brought_up(&self, id: ReplicaId, now: Instant) -> bool {
-        let delivered = self.detector.delivered_by(id);
+        let delivered = self.peers.delivered_by(id);
         let bound = self.config.join_bound >> self.refused(id, now).min(2);
-        delivered.0 + bound >= self.delivered_through.0 && delivered >= self.log.trimmed_through()
+        delivered.0 + bound >= self.log.delivered_through().0
+            && delivered >= self.log.trimmed_through()
     }
 
     /// Whether a replica can be a member of the next view without a long wait: it is one now, or near enough.
@@ -162,7 +164,8 @@ impl Replica {
     /// The replicas that a majority may need now, by bit. Those that members teach or give a copy are of no use to a view before
     /// they are done, and it would wait for them. Where no view works nobody teaches them: then all may be needed.
     pub(in crate::replica) fn of_use(&self, now: Instant) -> u16 {
-        let works = self.status.view().is_some_and(|view| self.delivered_through >= view.start);
+        let works =
+            self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start);
         let of_use = |id: &ReplicaId| *id == self.me.id || !works || self.is_at_hand(*id, now);
         let ids = self.replicas().filter(of_use);
         ids.fold(0, |set, id| set | bit(id))
@@ -171,13 +174,13 @@ impl Replica {
     /// For how long a replica that is here, and no member, is not taken in yet, since that came to nothing lately.
     pub(in crate::replica) fn kept_out_for(&self, id: ReplicaId, now: Instant) -> Option<Duration> {
         let view = self.status.view()?;
-        let waits = self.readmission[id.index()].not_before.since(now);
+        let waits = self.detector.readmission[id.index()].not_before.since(now);
         (view.incarnation_of(id).is_none() && !waits.is_zero()).then_some(waits)
     }
 
     /// How often a replica was left out lately though it was there and near.
     pub(in crate::replica) fn refused(&self, id: ReplicaId, now: Instant) -> u32 {
-        self.readmission[id.index()].refused.lately(now, self.config.view_timeout)
+        self.detector.readmission[id.index()].refused.lately(now, self.config.view_timeout)
     }
 
     /// Takes in who is no member of the new view: again and again means waits that double.
@@ -189,11 +192,11 @@ impl Replica {
         for id in self.replicas().filter(|id| *id != me) {
             let is_member = view.incarnation_of(id).is_some();
             let there = self.unreachable(id, now).is_none() && self.can_be_brought_up(id, now);
-            let (unit, delivered) = (self.config.view_timeout, self.detector.delivered_by(id));
-            if !is_member && self.readmission[id.index()].member_since.is_some() {
+            let (unit, delivered) = (self.config.view_timeout, self.peers.delivered_by(id));
+            if !is_member && self.detector.readmission[id.index()].member_since.is_some() {
                 self.take_for_unsteady(id, now);
             }
-            let readmission = &mut self.readmission[id.index()];
+            let readmission = &mut self.detector.readmission[id.index()];
             if is_member || there && readmission.refused.lately(now, unit) == 0 {
                 readmission.left_with = None;
             }

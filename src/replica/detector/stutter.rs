@@ -42,7 +42,7 @@ impl Lately {
 
 /// How all replicas go on, this one too.
 #[derive(Debug)]
-pub(crate) struct Steadiness {
+pub(super) struct Steadiness {
     replicas: Vec<Steady>,
     /// What was delivered here at the last heartbeat.
     delivered: Seq,
@@ -61,7 +61,7 @@ struct Steady {
 }
 
 impl Steadiness {
-    pub(crate) fn new(replicas: usize, now: Instant) -> Self {
+    pub(super) fn new(replicas: usize, now: Instant) -> Self {
         Self { replicas: vec![Steady::default(); replicas], delivered: Seq(0), since: now }
     }
 }
@@ -70,23 +70,23 @@ impl Replica {
     /// This replica may have stood still itself, if its heartbeat is overdue: what it did not hear meanwhile is nobody else's
     /// doing.
     pub(in crate::replica) fn note_own_pause(&mut self, now: Instant) {
-        let late = now.since(self.heartbeat_due);
+        let late = now.since(self.detector.heartbeat_due);
         if late <= self.config.heartbeat_interval / 2 {
             return;
         }
-        let own = &mut self.steadiness.replicas[self.me.id.index()];
+        let own = &mut self.detector.steadiness.replicas[self.me.id.index()];
         // All that waited is taken in before the heartbeat is sent: it counts once.
         let stood_still = late.min(now.since(own.heard)).min(self.config.silence);
         own.stood_still.add(now, stood_still, self.config.view_timeout * 2);
         own.heard = now;
-        let others = self.steadiness.replicas.iter_mut();
+        let others = self.detector.steadiness.replicas.iter_mut();
         others.filter(|one| one.heard > Instant::default()).for_each(|one| one.heard = now);
     }
 
     /// Another replica was heard, here or by a third: when it was heard before tells whether it stood still.
     pub(in crate::replica) fn note_heard(&mut self, now: Instant, id: ReplicaId, at: Instant) {
         let expected = self.config.heartbeat_interval * 2;
-        let one = &mut self.steadiness.replicas[id.index()];
+        let one = &mut self.detector.steadiness.replicas[id.index()];
         let gap = at.since(one.heard);
         if gap > expected && one.heard > Instant::default() {
             // For what is longer it was suspected.
@@ -117,19 +117,19 @@ impl Replica {
             } else {
                 self.status.ring().acks.of(member.id)
             };
-            if durable < self.steadiness.delivered {
-                let lagged = &mut self.steadiness.replicas[member.id.index()].lagged;
+            if durable < self.detector.steadiness.delivered {
+                let lagged = &mut self.detector.steadiness.replicas[member.id.index()].lagged;
                 lagged.add(now, self.config.heartbeat_interval, self.config.view_timeout * 2);
             }
         }
-        self.steadiness.delivered = self.delivered_through;
+        self.detector.steadiness.delivered = self.log.delivered_through();
     }
 
     /// Whether a member is to be left out because it stands still again and again, now as before.
     pub(super) fn stutters(&self, id: ReplicaId, view: &View, now: Instant) -> bool {
         // Where syncs take long a change of view costs more than it gains.
         let bound = self.config.view_timeout.max(self.sync_time.bound() * 10);
-        let last = self.steadiness.replicas[id.index()].stood_still.at;
+        let last = self.detector.steadiness.replicas[id.index()].stood_still.at;
         now.since(last) < self.config.view_timeout / 2 && self.is_unsteady(id, view, now, bound)
     }
 
@@ -138,7 +138,7 @@ impl Replica {
     /// at once.
     pub(super) fn take_for_unsteady(&mut self, id: ReplicaId, now: Instant) {
         let unit = self.config.view_timeout;
-        let stood_still = &mut self.steadiness.replicas[id.index()].stood_still;
+        let stood_still = &mut self.detector.steadiness.replicas[id.index()].stood_still;
         if now.since(stood_still.at) < unit / 2 && stood_still.level(now) > unit / STEADIER {
             stood_still.raise(now, unit * 3 / 4);
         }
@@ -147,10 +147,11 @@ impl Replica {
     /// Whether one that was left out lately may stutter, for all that this replica can tell: it stands still itself, or has
     /// not watched for long. Others know better.
     pub(super) fn may_stutter(&self, id: ReplicaId, now: Instant) -> bool {
-        let level = |id: ReplicaId| self.steadiness.replicas[id.index()].stood_still.level(now);
+        let level =
+            |id: ReplicaId| self.detector.steadiness.replicas[id.index()].stood_still.level(now);
         let unit = self.config.view_timeout;
-        let can_tell =
-            level(self.me.id) <= unit / STEADIER && now.since(self.steadiness.since) > unit * 5;
+        let can_tell = level(self.me.id) <= unit / STEADIER
+            && now.since(self.detector.steadiness.since) > unit * 5;
         !can_tell && level(id) > unit / 20 && self.refused(id, now) > 0
     }
 
@@ -163,7 +164,7 @@ impl Replica {
         now: Instant,
         bound: Duration,
     ) -> bool {
-        let of = |id: ReplicaId| self.steadiness.replicas[id.index()];
+        let of = |id: ReplicaId| self.detector.steadiness.replicas[id.index()];
         let level = of(id).stood_still.level(now);
         if level <= bound
             || self.is_undelivered_for(now, self.config.view_timeout)

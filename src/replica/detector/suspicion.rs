@@ -61,7 +61,7 @@ impl fmt::Display for Suspicion {
 
 /// What the ring waits for, and since when.
 #[derive(Debug, Default)]
-pub(crate) struct Stall {
+pub(super) struct Stall {
     since: Option<(Held, Instant)>,
     /// The first number that is durable here and not delivered, and since when.
     undelivered: Option<(Seq, Instant)>,
@@ -74,7 +74,7 @@ pub(crate) struct Stall {
 
 impl Stall {
     /// What waits now is not measured: nobody watched all the while.
-    pub(crate) fn begin_anew(&mut self) {
+    pub(super) fn begin_anew(&mut self) {
         (self.since, self.undelivered, self.lag) = (None, None, None);
     }
 }
@@ -99,7 +99,7 @@ enum Held {
 impl Replica {
     /// Why another replica cannot be talked with, if it cannot.
     pub(in crate::replica) fn unreachable(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
-        if self.detector.is_leaving(id) {
+        if self.peers.is_leaving(id) {
             return Some(Suspicion::Leaving);
         }
         self.unheard(id, now)
@@ -107,27 +107,27 @@ impl Replica {
 
     /// Why the same cannot be heard, or does not hear this one.
     pub(in crate::replica) fn unheard(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
-        if self.detector.is_refused(id) {
+        if self.peers.is_refused(id) {
             return Some(Suspicion::Refused);
         }
-        let unheard = self.detector.unheard_for(id, now)?;
+        let unheard = self.peers.unheard_for(id, now)?;
         if unheard > self.config.silence {
             return Some(Suspicion::Silent(unheard));
         }
         // Before it was heard there is nothing to go by.
-        (!self.detector.hears_me(id)).then_some(Suspicion::Deaf)
+        (!self.peers.hears_me(id)).then_some(Suspicion::Deaf)
     }
 
     /// Why another member of the present view is suspected, if it is.
     pub(in crate::replica) fn suspicion(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
         let view = self.status.view()?;
         let life = view.incarnation_of(id)?;
-        if self.detector.incarnation_of(id).is_some_and(|heard| heard > life) {
+        if self.peers.incarnation_of(id).is_some_and(|heard| heard > life) {
             return Some(Suspicion::Restarted);
         }
         let in_view_for = now.since(self.status_since);
         // What it wanted before it promised this view is past: a disk that was new then is sound now.
-        if self.detector.is_leaving_since(id, view.number) {
+        if self.peers.is_leaving_since(id, view.number) {
             return Some(Suspicion::Leaving);
         }
         match self.unheard(id, now) {
@@ -145,9 +145,9 @@ impl Replica {
         if best & mine != 0 && best & its == 0 && in_view_for > self.config.silence {
             return Some(Suspicion::CutOff);
         }
-        if self.detector.view_of(id) != view.number && in_view_for > self.config.view_timeout {
-            let elsewhere = self.detector.promised_by(id) > view.number;
-            let since = self.detector.absent_since(id).max(self.status_since);
+        if self.peers.view_of(id) != view.number && in_view_for > self.config.view_timeout {
+            let elsewhere = self.peers.promised_by(id) > view.number;
+            let since = self.peers.absent_since(id).max(self.status_since);
             // Others sync their promises, too, each perhaps after a sync that was under way.
             let syncs = (self.promise_time.last() * 3).min(self.config.ack_timeout);
             let syncs = if elsewhere { syncs } else { Duration::ZERO };
@@ -156,7 +156,7 @@ impl Replica {
             }
         }
         // One whose disk hangs gives out numbers as ever, and heartbeats.
-        if let Some((seq, since)) = self.stall.undelivered
+        if let Some((seq, since)) = self.detector.stall.undelivered
             && !planted!(self, NoAckTimeout)
             && now.since(since.max(self.status_since)) > self.config.ack_timeout
             && self.status.ring().acks.of(id) < seq
@@ -164,7 +164,7 @@ impl Replica {
             return Some(Suspicion::HoldsAcks(seq));
         }
         // Heartbeats say how much it holds, too: its acks may not get here.
-        let holds = self.status.ring().acks.of(id).max(self.detector.delivered_by(id));
+        let holds = self.status.ring().acks.of(id).max(self.peers.delivered_by(id));
         if let Some(first) = self.is_about_to_wait(now).filter(|first| holds < *first) {
             return Some(Suspicion::HoldsAcks(first));
         }
@@ -184,57 +184,58 @@ impl Replica {
 
     /// What a single member has held up for longer than it may.
     fn held_for_too_long(&self, now: Instant) -> Option<Held> {
-        let (held, since) = self.stall.since?;
+        let (held, since) = self.detector.stall.since?;
         self.is_too_long(since, now).then_some(held)
     }
 
     /// Whether something has been held up since then for longer than it may.
     fn is_too_long(&self, since: Instant, now: Instant) -> bool {
-        let longer = self.stall.accusations.wait(now, self.config.view_timeout);
+        let longer = self.detector.stall.accusations.wait(now, self.config.view_timeout);
         now.since(since) > self.config.slot_timeout + longer
     }
 
     /// The first number that a member has not acked for so long that all will have to wait for it in a moment: at the rate of that
     /// time the numbers that may be given out past it are used up.
     fn is_about_to_wait(&self, now: Instant) -> Option<Seq> {
-        let Lag { first, since, delivered } = self.stall.lag?;
+        let Lag { first, since, delivered } = self.detector.stall.lag?;
         let given_out = self.highest_seq().next().0.saturating_sub(first.0);
         let left = self.config.unstable_window.saturating_sub(given_out);
         let (took, moment) =
             (now.since(since).as_micros(), self.config.view_timeout.as_micros() / 4);
-        let went_on = u128::from(self.delivered_through.0.saturating_sub(delivered.0));
+        let went_on = u128::from(self.log.delivered_through().0.saturating_sub(delivered.0));
         (self.is_too_long(since, now) && u128::from(left) * took <= went_on * moment)
             .then_some(first)
     }
 
     /// Whether what is durable here waits for others' acks for longer than that.
     pub(super) fn is_undelivered_for(&self, now: Instant, long: Duration) -> bool {
-        self.stall.undelivered.is_some_and(|(_, since)| now.since(since) > long)
+        self.detector.stall.undelivered.is_some_and(|(_, since)| now.since(since) > long)
     }
 
     /// This replica proposes a view: it may be for what it waits for.
     pub(in crate::replica) fn note_accusation(&mut self, now: Instant) {
         if self.held_for_too_long(now).is_some() || self.is_about_to_wait(now).is_some() {
-            self.stall.accusations.again(now, self.config.view_timeout);
+            self.detector.stall.accusations.again(now, self.config.view_timeout);
         }
     }
 
     /// Sees whether a single member holds up the ring, and since when.
     pub(in crate::replica) fn watch_stall(&mut self, now: Instant) {
         let held = self.held_up();
-        match (held, &self.stall.since) {
-            (None, _) => self.stall.since = None,
+        match (held, &self.detector.stall.since) {
+            (None, _) => self.detector.stall.since = None,
             (Some(held), Some((before, _))) if *before == held => {}
-            (Some(held), _) => self.stall.since = Some((held, now)),
+            (Some(held), _) => self.detector.stall.since = Some((held, now)),
         }
-        let next = self.delivered_through.next();
+        let next = self.log.delivered_through().next();
         let waits = self.status.view().is_some() && next <= self.log.durable_through();
-        let since = self.stall.undelivered.filter(|(seq, _)| *seq == next);
-        self.stall.undelivered = waits.then(|| since.unwrap_or((next, now)));
-        let (first, delivered) = (self.marks().held_by_members.next(), self.delivered_through);
+        let since = self.detector.stall.undelivered.filter(|(seq, _)| *seq == next);
+        self.detector.stall.undelivered = waits.then(|| since.unwrap_or((next, now)));
+        let (first, delivered) =
+            (self.marks().held_by_members.next(), self.log.delivered_through());
         let lags = self.status.view().is_some() && first <= delivered;
-        let lag = self.stall.lag.filter(|lag| lag.first == first);
-        self.stall.lag = lags.then(|| lag.unwrap_or(Lag { first, since: now, delivered }));
+        let lag = self.detector.stall.lag.filter(|lag| lag.first == first);
+        self.detector.stall.lag = lags.then(|| lag.unwrap_or(Lag { first, since: now, delivered }));
     }
 
     fn held_up(&self) -> Option<Held> {
@@ -243,7 +244,7 @@ impl Replica {
         if !self.message_waits() {
             return None;
         }
-        let undelivered = next.0.saturating_sub(self.delivered_through.0);
+        let undelivered = next.0.saturating_sub(self.log.delivered_through().0);
         if undelivered > self.config.undelivered_window {
             // A majority does not ack: there is nobody to go on with.
             return None;

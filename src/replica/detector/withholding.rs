@@ -12,7 +12,7 @@ use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
 impl Replica {
     /// What this replica was to send did not come.
     pub(in crate::replica) fn note_withheld(&mut self, now: Instant, id: ReplicaId) {
-        if self.readmission[id.index()].keep_out(now, self.config.view_timeout) {
+        if self.detector.readmission[id.index()].keep_out(now, self.config.view_timeout) {
             tracing::warn!(
                 replica = %self.me.id, peer = %id,
                 "heartbeats arrive from this replica, but its data does not: check the path MTU and --max-datagram"
@@ -41,9 +41,9 @@ impl Replica {
     /// A view that was to begin at `start`, after the log of `source`, came to nothing: unless others have that log, or its
     /// holder is not there any more, it cannot be had. One that has promised less than that view has lost its disk since.
     fn judge(&mut self, now: Instant, source: ReplicaId, number: ViewNumber, start: Seq) {
-        let delivered = self.detector.delivered_by_members().max(self.delivered_through);
+        let delivered = self.peers.delivered_by_members().max(self.log.delivered_through());
         let is_there = self.connected_set(now) & bit(source) != 0;
-        let holds_it = self.detector.promised_by(source) >= number;
+        let holds_it = self.peers.promised_by(source) >= number;
         if delivered < start && source != self.me.id && is_there && holds_it {
             self.note_withheld(now, source);
         }
@@ -51,7 +51,7 @@ impl Replica {
 
     /// How often that was so lately.
     fn times_withheld(&self, id: ReplicaId, now: Instant) -> u32 {
-        self.readmission[id.index()].withheld.lately(now, self.config.view_timeout)
+        self.detector.readmission[id.index()].withheld.lately(now, self.config.view_timeout)
     }
 
     /// Those of which it was so lately, by bit.
@@ -64,7 +64,8 @@ impl Replica {
     pub(in crate::replica) fn kept_out(&self, now: Instant) -> u16 {
         let ids = self.replicas();
         let waits = |id: &ReplicaId| {
-            self.times_withheld(*id, now) > 0 && now < self.readmission[id.index()].not_before
+            self.times_withheld(*id, now) > 0
+                && now < self.detector.readmission[id.index()].not_before
         };
         ids.filter(waits).fold(0, |set, id| set | bit(id))
     }
@@ -73,9 +74,9 @@ impl Replica {
     /// outside of a view that works it is more likely that nothing gets in here.
     pub(in crate::replica) fn is_useless(&self, now: Instant, proposer: ReplicaId) -> bool {
         let withholding = self.withholding(now);
-        let works = self.detector.hears_member(now, self.config.silence, self.quorum.size());
+        let works = self.peers.hears_member(now, self.config.silence, self.quorum.size());
         let ids = self.replicas();
-        let staying = ids.filter(|id| !self.detector.is_leaving(*id));
+        let staying = ids.filter(|id| !self.peers.is_leaving(*id));
         let staying = staying.fold(0, |set, id| set | bit(id));
         withholding & bit(proposer) != 0
             && self.best_set(now, self.of_use(now) & staying & !withholding) != 0

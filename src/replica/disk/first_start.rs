@@ -27,9 +27,10 @@ impl Replica {
     /// Gives a new disk its id; goes on once all have the same word of all disks.
     pub(super) fn watch_new_disk(&mut self, effects: &mut Vec<Effect>) {
         if self.own_disk.id.is_none() {
-            self.set_disk(Record::New(self.new_disk_id), effects);
+            let id = DiskId(self.own_disk.seed | 1);
+            self.set_disk(Record::New(id), effects);
             if planted!(self, TrustEmptyDisk) {
-                self.set_disk(Record::Formatted(vec![self.new_disk_id]), effects);
+                self.set_disk(Record::Formatted(vec![id]), effects);
             }
             return;
         }
@@ -78,7 +79,7 @@ impl Replica {
             self.own_disk.others_new.0[from.index()] = disks;
             if self.new_disks() != before {
                 // What this replica has heard of is waited for.
-                self.heartbeat_due = now;
+                self.detector.hurry_heartbeat(now);
             }
         } else if self.knows_of_start() {
             let disks = self.own_disk.first_disks.clone();
@@ -93,7 +94,7 @@ impl Replica {
     pub(super) fn all_others_are_new(&self) -> bool {
         self.replicas().filter(|id| *id != self.me.id).all(|id| {
             self.own_disk.others_new.of(id) != DiskId(0)
-                && self.detector.view_of(id) == ViewNumber::NONE
+                && self.peers.view_of(id) == ViewNumber::NONE
         })
     }
 

@@ -65,7 +65,7 @@ impl Replica {
         if self.own_disk.state != DiskState::Lost || !self.own_disk_is_durable() {
             return self.own_disk.recovering.again.stop();
         }
-        let bounds = self.backoff_bounds(self.detector.round_trip());
+        let bounds = self.backoff_bounds(self.peers.round_trip());
         let recovering = &mut self.own_disk.recovering;
         let patience = self.config.view_timeout * 60;
         if *recovering.stale.get_or_insert(now + patience) <= now {
@@ -94,16 +94,16 @@ impl Replica {
             return;
         };
         let fits = self.takes_part()
-            && self.delivered_through >= view.start
+            && self.log.delivered_through() >= view.start
             && view.incarnation_of(from.id).is_none();
         if !fits {
             return;
         }
         if self.log.raise_fence(from) {
             self.write(Record::Fence(from), effects);
-            self.fences_since = self.writes.last();
+            self.writes.wrote_fences();
         }
-        if self.writes.durable() < self.fences_since && !planted!(self, FenceNotSynced) {
+        if !self.writes.fences_are_durable() && !planted!(self, FenceNotSynced) {
             // It asks again.
             return;
         }
@@ -139,7 +139,7 @@ impl Replica {
         let Some(end) = self.greatest_answer() else {
             return;
         };
-        let through = self.delivered_through;
+        let through = self.log.delivered_through();
         let own = self.log.boundaries().view_at(through).unwrap_or(ViewNumber::NONE);
         if (own, through).cmp(&end) == Ordering::Less {
             return;
@@ -171,7 +171,7 @@ impl Replica {
     /// For people.
     pub(super) fn describe_recovery(&self, now: Instant) -> String {
         let answered = self.own_disk.recovering.counting().count();
-        let (needed, copied) = (self.answers_needed(), self.copying.as_ref());
+        let (needed, copied) = (self.answers_needed(), self.copies.in_progress());
         match (self.greatest_answer(), copied) {
             (None, _) if self.config.replicas > 1 && self.all_others_are_new() => {
                 "its disk was lost, and all other replicas are new: if the cluster never answered a call, start it with an \
@@ -190,7 +190,7 @@ impl Replica {
             }
             (Some(_), Some(copying)) => format!("its disk was lost: {}", copying.describe()),
             (Some((_, through)), None) => {
-                let delivered = self.delivered_through.0;
+                let delivered = self.log.delivered_through().0;
                 format!("its disk was lost: entry {delivered} of {} is recovered", through.0)
             }
         }
@@ -201,6 +201,7 @@ impl Replica {
 mod tests {
     use super::*;
     use crate::config::Config;
+    use crate::entry::{Body, Entry};
     use crate::replica::view::{Told, View};
     use crate::types::{Incarnation, Instant, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};
@@ -221,7 +222,9 @@ mod tests {
             let view = View { number, members, start: Seq(1) };
             let ring = replica.begin_ring(Told { view, source: me, boundaries: Vec::new() });
             replica.status = Status::Member(ring);
-            (replica.own_disk.state, replica.delivered_through) = (disk, Seq(delivered));
+            replica.own_disk.state = disk;
+            replica.log.append(Entry { seq: Seq(1), view: number, body: Body::View(Vec::new()) });
+            replica.deliver_through(Seq(delivered), &mut Vec::new());
             replica.on_recover(asker, &mut Vec::new());
             replica.log.lives().fences() == [asker]
         };

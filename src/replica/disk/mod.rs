@@ -9,5 +9,89 @@
 
 mod first_start;
 mod lost;
-pub(super) mod old_copy;
-pub(super) mod own_disk;
+mod old_copy;
+mod own_disk;
+
+use self::first_start::NewDisks;
+use self::lost::Recovering;
+use self::old_copy::Heard;
+use self::own_disk::Began;
+use crate::entry::DiskState;
+use crate::types::{DiskId, Incarnation, Instant, ReplicaId, ViewNumber};
+use crate::wire::{Chunk, Header};
+
+/// This replica's disk, and what it knows about those of the others.
+#[derive(Debug, Default)]
+pub(crate) struct OwnDisk {
+    state: DiskState,
+    /// The write that makes the state durable; 0 where this life began with it.
+    since: u64,
+    /// The id of a new disk, once it has one.
+    id: Option<DiskId>,
+    /// The disks of all replicas when the cluster was first started; none where that is not known.
+    first_disks: Vec<DiskId>,
+    /// Which new disks the others said that there are, last.
+    others_new: NewDisks,
+    /// What others say while it is lost.
+    recovering: Recovering,
+    /// What it held when this life began.
+    began: Option<Began>,
+    /// Whether what others know of earlier lives counts no more: enough of them answered for it, or an operator did.
+    settled: bool,
+    /// Whose word of what it must hold came in this life, by bit.
+    told_by: u16,
+    /// A life of this replica that is not before this one, but is known to others.
+    outlived_by: Option<Incarnation>,
+    /// Random bits for its id, should it be new.
+    seed: u64,
+    /// Whether storage waits for room.
+    full: bool,
+    /// What the others said that they hold, in any view.
+    heard: Heard,
+}
+
+impl OwnDisk {
+    pub(crate) fn new(seed: u64) -> Self {
+        Self { seed, ..Self::default() }
+    }
+
+    /// What it is good for, durably or not.
+    pub(crate) fn state(&self) -> DiskState {
+        self.state
+    }
+
+    /// The disks with which the cluster was first started; none if that is not known.
+    pub(crate) fn first_disks(&self) -> &[DiskId] {
+        &self.first_disks
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.full
+    }
+
+    pub(crate) fn set_full(&mut self, full: bool) {
+        self.full = full;
+    }
+
+    /// When the others must be asked again what a lost disk held.
+    pub(crate) fn due(&self) -> Option<Instant> {
+        self.recovering.due()
+    }
+
+    /// Notes what another replica says that it holds.
+    pub(crate) fn listen(&mut self, header: &Header, chunks: &[Chunk]) {
+        self.heard.listen(header, chunks);
+    }
+
+    /// The highest view that another replica was heard to promise durably.
+    pub(crate) fn promised_by(&self, id: ReplicaId) -> ViewNumber {
+        self.heard.promised_by(id)
+    }
+
+    /// This replica promises a view. If an operator accepted a loss, the disk is an ordinary one from now on.
+    pub(crate) fn note_promise(&mut self) {
+        if self.state == DiskState::Accepted {
+            (self.state, self.settled) = (DiskState::Sound, true);
+        }
+    }
+}

@@ -83,8 +83,8 @@ impl Replica {
         let lives: Vec<Known> = self.replicas().filter_map(|id| self.known_of(id)).collect();
         for id in self.replicas().filter(|id| *id != self.me.id) {
             let view = self.status.view_number();
-            let unheard = self.detector.unheard_for(id, now).is_some_and(|time| time > long);
-            if view == ViewNumber::NONE || self.detector.view_of(id) != view || unheard {
+            let unheard = self.peers.unheard_for(id, now).is_some_and(|time| time > long);
+            if view == ViewNumber::NONE || self.peers.view_of(id) != view || unheard {
                 self.outbox.for_one_once(id, Chunk::Known { lives: lives.clone() });
             }
         }
@@ -92,11 +92,11 @@ impl Replica {
 
     fn known_of(&self, id: ReplicaId) -> Option<Known> {
         let life = self.log.lives().of(id);
-        let Said { acked, promised } = self.heard.0[id.index()];
+        let Said { acked, promised } = self.own_disk.heard.0[id.index()];
         let (view, acked, in_life) = acked.max((life.view, Seq(0), life.named));
         let (promised_in, promised) = promised;
         // What is of an earlier life than was heard is not heeded.
-        let incarnation = life.fence.max(self.detector.incarnation_of(id).unwrap_or(life.fence));
+        let incarnation = life.fence.max(self.peers.incarnation_of(id).unwrap_or(life.fence));
         let known = incarnation.0 > 0 || view != ViewNumber::NONE;
         let life = Member { id, incarnation };
         known.then_some(Known { life, view, in_life, acked, promised, promised_in })
@@ -110,7 +110,7 @@ impl Replica {
         lives: &[Known],
         effects: &mut Vec<Effect>,
     ) {
-        lives.iter().for_each(|known| self.heard.learn(known));
+        lives.iter().for_each(|known| self.own_disk.heard.learn(known));
         let Some(known) = lives.iter().find(|known| known.life.id == self.me.id) else {
             return;
         };

@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use super::first_start::NewDisks;
-use super::lost::Recovering;
+use super::OwnDisk;
 use crate::entry::{DiskState, Record};
 use crate::planted::planted;
 use crate::replica::Replica;
@@ -12,43 +11,19 @@ use crate::replica::event::{Effect, Reason};
 use crate::replica::status::Status;
 use crate::types::{DiskId, Incarnation, Instant, Seq, ViewNumber};
 
-/// The own disk.
-#[derive(Debug, Default)]
-pub(crate) struct OwnDisk {
-    pub(crate) state: DiskState,
-    /// The write that makes the state durable; 0 where this life began with it.
-    pub(crate) since: u64,
-    /// The id of a new disk, once it has one.
-    pub(crate) id: Option<DiskId>,
-    /// The disks of all replicas when the cluster was first started; none where that is not known.
-    pub(crate) first_disks: Vec<DiskId>,
-    /// Which new disks the others said that there are, last.
-    pub(super) others_new: NewDisks,
-    /// What others say while it is lost.
-    pub(crate) recovering: Recovering,
-    /// What it held when this life began.
-    pub(crate) began: Option<Began>,
-    /// Whether what others know of earlier lives counts no more: enough of them answered for it, or an operator did.
-    pub(crate) settled: bool,
-    /// Whose word of what it must hold came in this life, by bit.
-    pub(super) told_by: u16,
-    /// A life of this replica that is not before this one, but is known to others.
-    pub(crate) outlived_by: Option<Incarnation>,
-}
-
 /// How often the wait for what others know begins anew at most: one that stands still all the time is to take part, too.
 const MOST_STALLS: u8 = 8;
 
 /// What the disk held when a life began, as far as others can know of it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Began {
+pub(super) struct Began {
     /// When it began to wait for what the others know.
-    pub(crate) at: Instant,
+    pub(super) at: Instant,
     /// How often it stood still meanwhile.
     pub(super) stalls: u8,
-    pub(crate) promised: ViewNumber,
+    pub(super) promised: ViewNumber,
     /// The last entry's view and number.
-    pub(crate) end: (ViewNumber, Seq),
+    pub(super) end: (ViewNumber, Seq),
 }
 
 impl OwnDisk {
@@ -82,6 +57,13 @@ impl OwnDisk {
 }
 
 impl Replica {
+    /// A life of this replica that is not before this one, but is known to others: its disk or its clock was put back, and
+    /// nothing that it says is heard. It is to begin a life above that one. None while another replica holds its id:
+    /// the next life would take that one's place.
+    pub fn outlived_by(&self) -> Option<Incarnation> {
+        self.own_disk.outlived_by.filter(|_| !self.datagrams.id_is_taken())
+    }
+
     /// How many replicas the cluster was first started with; none where storage does not tell.
     pub fn first_replicas(&self) -> Option<usize> {
         let count = self.own_disk.first_disks.len();
@@ -92,7 +74,7 @@ impl Replica {
     pub(in crate::replica) fn takes_part(&self) -> bool {
         let sound = matches!(self.own_disk.state, DiskState::Sound | DiskState::Accepted)
             || planted!(self, LostDiskTakesPart) && self.own_disk.state == DiskState::Lost;
-        sound && self.own_disk_is_durable() && !self.rivals.has_holder()
+        sound && self.own_disk_is_durable() && !self.datagrams.id_is_taken()
     }
 
     /// Whether what the disk is good for is on it.

@@ -18,6 +18,10 @@ pub(crate) struct Log {
     trimmed_through: Seq,
     /// Entries through this one are durable here: what an ack says.
     durable_through: Seq,
+    /// Entries through this one are applied to the queues. Never more than what is committed and held.
+    delivered_through: Seq,
+    /// Each origin's last delivered message.
+    delivered_names: LastNames,
     boundaries: Boundaries,
     /// Each origin's last message in the log.
     last_names: LastNames,
@@ -40,6 +44,8 @@ impl Log {
         Self {
             memory: entries.iter().map(Entry::memory).sum(),
             trimmed_through: delivered,
+            delivered_through: delivered,
+            delivered_names: names.clone(),
             durable_through: Seq(delivered.0 + entries.len() as u64),
             entries,
             boundaries,
@@ -56,6 +62,25 @@ impl Log {
     /// The last number through which all entries are durable here.
     pub(crate) fn durable_through(&self) -> Seq {
         self.durable_through
+    }
+
+    /// The last delivered entry's number.
+    pub(crate) fn delivered_through(&self) -> Seq {
+        self.delivered_through
+    }
+
+    /// Each origin's last delivered message.
+    pub(crate) fn delivered_names(&self) -> &LastNames {
+        &self.delivered_names
+    }
+
+    /// Notes that the next entry is delivered.
+    pub(crate) fn delivered(&mut self, entry: &Entry) {
+        assert_eq!(entry.seq, self.delivered_through.next(), "entries are delivered in order");
+        self.delivered_through = entry.seq;
+        if let Some(name) = entry.name() {
+            self.delivered_names.note(name);
+        }
     }
 
     /// The last number through which entries are no longer held in memory.
@@ -106,18 +131,17 @@ impl Log {
         self.entries.push_back(entry);
     }
 
-    /// Drops all entries past `after`. `delivered` are the last names as of the last delivered entry, which stays.
-    pub(crate) fn drop_after(&mut self, after: Seq, delivered: (Seq, &LastNames)) {
-        let (delivered_through, delivered_names) = delivered;
-        assert!(after >= delivered_through, "what is delivered is never dropped");
+    /// Drops all entries past `after`.
+    pub(crate) fn drop_after(&mut self, after: Seq) {
+        assert!(after >= self.delivered_through, "what is delivered is never dropped");
         while self.ordered_through() > after {
             let dropped = self.entries.pop_back().expect("what is not delivered is in memory");
             self.memory -= dropped.memory();
         }
         self.durable_through = self.durable_through.min(after);
         self.boundaries.drop_after(after);
-        self.last_names = delivered_names.clone();
-        for seq in delivered_through.0 + 1..=after.0 {
+        self.last_names = self.delivered_names.clone();
+        for seq in self.delivered_through.0 + 1..=after.0 {
             let entry = self.get(Seq(seq)).expect("what is not delivered is in memory");
             if let Some(name) = entry.name() {
                 self.last_names.note(name);

@@ -14,7 +14,7 @@
 pub(super) mod boundaries;
 mod contents;
 pub(super) mod entries;
-pub(super) mod last_names;
+mod last_names;
 mod lives;
 mod rewrite;
 pub(super) mod snapshot;

@@ -16,7 +16,7 @@ impl Replica {
             // There is nothing yet, but an id that a snapshot does not have.
             return;
         }
-        let delivered = self.delivered_through;
+        let delivered = self.log.delivered_through();
         let mut last = self.log.ordered_through();
         if planted!(self, RewriteDeliveredOnly) {
             last = delivered;
@@ -27,10 +27,10 @@ impl Replica {
         let contents = Contents {
             promised: self.promised,
             delivered_through: delivered,
-            delivered_names: &self.delivered_names,
+            delivered_names: self.log.delivered_names(),
             lives: self.log.lives(),
-            disk: self.own_disk.state,
-            first_disks: &self.own_disk.first_disks,
+            disk: self.own_disk.state(),
+            first_disks: self.own_disk.first_disks(),
             boundaries: self.log.boundaries(),
             undelivered,
             queues: &self.queues,

@@ -386,11 +386,9 @@ impl Replica {
             encoded: _,
         } = snapshot;
         self.promised = self.promised.max(promised);
-        self.delivered_through = delivered_through;
         self.writes.knows_delivered(delivered_through);
         self.log = Log::with(delivered_through, boundaries, &delivered_names, undelivered, lives);
         self.own_disk.begin_with(disk, first_disks);
-        self.delivered_names = delivered_names;
         self.queues = queues;
         self.look_again();
     }

@@ -20,6 +20,8 @@ pub(crate) struct Writes {
     appends: VecDeque<(u64, Seq)>,
     /// The last delivered number that was written.
     delivered: Seq,
+    /// The write after which all fences are durable.
+    fences: u64,
     /// Since when something waits to become durable and nothing has.
     waiting: Option<Instant>,
     /// Whether that was for longer than a disk may take.
@@ -40,6 +42,15 @@ impl Writes {
     /// Whether all that was written is durable.
     pub(crate) fn all_durable(&self) -> bool {
         self.durable == self.last
+    }
+
+    /// The last write holds fences.
+    pub(crate) fn wrote_fences(&mut self) {
+        self.fences = self.last;
+    }
+
+    pub(crate) fn fences_are_durable(&self) -> bool {
+        self.durable >= self.fences
     }
 
     /// Sees whether anything waits to become durable, and for longer than `patience`.
@@ -100,7 +111,7 @@ impl Replica {
     ) {
         self.writes.last += 1;
         // The fences that it holds are told once it is durable.
-        self.fences_since = self.writes.last;
+        self.writes.wrote_fences();
         self.writes.appends.clear();
         self.writes.appends.push_back((self.writes.last, replacement.delivered));
         self.writes.delivered = replacement.delivered;
@@ -111,7 +122,7 @@ impl Replica {
     /// All that was written is written anew by the next write.
     pub(super) fn note_rewritten(&mut self) {
         self.writes.last += 1;
-        self.writes.delivered = self.delivered_through;
+        self.writes.delivered = self.log.delivered_through();
     }
 
     /// The first `writes` records are durable: only now may what stands on them be said.
@@ -127,7 +138,7 @@ impl Replica {
         self.writes.synced(writes);
         if !was_durable && self.own_disk_is_durable() || hung {
             // The others wait for it.
-            self.heartbeat_due = now;
+            self.detector.hurry_heartbeat(now);
         }
         while let Some((write, seq)) = self.writes.appends.front().copied()
             && write <= self.writes.durable
@@ -154,8 +165,8 @@ impl Replica {
     /// Writes down how far was delivered, with what else is written or, when all is quiet, by itself: a restart then
     /// knows it without asking.
     pub(in crate::replica) fn write_delivered(&mut self, effects: &mut Vec<Effect>) {
-        if self.writes.delivered < self.delivered_through {
-            self.write(Record::Delivered(self.delivered_through), effects);
+        if self.writes.delivered < self.log.delivered_through() {
+            self.write(Record::Delivered(self.log.delivered_through()), effects);
         }
     }
 }

@@ -48,7 +48,7 @@ impl Replica {
     /// Starts and stops the waits by what has come to pass.
     pub(in crate::replica) fn watch_handovers(&mut self, now: Instant) {
         self.sync_time.watch(now, self.log.ordered_through(), self.log.durable_through());
-        let due = now + self.detector.round_trip();
+        let due = now + self.peers.round_trip();
         let acks_due = now + self.ack_time();
         let highest = self.highest_seq();
         let oldest = self.oldest_unnumbered().map(|local| (local, highest));
@@ -66,7 +66,7 @@ impl Replica {
 
         let ordered = self.log.ordered_through();
         let past = |through: Seq| (through < ordered).then(|| through.next());
-        let undelivered = past(self.delivered_through);
+        let undelivered = past(self.log.delivered_through());
         let waits = &mut ring.handover;
         watch(&mut waits.undelivered, &mut waits.undelivered_seq, undelivered, acks_due);
         let unstable = past(ring.acks.held_by_members());
@@ -76,12 +76,12 @@ impl Replica {
     /// The time after which the ack of what was sent is overdue: there, onto a disk, and back. Asking earlier would ask
     /// all of those whose disks are slow, many times for each entry.
     pub(in crate::replica) fn ack_time(&self) -> Duration {
-        self.detector.round_trip() + self.sync_time.bound()
+        self.peers.round_trip() + self.sync_time.bound()
     }
 
     /// Repeats what is due.
     pub(in crate::replica) fn repeat_handovers(&mut self, now: Instant) {
-        let bounds = self.backoff_bounds(self.detector.round_trip());
+        let bounds = self.backoff_bounds(self.peers.round_trip());
         let acks = self.backoff_bounds(self.ack_time());
         let waits = &mut self.status.ring_mut().handover;
         let unnumbered = waits.unnumbered.take_due(now, bounds, &mut self.jitter);

@@ -52,7 +52,7 @@ impl Replica {
             let backoff = before.remove(&want).unwrap_or_else(|| {
                 self.counters.gaps_seen += 1;
                 let mut backoff = Backoff::default();
-                backoff.start(now + self.detector.round_trip_to(self.source(want)).smoothed() / 4);
+                backoff.start(now + self.peers.round_trip_to(self.source(want)).smoothed() / 4);
                 backoff
             });
             self.status.ring_mut().gaps.wanted.insert(want, backoff);
@@ -98,7 +98,7 @@ impl Replica {
             let Some(holder) = self.holder(*want, backoff.attempt()) else {
                 continue;
             };
-            let bounds = self.backoff_bounds(self.detector.round_trip_to(holder).bound());
+            let bounds = self.backoff_bounds(self.peers.round_trip_to(holder).bound());
             if backoff.take_due(now, bounds, &mut self.jitter) {
                 asked.push((holder, *want));
             }

@@ -143,7 +143,7 @@ impl Replica {
     }
 
     fn may_resend(&mut self, now: Instant, to: ReplicaId, want: Want) -> bool {
-        let may = self.resend.take(now, to, want, self.detector.round_trip_to(to).smoothed());
+        let may = self.resend.take(now, to, want, self.peers.round_trip_to(to).smoothed());
         if !may {
             self.counters.resends_held_back += 1;
         }

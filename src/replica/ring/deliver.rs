@@ -28,7 +28,7 @@ impl Replica {
     pub fn unreadable(&self) -> Option<Unreadable> {
         let in_pieces = || {
             let Malformed(why) = self.queues.unreadable()?;
-            Some(Unreadable { seq: self.delivered_through, why })
+            Some(Unreadable { seq: self.log.delivered_through(), why })
         };
         self.unreadable.or_else(in_pieces)
     }
@@ -45,20 +45,20 @@ impl Replica {
         if planted!(self, MajorityOfMembers) {
             committed = ring.acks.held_by(view.members.len() / 2 + 1);
         }
-        let before = self.delivered_through;
+        let before = self.log.delivered_through();
         self.deliver_through(committed.min(self.log.ordered_through()), effects);
-        if before < start && start <= self.delivered_through {
+        if before < start && start <= self.log.delivered_through() {
             // The view works: a majority holds its beginning, and all before it.
             self.wish.fulfilled();
             self.view_attention = true;
         }
-        before < self.delivered_through
+        before < self.log.delivered_through()
     }
 
     /// Delivers every entry up to `through` that is not delivered yet, and can be read.
     pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
-        while self.delivered_through < through && self.unreadable().is_none() {
-            let seq = self.delivered_through.next();
+        while self.log.delivered_through() < through && self.unreadable().is_none() {
+            let seq = self.log.delivered_through().next();
             let entry = self.log.get(seq).expect("what is not delivered is not trimmed").clone();
             let operations = match &entry.body {
                 Body::Message { payload, .. } => self.read(payload),
@@ -72,10 +72,7 @@ impl Replica {
                     return;
                 }
             };
-            self.delivered_through = seq;
-            if let Some(name) = entry.name() {
-                self.delivered_names.note(name);
-            }
+            self.log.delivered(&entry);
             if planted!(self, DeliverGap) && seq.0.is_multiple_of(100) {
                 continue;
             }
@@ -134,10 +131,10 @@ impl Replica {
     /// Lets go of what nobody needs any more: messages that all members hold as entries, and entries that all N hold,
     /// or that take more memory than past ones may.
     pub(in crate::replica) fn trim(&mut self) {
-        let mut past = self.delivered_through.min(self.log.durable_through());
+        let mut past = self.log.delivered_through().min(self.log.durable_through());
         let mut in_all = Seq(0);
         if let Status::Member(ring) = &mut self.status {
-            let held = ring.acks.held_by_members().min(self.delivered_through);
+            let held = ring.acks.held_by_members().min(self.log.delivered_through());
             while ring.messages_trimmed_through < held {
                 ring.messages_trimmed_through = ring.messages_trimmed_through.next();
                 let entry = self.log.get(ring.messages_trimmed_through);

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::types::{LocalSeq, ReplicaId};
+use crate::types::{Incarnation, LocalSeq, Member, ReplicaId};
 
 /// What came of a message that arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -20,6 +20,8 @@ pub(crate) enum Arrival {
 /// One origin's messages.
 #[derive(Debug)]
 struct Origin {
+    /// The incarnation that sent them.
+    incarnation: Option<Incarnation>,
     /// Messages through this one are past need.
     trimmed_through: LocalSeq,
     /// All messages through this one are held, or past need.
@@ -41,6 +43,7 @@ impl Messages {
     /// Of `replicas` origins, each at most `window` messages ahead of what is numbered.
     pub(crate) fn new(replicas: usize, window: u64) -> Self {
         let none = || Origin {
+            incarnation: None,
             trimmed_through: LocalSeq(0),
             received_through: LocalSeq(0),
             highest: LocalSeq(0),
@@ -49,11 +52,11 @@ impl Messages {
         Self { origins: (0..replicas).map(|_| none()).collect(), window }
     }
 
-    /// Begins anew for a view: the origin's messages through `past` are past need. What is held of later ones stays, if
-    /// `keep`: the origin is in the same incarnation.
-    pub(crate) fn begin(&mut self, origin: ReplicaId, past: LocalSeq, keep: bool) {
+    /// A view begins: trims the origin's messages through `past`. Later ones stay if it is in the same incarnation.
+    pub(crate) fn begin(&mut self, origin: Member, past: LocalSeq) {
         let window = self.window;
-        let messages = &mut self.origins[origin.index()];
+        let messages = &mut self.origins[origin.id.index()];
+        let keep = messages.incarnation.replace(origin.incarnation) == Some(origin.incarnation);
         let back = messages.trimmed_through.0.saturating_sub(past.0);
         if !keep || back > window {
             (messages.highest, messages.held) = (past, VecDeque::new());

@@ -52,7 +52,7 @@ impl Replica {
 
     /// This replica's last message that was delivered.
     pub(in crate::replica) fn own_delivered(&self) -> LocalSeq {
-        self.delivered_names.of(self.me.id, self.me.incarnation)
+        self.log.delivered_names().of(self.me.id, self.me.incarnation)
     }
 
     /// Whether a message waits for its number, as far as this replica knows.

@@ -90,7 +90,7 @@ impl Replica {
 
     /// Whether `seq` stays within the windows past the delivered and past the stable number.
     fn numbers_may_advance(&self, seq: Seq) -> bool {
-        let undelivered = seq.0.saturating_sub(self.delivered_through.0);
+        let undelivered = seq.0.saturating_sub(self.log.delivered_through().0);
         let unstable = seq.0.saturating_sub(self.status.ring().acks.held_by_members().0);
         (undelivered <= self.config.undelivered_window || planted!(self, NoUndeliveredWindow))
             && (unstable <= self.config.unstable_window || planted!(self, NoUnstableWindow))

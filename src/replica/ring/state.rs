@@ -39,18 +39,16 @@ impl Replica {
             let last = self.log.last_names().of(id, incarnation);
             last_local[id.index()] = last;
             // Own messages are kept until they are delivered: their entries may be dropped by then.
-            let own = self.delivered_names.of(id, incarnation);
+            let own = self.log.delivered_names().of(id, incarnation);
             let past = if id == self.me.id { own } else { last };
-            let keep = self.message_lives[id.index()] == Some(incarnation);
-            self.messages.begin(id, past, keep);
-            self.message_lives[id.index()] = Some(incarnation);
+            self.messages.begin(*member, past);
         }
         // Nothing of this life is in a log that was not sent, unless a member lies: then its numbers are not used again.
         self.last_local =
             self.last_local.max(last_local[self.me.id.index()]).max(self.own_delivered());
         let members = view.members.iter().map(|member| member.id);
         let before = Seq(view.start.0 - 1);
-        let mut acks = Acks::new(self.quorum, members, before, self.delivered_through);
+        let mut acks = Acks::new(self.quorum, members, before, self.log.delivered_through());
         if let Some(earlier) = self.past_ring.take()
             && planted!(self, CountEarlierAcks)
         {

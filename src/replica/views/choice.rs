@@ -52,7 +52,7 @@ impl Replica {
             |promise: &Promised| has(promise).is_some_and(|has| has.next() >= log.held_from);
         // A promise binds the lives that follow; a member is the one that lives.
         let lives = |id: ReplicaId, promise: &Promised| {
-            let present = self.detector.incarnation_of(id).filter(|_| id != self.me.id);
+            let present = self.peers.incarnation_of(id).filter(|_| id != self.me.id);
             present.is_none_or(|present| present <= promise.incarnation)
         };
         let able = |id: ReplicaId, promise: &Promised| served(promise) && lives(id, promise);
@@ -92,7 +92,7 @@ impl Replica {
 
     /// The log's end as a promise tells it.
     pub(super) fn log_end(&self) -> LogEnd {
-        let (last, delivered) = (self.log.ordered_through(), self.delivered_through);
+        let (last, delivered) = (self.log.ordered_through(), self.log.delivered_through());
         let last_view = self.log.last_view();
         let boundaries = self.log.boundaries().last(MAX_BOUNDARIES);
         let held_from = self.log.trimmed_through().next();

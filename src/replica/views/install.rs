@@ -64,16 +64,16 @@ impl Replica {
         let chosen = Boundaries::told(&told.boundaries);
         let ordered = self.log.ordered_through().min(last);
         let own = self.log.boundaries();
-        let mut common = own.common_with(&chosen, self.delivered_through, ordered);
+        let mut common = own.common_with(&chosen, self.log.delivered_through(), ordered);
         if planted!(self, DropTooMuch) {
-            common = common.map(|common| common.min(self.delivered_through));
+            common = common.map(|common| common.min(self.log.delivered_through()));
         }
         if planted!(self, KeepOwnTail) {
             common = Some(ordered);
         }
         // The told boundaries may begin past the own log: then nothing is dropped before all of it is replaced.
-        let unlike = common.is_none() && chosen.view_at(self.delivered_through).is_none();
-        let common = common.filter(|common| *common >= self.delivered_through);
+        let unlike = common.is_none() && chosen.view_at(self.log.delivered_through()).is_none();
+        let common = common.filter(|common| *common >= self.log.delivered_through());
         if common.is_none() && !unlike {
             // Nobody who keeps the rules chooses a log without what was delivered.
             self.counters.impossible_views += 1;
@@ -116,7 +116,7 @@ impl Replica {
     /// Whether a view's entry is appended only once a majority is ready to: so many views came to nothing that their
     /// entries would else pile up, one for each attempt, until promises can tell of no older boundary.
     pub(super) fn waits_for_majority(&self, told: &Told) -> bool {
-        let undelivered = |boundary: &&Boundary| boundary.first > self.delivered_through;
+        let undelivered = |boundary: &&Boundary| boundary.first > self.log.delivered_through();
         told.boundaries.iter().filter(undelivered).count() >= VAIN_VIEWS
     }
 
@@ -176,7 +176,7 @@ impl Replica {
             self.counters.entries_dropped += self.log.ordered_through().0 - after.0;
             #[cfg(feature = "planted-bugs")]
             let names = self.log.last_names().clone();
-            self.log.drop_after(after, (self.delivered_through, &self.delivered_names));
+            self.log.drop_after(after);
             #[cfg(feature = "planted-bugs")]
             if planted!(self, KeepNumbered) {
                 self.log.count_as_numbered(&names);

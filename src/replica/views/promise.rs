@@ -1,6 +1,6 @@
 //! The promiser's half of a change of view: what is promised is durable before it is told (docs/protocol.md, V3).
 
-use crate::entry::{DiskState, Record};
+use crate::entry::Record;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
@@ -77,10 +77,7 @@ impl Replica {
     ) {
         assert!(number > self.promised, "promises rise");
         self.promised = number;
-        if self.own_disk.state == DiskState::Accepted {
-            self.own_disk.state = DiskState::Sound;
-            self.own_disk.settled = true;
-        }
+        self.own_disk.note_promise();
         if planted!(self, ForgetPromise) {
             return;
         }

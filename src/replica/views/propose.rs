@@ -15,7 +15,7 @@ use crate::wire::{Chunk, LogEnd, MAX_NUMBER};
 
 impl Replica {
     pub(super) fn propose(&mut self, now: Instant, reason: &str, effects: &mut Vec<Effect>) {
-        let seen = self.promised.max(self.detector.highest_view());
+        let seen = self.promised.max(self.peers.highest_view());
         if seen.round >= MAX_NUMBER {
             // Only a member that lies can have used up all numbers.
             self.counters.impossible_views += 1;
@@ -62,7 +62,7 @@ impl Replica {
         let late = outside.filter(|id| self.refused(*id, now) > 0 && !self.is_welcome(*id, now));
         let without = late.fold(excluded, |set, id| set | bit(id));
         let left = self.connected(now).into_iter().filter(|id| {
-            without & bit(*id) == 0 && self.is_at_hand(*id, now) && !self.detector.is_leaving(*id)
+            without & bit(*id) == 0 && self.is_at_hand(*id, now) && !self.peers.is_leaving(*id)
         });
         if left.count() >= self.quorum.size() { without } else { excluded }
     }
@@ -72,7 +72,7 @@ impl Replica {
     fn is_over(&self, id: ReplicaId, suspicion: Suspicion) -> bool {
         match suspicion {
             Suspicion::Restarted => true,
-            Suspicion::Elsewhere => self.detector.promised_by(id).proposer != id,
+            Suspicion::Elsewhere => self.peers.promised_by(id).proposer != id,
             _ => false,
         }
     }
@@ -107,7 +107,7 @@ impl Replica {
     /// The own proposal's number is durable: now it may be known.
     pub(super) fn send_prepare(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let log = self.log_end();
-        let (me, due) = (self.me, now + self.detector.round_trip());
+        let (me, due) = (self.me, now + self.peers.round_trip());
         let Status::Changing(change) = &mut self.status else {
             return;
         };
@@ -181,7 +181,7 @@ impl Replica {
         let promised = ids.filter(|id| proposal.promises[id.index()].is_some());
         let promised = promised.fold(0, |set, id| set | bit(id));
         let able = promised & !proposal.unable;
-        let heard = self.detector.promised_since(from).unwrap_or(now).max(proposal.prepared);
+        let heard = self.peers.promised_since(from).unwrap_or(now).max(proposal.prepared);
         let sync_took = now.since(heard) + self.config.heartbeat_interval;
         let (grace, longer) = (self.grace(now, sync_took), self.config.view_timeout * 3);
         let grace = if self.best_set(now, promised) == 0 {
@@ -202,7 +202,7 @@ impl Replica {
 
     /// Repeats PREPARE, or goes on with the promises that there are.
     pub(in crate::replica) fn watch_proposal(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let bounds = self.backoff_bounds(self.detector.round_trip());
+        let bounds = self.backoff_bounds(self.peers.round_trip());
         let Status::Changing(change) = &mut self.status else {
             return;
         };
@@ -246,7 +246,7 @@ impl Replica {
         let awaited = |id: &ReplicaId| {
             proposal.promises[id.index()].is_none()
                 && proposal.excluded & bit(*id) == 0
-                && !self.detector.is_leaving(*id)
+                && !self.peers.is_leaving(*id)
         };
         let waits = !proposal.waited && !planted!(self, MinorityPromises);
         if waits && connected.iter().any(awaited) {

@@ -34,7 +34,7 @@ impl Replica {
         self.raise_promise(now, number, effects);
         let (write, reason) =
             (self.writes.last(), if proposal.is_some() { "own" } else { "asked" });
-        let proposer_life = self.detector.incarnation_of(number.proposer);
+        let proposer_life = self.peers.incarnation_of(number.proposer);
         let (durable_after, formed_at) = (None, None);
         let change = Change { number, proposer_life, write, durable_after, proposal, formed_at };
         self.leave_ring(now, Status::Changing(change), reason);
@@ -54,7 +54,10 @@ impl Replica {
             "only the promised view is installed"
         );
         if let Some(common) = common {
-            assert!(common >= self.delivered_through, "what is delivered is in every chosen log");
+            assert!(
+                common >= self.log.delivered_through(),
+                "what is delivered is in every chosen log"
+            );
             self.drop_after(common, effects);
         }
         let unlike = common.is_none();
@@ -84,16 +87,16 @@ impl Replica {
             self.write(Record::Append(entry), effects);
         } else {
             assert_eq!(self.log.last_view(), view.number, "what follows the start is the view's");
-            assert!(self.delivered_through >= view.start, "only what is delivered is copied");
+            assert!(self.log.delivered_through() >= view.start, "only what is delivered is copied");
             self.wish.fulfilled();
         }
-        (self.copying, self.copied) = (None, None);
+        self.copies.abandon();
         let ring = self.begin_ring(told);
-        self.stall.begin_anew();
+        self.detector.forget_stall();
         self.counters.views_installed += 1;
         self.note_absent(now, &ring.told.view);
         self.enter(now, Status::Member(ring), "the chosen log is complete");
-        self.heartbeat_due = now;
+        self.detector.hurry_heartbeat(now);
     }
 
     /// Takes no part in the ring any more.

@@ -105,18 +105,18 @@ impl Replica {
         };
         let of_use = self.of_use(now);
         let staying = self.connected(now).into_iter().filter(|id| of_use & bit(*id) != 0);
-        let staying = staying.filter(|id| *id == self.me.id || !self.detector.is_leaving(*id));
+        let staying = staying.filter(|id| *id == self.me.id || !self.peers.is_leaving(*id));
         let majority = staying.count() >= self.quorum.size();
         // Where no majority is fully connected every view would have a member that another suspects at once: no view is
         // better than one after the other.
         let lasting = self.best_set(now, of_use) != 0;
-        let willing = !self.leaving && !self.storage_full && !self.disk_hangs();
+        let willing = !self.leaving && !self.own_disk.is_full() && !self.disk_hangs();
         let able = willing && majority && lasting;
         if !able {
             self.wish.due = None;
             return;
         }
-        let newer = self.detector.highest_view() > self.promised;
+        let newer = self.peers.highest_view() > self.promised;
         if self.wish.unanswered && newer && self.others_agree(now) {
             // They say so before their promises are durable, and it would overtake them. Heartbeats tell when that is over.
             self.wish.due = None;
@@ -144,15 +144,15 @@ impl Replica {
     /// How long others are waited for at least: where they are far the settings, which are for replicas near each other, are
     /// too short.
     pub(in crate::replica) fn distance(&self) -> Duration {
-        (self.detector.round_trip() * 2).min(self.config.view_timeout / 2)
+        (self.peers.round_trip() * 2).min(self.config.view_timeout / 2)
     }
 
     /// Why another view is wanted, if one is.
     fn wanted_view(&mut self, now: Instant) -> Option<String> {
-        let works = self.detector.hears_member(now, self.config.silence, self.quorum.size());
+        let works = self.peers.hears_member(now, self.config.silence, self.quorum.size());
         let lasts = now.since(self.status_since);
         if let Status::Changing(change) = &mut self.status
-            && self.detector.hears_in(change.number, now, self.config.silence)
+            && self.peers.hears_in(change.number, now, self.config.silence)
         {
             change.formed_at.get_or_insert(now);
         }
@@ -217,7 +217,7 @@ impl Replica {
                 }
                 // A promise that is under way for an own view delays that for a view which would take this replica in.
                 let patience = self.config.view_timeout * 5 + self.promise_time.last() * 8;
-                (learns_nothing_for > patience && self.copying.is_none())
+                (learns_nothing_for > patience && self.copies.in_progress().is_none())
                     .then(|| "it was not added to the view for too long".to_owned())
             }
         }
@@ -228,7 +228,7 @@ impl Replica {
         let Status::Installing(install) = &self.status else {
             return false;
         };
-        let copying = self.copying.as_ref().map_or(self.status_since, Copying::progress);
+        let copying = self.copies.in_progress().map_or(self.status_since, Copying::progress);
         let progress = install.fetch.progress().max(copying);
         now.since(progress.max(self.status_since)) > self.config.view_timeout
     }
@@ -237,7 +237,7 @@ impl Replica {
     /// not delivered for longer than it took to agree on it, one of them may be just who is lacking.
     pub(in crate::replica) fn may_grow(&self, view: &View, now: Instant) -> bool {
         let patience = self.config.view_timeout + self.promise_time.of_all() * 3;
-        self.delivered_through >= view.start || now.since(self.status_since) > patience
+        self.log.delivered_through() >= view.start || now.since(self.status_since) > patience
     }
 
     /// Whether a promised view needs but time. The proposer is there in the life in which it proposed, a majority says that it
@@ -250,8 +250,8 @@ impl Replica {
         }
         let connected = self.connected(now);
         let said = |id: ReplicaId| {
-            self.detector.promised_by(id) == change.number
-                && self.detector.view_of(id) == ViewNumber::NONE
+            self.peers.promised_by(id) == change.number
+                && self.peers.view_of(id) == ViewNumber::NONE
         };
         let promised = |id: &ReplicaId| {
             *id == self.me.id
@@ -262,8 +262,8 @@ impl Replica {
         let proposes = proposer == self.me.id
             || connected.contains(&proposer)
                 && said(proposer)
-                && !self.detector.is_leaving(proposer)
-                && self.detector.incarnation_of(proposer) == change.proposer_life;
+                && !self.peers.is_leaving(proposer)
+                && self.peers.incarnation_of(proposer) == change.proposer_life;
         proposes
             && connected.iter().filter(|id| promised(id)).count() >= self.quorum.size()
             && now.since(self.status_since) <= self.config.ack_timeout
@@ -274,7 +274,7 @@ impl Replica {
     fn others_agree(&self, now: Instant) -> bool {
         let patience = self.config.view_timeout * 2 + self.promise_time.last() * 2;
         let among = (!self.withholding(now), self.quorum.size());
-        self.detector.hears_change(now, self.config.silence, now - patience, among)
+        self.peers.hears_change(now, self.config.silence, now - patience, among)
     }
 
     /// How many replicas are to propose before this one: the members of the largest fully connected set that holds a
@@ -286,7 +286,7 @@ impl Replica {
         let ids = self.replicas();
         let proposes = |id: &ReplicaId| {
             best & bit(*id) != 0
-                && (*id == self.me.id || !self.detector.is_leaving(*id))
+                && (*id == self.me.id || !self.peers.is_leaving(*id))
                 && present.is_none_or(|view| view.incarnation_of(*id).is_some())
         };
         let order: Vec<ReplicaId> = ids.filter(proposes).collect();
@@ -306,7 +306,7 @@ impl Replica {
         let view = self.status.view()?;
         let best = self.best_set(now, u16::MAX);
         let ids = || self.replicas();
-        let staying = |id: &ReplicaId| best & bit(*id) != 0 && !self.detector.is_leaving(*id);
+        let staying = |id: &ReplicaId| best & bit(*id) != 0 && !self.peers.is_leaving(*id);
         let members = view.members.len();
         let larger = best.count_ones() as usize > members && best & bit(self.me.id) != 0;
         let enough = ids().filter(staying).count() >= members;
@@ -317,6 +317,6 @@ impl Replica {
 
     /// The largest fully connected set out of `among` that holds a majority.
     pub(in crate::replica) fn best_set(&self, now: Instant, among: u16) -> u16 {
-        self.detector.best_set(among, now, self.config.silence, self.quorum.size())
+        self.peers.best_set(among, now, self.config.silence, self.quorum.size())
     }
 }

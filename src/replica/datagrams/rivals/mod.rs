@@ -28,7 +28,7 @@ const FREE_AFTER: Duration = Duration::from_secs(10);
 
 /// The rivals of others, and the holder of this replica's id.
 #[derive(Debug, Default)]
-pub(crate) struct Rivals {
+pub(super) struct Rivals {
     /// The rivals that were refused last; at most [`MOST_RIVALS`].
     refused: Vec<Refused>,
     /// The holder of this replica's id, if that is another replica.
@@ -61,7 +61,7 @@ struct Holder {
 
 impl Rivals {
     /// Whether another replica holds this one's id.
-    pub(crate) fn has_holder(&self) -> bool {
+    pub(super) fn has_holder(&self) -> bool {
         self.holder.is_some()
     }
 
@@ -94,11 +94,11 @@ impl Replica {
         bytes: usize,
         effects: &mut Vec<Effect>,
     ) {
-        let Some((_, holder)) = self.opener.present(rival.id) else {
+        let Some((_, holder)) = self.datagrams.opener.present(rival.id) else {
             return;
         };
-        let unheard_for = self.detector.unheard_for(rival.id, now).unwrap_or_default();
-        let refused = self.rivals.refuse(now, rival, bytes);
+        let unheard_for = self.peers.unheard_for(rival.id, now).unwrap_or_default();
+        let refused = self.datagrams.rivals.refuse(now, rival, bytes);
         // A replica that has just ended may be back at another address. There are two only if the holder was heard
         // after the rival.
         let both_live = unheard_for < now.since(refused.since);
@@ -115,7 +115,7 @@ impl Replica {
         (refused.told, refused.bytes) = (Some(now), 0);
         let (incarnation, number) = (rival.incarnation, rival.number);
         let taken = Notice::Taken { incarnation, number, holder };
-        let datagram = wire::seal_notice(&mut self.sealer, &taken);
+        let datagram = wire::seal_notice(&mut self.datagrams.sealer, &taken);
         self.counters.datagrams_sent += 1;
         effects.push(Effect::Tell { id: rival.id, address: from, datagram });
     }
@@ -128,25 +128,26 @@ impl Replica {
         bytes: &Bytes,
         effects: &mut Vec<Effect>,
     ) {
-        let notice = match wire::open_notice(&self.opener, bytes) {
+        let notice = match wire::open_notice(&self.datagrams.opener, bytes) {
             Ok(notice) => notice,
             Err(dropped) => return self.count_dropped(now, dropped),
         };
         let NoticeFrom { sender: id, incarnation, number, notice } = notice;
         match notice {
             Notice::Knock => {
-                let present = self.opener.present(id);
+                let present = self.datagrams.opener.present(id);
                 let others = present.is_some_and(|(life, at)| life != incarnation && at != from);
-                if others && self.detector.is_connected(id, now, self.config.silence) {
+                if others && self.peers.is_connected(id, now, self.config.silence) {
                     let rival = Rival { id, incarnation, number };
                     self.refuse_rival(now, (&rival, from), bytes.len(), effects);
                 }
             }
             Notice::Taken { incarnation, number, holder } => {
                 // Each answer counts once, so that nobody can keep this replica out by repeating one.
-                let fresh = self.rivals.answered < number && number <= self.sealer.sealed();
+                let fresh = self.datagrams.rivals.answered < number
+                    && number <= self.datagrams.sealer.sealed();
                 if incarnation == self.me.incarnation && fresh {
-                    self.rivals.answered = number;
+                    self.datagrams.rivals.answered = number;
                     self.on_id_in_use(now, holder);
                 }
             }
@@ -161,23 +162,24 @@ impl Replica {
         if !matches!(self.status, Status::Outside(_)) {
             self.enter_outside(now, "another replica holds its id");
         }
-        let knocks = self.rivals.holder.as_ref().map_or(now + KNOCK_EACH, |holder| holder.knocks);
-        self.rivals.holder = Some(Holder { address, told: now, knocks });
+        let knocks =
+            self.datagrams.rivals.holder.as_ref().map_or(now + KNOCK_EACH, |holder| holder.knocks);
+        self.datagrams.rivals.holder = Some(Holder { address, told: now, knocks });
         self.assess_readiness(now);
     }
 
     /// Asks whether this replica's id is still in use, and takes part once it is free.
     pub(in crate::replica) fn watch_own_id(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let Some(holder) = &mut self.rivals.holder else {
+        let Some(holder) = &mut self.datagrams.rivals.holder else {
             return;
         };
         if now.since(holder.told) > FREE_AFTER {
             tracing::info!(replica = %self.me.id, was_at = %holder.address, "its id is free");
-            self.rivals.holder = None;
+            self.datagrams.rivals.holder = None;
             self.view_attention = true;
         } else if holder.knocks <= now {
             holder.knocks = now + KNOCK_EACH;
-            let datagram = wire::seal_notice(&mut self.sealer, &Notice::Knock);
+            let datagram = wire::seal_notice(&mut self.datagrams.sealer, &Notice::Knock);
             for to in self.replicas().filter(|id| *id != self.me.id) {
                 effects.push(Effect::Send { to, datagram: datagram.clone() });
                 self.counters.datagrams_sent += 1;
@@ -187,7 +189,7 @@ impl Replica {
 
     /// Who holds this replica's id, and what to do, for people.
     pub(in crate::replica) fn describe_id_in_use(&self) -> Option<String> {
-        let Holder { address, .. } = self.rivals.holder.as_ref()?;
+        let Holder { address, .. } = self.datagrams.rivals.holder.as_ref()?;
         let id = self.me.id.0;
         Some(format!(
             "the replica at {address} has the same id, {id}: give this one another --id, or another --cluster-name if \

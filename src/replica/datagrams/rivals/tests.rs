@@ -122,7 +122,7 @@ impl Town {
     /// In which life the first replica is known to the other two.
     fn lives(&self) -> [Option<u64>; 2] {
         [1, 2].map(|node| {
-            let life = self.nodes[node].replica.detector.incarnation_of(ReplicaId(0));
+            let life = self.nodes[node].replica.peers.incarnation_of(ReplicaId(0));
             life.map(|life| life.0)
         })
     }
@@ -237,12 +237,12 @@ fn an_answer_counts_once_and_for_one_life() {
     let taken = |town: &mut Town, life, number| {
         let (incarnation, holder) = (Incarnation(life), IpAddr::from([192, 0, 2, 0]));
         let notice = Notice::Taken { incarnation, number, holder };
-        let bytes = wire::seal_notice(&mut town.nodes[1].replica.sealer, &notice);
+        let bytes = wire::seal_notice(&mut town.nodes[1].replica.datagrams.sealer, &notice);
         let (now, replica) = (town.now, &mut town.nodes[second].replica);
         replica.on_notice(now, holder, &bytes, &mut Vec::new());
-        replica.rivals.holder.take().is_some()
+        replica.datagrams.rivals.holder.take().is_some()
     };
-    let sealed = town.nodes[second].replica.sealer.sealed();
+    let sealed = town.nodes[second].replica.datagrams.sealer.sealed();
     assert!(sealed > 0);
     assert!(!taken(&mut town, 8, sealed));
     assert!(!taken(&mut town, 9, sealed + 1));
