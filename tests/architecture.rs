@@ -59,7 +59,7 @@ const DOORS: &[(&str, &[&str])] = &[
     ("ring", &["messages"]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),
-    ("detector", &["peers", "suspicion"]),
+    ("detector", &["peers", "standing", "verdict"]),
     ("views", &["proposal"]),
     ("catch_up", &["copying", "learner"]),
     ("disk", &[]),

@@ -68,7 +68,7 @@ use self::datagrams::outbox::Outbox;
 use self::detector::Detector;
 use self::detector::peers::Peers;
 use self::disk::OwnDisk;
-use self::ids::bit;
+use self::ids::ReplicaSet;
 use self::log::entries::Log;
 use self::log::writes::Writes;
 use self::repair::resend::Resend;
@@ -364,10 +364,9 @@ impl Replica {
     /// Whether it has left, after [`Event::Leave`]: no view needs it any more, or none can be formed without it. The view that
     /// was formed without it may need the end of its log, until another replica has installed that view.
     pub fn has_left(&self, now: Instant) -> bool {
-        let of_use = self.of_use(now) & !bit(self.me.id);
-        let others = self.connected(now).into_iter().filter(|id| of_use & bit(*id) != 0);
-        let staying = others.filter(|id| !self.peers.is_leaving(*id)).count();
-        let alone = staying < self.quorum.size() && !planted!(self, LeaveInVain);
+        let staying = self.connected(now) - self.peers.leaving() - ReplicaSet::of(self.me.id);
+        let alone =
+            (staying & self.of_use(now)).len() < self.quorum.size() && !planted!(self, LeaveInVain);
         let installed = |view: ViewNumber| self.peers.hears_from(view, now, self.config.silence);
         let dispensable = match &self.status {
             Status::Outside(learner) => learner.left_out_of.is_none_or(installed),

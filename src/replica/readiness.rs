@@ -28,7 +28,7 @@ impl Replica {
 
     /// That this replica does not reach a majority that can take part, and which replicas it reaches, if that is so.
     pub(super) fn lacks_majority(&self, now: Instant) -> Option<(Unavailable, String)> {
-        let reachable = self.connected(now);
+        let reachable: Vec<_> = self.connected(now).iter().collect();
         let unable = reachable.iter().copied().filter(|id| self.peers.is_leaving(*id));
         let unable: Vec<_> = unable.collect();
         let (replicas, needed) = (self.config.replicas, self.quorum.size());
@@ -53,8 +53,8 @@ impl Replica {
 
     /// Whether those that are connected make a majority without the ones that members teach yet.
     fn has_majority_of_use(&self, now: Instant) -> bool {
-        let present = self.connected_set(now) & self.of_use(now);
-        present.count_ones() as usize >= self.quorum.size()
+        let present = self.connected(now) & self.of_use(now);
+        present.len() >= self.quorum.size()
     }
 
     /// Why calls cannot be answered, if they cannot.

@@ -137,15 +137,6 @@ impl Replica {
     }
 
     fn peer_report(&self, id: ReplicaId, now: Instant) -> PeerReport {
-        // One that left is silent by now, which says more.
-        let suspicion = self.suspicion(id, now).or_else(|| self.unheard(id, now));
-        let suspicion = suspicion.or_else(|| self.unreachable(id, now));
-        let kept_out = || {
-            let waits = self.kept_out_for(id, now)?.as_secs_f64().ceil();
-            Some(format!(
-                "not in the view: its last attempt to join failed; next attempt in {waits} s"
-            ))
-        };
         let incarnation = self.peers.incarnation_of(id);
         PeerReport {
             id,
@@ -153,7 +144,7 @@ impl Replica {
             unheard_for: incarnation.and_then(|_| self.peers.unheard_for(id, now)),
             view: self.peers.view_of(id),
             hears: self.peers.hears(id),
-            suspected: suspicion.map(|suspicion| suspicion.to_string()).or_else(kept_out),
+            suspected: self.describe_absence(id, now),
             acked: self.latest_ring().map_or(Seq(0), |ring| ring.acks.of(id)),
             delivered: self.peers.delivered_by(id),
             round_trip: self.peers.round_trip_to(id).smoothed(),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::catch_up::learner::{Fetch, Learner};
+use super::ids::ReplicaSet;
 use super::ring::state::Ring;
 use super::view::{Told, View};
 use super::views::proposal::Proposal;
@@ -63,8 +64,8 @@ pub(super) struct Install {
     pub(super) fetch: Fetch,
     /// Whether the own log cannot be compared with the chosen one: what the source holds takes its place.
     pub(super) unlike: bool,
-    /// Who is ready to be a member, by bit; none where that is not waited for.
-    pub(super) ready: Option<u16>,
+    /// Who is ready to be a member; none where that is not waited for.
+    pub(super) ready: Option<ReplicaSet>,
 }
 
 impl Status {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::ids::ReplicaSet;
 use crate::types::{
     Boundary, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
 };
@@ -36,9 +37,9 @@ impl View {
         self.incarnation_of(id) == Some(incarnation)
     }
 
-    /// The members, by bit.
-    pub(super) fn set(&self) -> u16 {
-        self.members.iter().fold(0, |set, member| set | 1 << member.id.0)
+    /// The members' ids.
+    pub(super) fn set(&self) -> ReplicaSet {
+        self.members.iter().map(|member| member.id).collect()
     }
 
     /// The name of a member's message.

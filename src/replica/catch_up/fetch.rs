@@ -88,7 +88,7 @@ impl Replica {
     fn holders(&self, source: ReplicaId, now: Instant) -> Vec<ReplicaId> {
         let giver =
             self.copies.copying.as_ref().map(Copying::giver).filter(|giver| *giver != source);
-        let mut holders = self.copies.givers.in_order(self.connected(now));
+        let mut holders = self.copies.givers.in_order(self.connected(now).iter().collect());
         holders.retain(|id| *id != self.me.id && Some(*id) != giver);
         holders.sort_by_key(|id| *id != source);
         holders

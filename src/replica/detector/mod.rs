@@ -1,19 +1,25 @@
 //! Which replicas are there, and fit to be members. A wrong verdict costs time, never data.
 //!
 //! ```text
-//! peers        what each replica last said, and who hears whom
+//! standing     `judge`: all that follows, as one value for `views`
+//! peers        heartbeats, and what each replica last said
 //! pace         how often heartbeats leave
-//! suspicion    why a member should be removed from the view
+//! links        which replicas hear which
+//! suspicion    gathers the evidence against each member
+//! verdict      whether that is enough to remove it from the view
 //! stutter      members that stand still again and again
 //! withholding  replicas whose long datagrams get lost
 //! readmission  when a replica can be added to the view
 //! ```
 
+mod links;
 mod pace;
 pub(super) mod peers;
 mod readmission;
+pub(super) mod standing;
 mod stutter;
-pub(super) mod suspicion;
+mod suspicion;
+pub(super) mod verdict;
 mod withholding;
 
 use self::pace::Quiet;

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use super::links::Links;
 use crate::replica::Replica;
-use crate::replica::ids::{bit, by_id, replica_ids};
+use crate::replica::ids::{ReplicaSet, by_id, replica_ids};
 use crate::replica::round_trip::RoundTrip;
-use crate::types::{Incarnation, Instant, ReplicaId, Seq, ViewNumber};
+use crate::types::{Incarnation, Instant, MAX_REPLICAS, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, Header, Heard};
 
 /// How many refused datagrams make evidence: a single one may be of a moment before the other was there.
@@ -84,10 +85,15 @@ impl Replica {
         }
     }
 
-    /// The replicas that this one is connected to, itself included, in id order: each hears the other.
-    pub(in crate::replica) fn connected(&self, now: Instant) -> Vec<ReplicaId> {
-        let set = self.peers.connected_set(now, self.config.silence);
-        self.replicas().filter(|id| set & bit(*id) != 0).collect()
+    /// The replicas that this one is connected to, itself included: each hears the other.
+    pub(in crate::replica) fn connected(&self, now: Instant) -> ReplicaSet {
+        let is_connected = |id| self.peers.is_connected(id, now, self.config.silence);
+        self.replicas().filter(|id| *id == self.me.id || is_connected(*id)).collect()
+    }
+
+    /// Which replicas hear which.
+    pub(in crate::replica) fn links(&self, now: Instant) -> Links {
+        self.peers.links(now, self.config.silence, self.quorum.size())
     }
 }
 
@@ -106,8 +112,8 @@ struct Peer {
     last_heard: Instant,
     /// How many datagrams to it came back refused since it was heard.
     refusals: u32,
-    /// The replicas that it says it hears, by bit; this one among them only if it hears this life.
-    hears: u16,
+    /// The replicas that it says it hears; this one among them only if it hears this life.
+    hears: ReplicaSet,
     /// How far it says it has delivered.
     delivered: Seq,
     /// Whether it says that it wants a view without it: the highest view that it had promised when it did.
@@ -139,7 +145,7 @@ impl Peers {
             view_changed: now,
             last_heard: now,
             refusals: 0,
-            hears: 0,
+            hears: ReplicaSet::EMPTY,
             delivered: Seq(0),
             leaving: None,
             last_heartbeat: None,
@@ -159,7 +165,7 @@ impl Peers {
         let anew = peer.incarnation != Some(header.incarnation);
         if anew {
             peer.incarnation = Some(header.incarnation);
-            (peer.hears, peer.delivered, peer.leaving) = (0, Seq(0), None);
+            (peer.hears, peer.delivered, peer.leaving) = (ReplicaSet::EMPTY, Seq(0), None);
             peer.last_heartbeat = None;
         }
         // One that was overtaken says what was: promises only rise.
@@ -193,12 +199,12 @@ impl Peers {
         if self.all[from.index()].last_heartbeat.is_some_and(overtook) {
             return false;
         }
-        let mut hears = 0;
+        let mut hears = ReplicaSet::EMPTY;
         for heard in heartbeat.heard {
             let known = self.all[heard.replica.index()].incarnation;
             let present = if heard.replica == me { Some(life) } else { known };
             if present.is_none_or(|present| present == heard.incarnation) {
-                hears |= bit(heard.replica);
+                hears.insert(heard.replica);
             }
         }
         let of_me =
@@ -224,7 +230,7 @@ impl Peers {
         // Of those that answer: the others' is of another time.
         let answers = self
             .others()
-            .filter(|(_, peer)| peer.hears & bit(me) != 0 && now.since(peer.last_heard) < RECENT);
+            .filter(|(_, peer)| peer.hears.contains(me) && now.since(peer.last_heard) < RECENT);
         let bounds = answers.map(|(_, peer)| peer.round_trip.bound());
         self.round_trip = bounds.max().unwrap_or_else(|| RoundTrip::default().bound());
         news
@@ -327,6 +333,11 @@ impl Peers {
         self.all[replica.index()].leaving.is_some()
     }
 
+    /// All replicas that said so.
+    pub(crate) fn leaving(&self) -> ReplicaSet {
+        replica_ids(self.all.len()).filter(|id| self.is_leaving(*id)).collect()
+    }
+
     /// Whether it said so once it had promised that view.
     pub(super) fn is_leaving_since(&self, replica: ReplicaId, view: ViewNumber) -> bool {
         self.all[replica.index()].leaving.is_some_and(|promised| promised >= view)
@@ -339,13 +350,12 @@ impl Peers {
 
     /// Whether another replica said that it hears this replica, in this life of both.
     pub(super) fn hears_me(&self, replica: ReplicaId) -> bool {
-        self.all[replica.index()].hears & bit(self.me) != 0
+        self.all[replica.index()].hears.contains(self.me)
     }
 
     /// The replicas that another one says it hears.
     pub(crate) fn hears(&self, replica: ReplicaId) -> Vec<ReplicaId> {
-        let hears = self.all[replica.index()].hears;
-        replica_ids(self.all.len()).filter(|id| hears & bit(*id) != 0).collect()
+        self.all[replica.index()].hears.iter().collect()
     }
 
     /// Whether somebody is heard who is in this view.
@@ -366,14 +376,14 @@ impl Peers {
 
     /// Whether a member of a view that may work is heard: it promised no other one, does not leave, and hears `quorum`
     /// replicas, itself among them, and this one.
-    pub(crate) fn hears_member(&self, now: Instant, silence: Duration, quorum: usize) -> bool {
+    pub(super) fn hears_member(&self, now: Instant, silence: Duration, quorum: usize) -> bool {
         self.others().any(|(id, peer)| {
             peer.is_heard(now, silence)
                 && peer.view != ViewNumber::NONE
                 && peer.promised == peer.view
                 && peer.leaving.is_none()
-                && peer.hears & bit(self.me) != 0
-                && (peer.hears | bit(id)).count_ones() as usize >= quorum
+                && peer.hears.contains(self.me)
+                && (peer.hears | ReplicaSet::of(id)).len() >= quorum
         })
     }
 
@@ -384,7 +394,7 @@ impl Peers {
         now: Instant,
         silence: Duration,
         since: Instant,
-        (sound, quorum): (u16, usize),
+        (sound, quorum): (ReplicaSet, usize),
     ) -> bool {
         let changes = |peer: &Peer| {
             peer.is_heard(now, silence)
@@ -393,66 +403,26 @@ impl Peers {
         };
         let changing = || self.others().filter(|(_, peer)| changes(peer));
         let promised = |number| changing().filter(|(_, peer)| peer.promised == number).count();
-        changing().filter(|(id, _)| sound & bit(*id) != 0).any(|(_, peer)| {
-            sound & bit(peer.promised.proposer) != 0 || promised(peer.promised) >= quorum
+        changing().filter(|(id, _)| sound.contains(*id)).any(|(_, peer)| {
+            sound.contains(peer.promised.proposer) || promised(peer.promised) >= quorum
         })
     }
 
     /// Whether this replica and another one hear each other.
     pub(crate) fn is_connected(&self, id: ReplicaId, now: Instant, silence: Duration) -> bool {
         let peer = &self.all[id.index()];
-        peer.is_heard(now, silence) && peer.hears & bit(self.me) != 0
+        peer.is_heard(now, silence) && peer.hears.contains(self.me)
     }
 
-    /// The replicas that this one is connected to, by bit, itself included: each hears the other.
-    fn connected_set(&self, now: Instant, silence: Duration) -> u16 {
-        let others = self.others().filter(|(id, _)| self.is_connected(*id, now, silence));
-        others.fold(bit(self.me), |set, (id, _)| set | bit(id))
-    }
-
-    /// The largest set of replicas that are all connected to each other, as far as is heard here, by bit, out of `among`;
-    /// the one of lowest ids, where there are several. Empty, where none has `quorum` replicas.
-    pub(crate) fn best_set(
-        &self,
-        among: u16,
-        now: Instant,
-        silence: Duration,
-        quorum: usize,
-    ) -> u16 {
-        let heard = |id: usize| id == self.me.index() || self.all[id].is_heard(now, silence);
-        let mut hears = [0_u16; 16];
-        for id in (0..self.all.len()).filter(|id| heard(*id)) {
-            hears[id] = if id == self.me.index() {
-                self.others()
-                    .filter(|(_, peer)| peer.is_heard(now, silence))
-                    .fold(0, |set, (id, _)| set | bit(id))
-            } else {
-                self.all[id].hears
-            };
+    fn links(&self, now: Instant, silence: Duration, quorum: usize) -> Links {
+        let mut present = ReplicaSet::of(self.me);
+        let mut hears = [ReplicaSet::EMPTY; MAX_REPLICAS];
+        for (id, peer) in self.others().filter(|(_, peer)| peer.is_heard(now, silence)) {
+            present.insert(id);
+            hears[id.index()] = peer.hears;
         }
-        let present = (0..self.all.len()).filter(|id| heard(*id));
-        let present = present.fold(0, |set, id| set | 1 << id) & among;
-        let connected = |set: u16| {
-            let mut left = set;
-            while left != 0 {
-                let id = left.trailing_zeros() as usize;
-                left &= left - 1;
-                if set & !hears[id] & !(1 << id) != 0 {
-                    return false;
-                }
-            }
-            true
-        };
-        if connected(present) {
-            // As nearly always: no need to try the others.
-            return if present.count_ones() as usize >= quorum { present } else { 0 };
-        }
-        let sets = 1..1_u16 << self.all.len();
-        sets.filter(|set| set & !present == 0)
-            .filter(|set| set.count_ones() as usize >= quorum && connected(*set))
-            // Of two sets the one with the lower ids has the greater reversed bits.
-            .max_by_key(|set| (set.count_ones(), set.reverse_bits()))
-            .unwrap_or(0)
+        hears[self.me.index()] = present;
+        Links { present, hears, quorum }
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::ids::bit;
+use crate::replica::ids::ReplicaSet;
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, Seq};
 
@@ -97,26 +97,9 @@ impl Readmission {
 }
 
 impl Replica {
-    /// Whether a replica that is no member is to be taken in.
-    pub(in crate::replica) fn may_join(&self, id: ReplicaId, view: &View, now: Instant) -> bool {
-        let outsider = id != self.me.id
-            && self.peers.incarnation_of(id).is_some_and(|life| !view.contains(id, life))
-            && view.incarnation_of(id).is_none();
-        if !outsider
-            || self.unreachable(id, now).is_some()
-            || !self.may_grow(view, now)
-            || !self.is_welcome(id, now)
-        {
-            return false;
-        }
-        let best = self.best_set(now, u16::MAX);
-        let all = view.set() | bit(id);
-        all & best == all
-    }
-
     /// Whether it is time to take in a replica that is outside: it can be brought up, and has waited as long as it is to
     /// after those times when it came to nothing.
-    pub(in crate::replica) fn is_welcome(&self, id: ReplicaId, now: Instant) -> bool {
+    pub(super) fn is_welcome(&self, id: ReplicaId, now: Instant) -> bool {
         let bound = self.config.view_timeout / 2;
         let view = self.status.view();
         self.detector.readmission[id.index()].not_before <= now
@@ -156,23 +139,23 @@ impl Replica {
     }
 
     /// Whether a replica can be a member of the next view without a long wait: it is one now, or near enough.
-    pub(in crate::replica) fn is_at_hand(&self, id: ReplicaId, now: Instant) -> bool {
+    pub(super) fn is_at_hand(&self, id: ReplicaId, now: Instant) -> bool {
         let member = self.status.view().is_some_and(|view| view.incarnation_of(id).is_some());
         member || self.can_be_brought_up(id, now)
     }
 
-    /// The replicas that a majority may need now, by bit. Those that members teach or give a copy are of no use to a view before
+    /// The replicas that a majority may need now. Those that members teach or give a copy are of no use to a view before
     /// they are done, and it would wait for them. Where no view works nobody teaches them: then all may be needed.
-    pub(in crate::replica) fn of_use(&self, now: Instant) -> u16 {
+    pub(in crate::replica) fn of_use(&self, now: Instant) -> ReplicaSet {
         let works =
             self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start);
         let of_use = |id: &ReplicaId| *id == self.me.id || !works || self.is_at_hand(*id, now);
         let ids = self.replicas().filter(of_use);
-        ids.fold(0, |set, id| set | bit(id))
+        ids.collect()
     }
 
     /// For how long a replica that is here, and no member, is not taken in yet, since that came to nothing lately.
-    pub(in crate::replica) fn kept_out_for(&self, id: ReplicaId, now: Instant) -> Option<Duration> {
+    pub(super) fn kept_out_for(&self, id: ReplicaId, now: Instant) -> Option<Duration> {
         let view = self.status.view()?;
         let waits = self.detector.readmission[id.index()].not_before.since(now);
         (view.incarnation_of(id).is_none() && !waits.is_zero()).then_some(waits)

@@ -1,63 +1,12 @@
-//! Who is suspected: evidence that a member cannot take part, never proof (docs/protocol.md, V1).
-//! Safety rests on none of it.
+//! Gathers the evidence against the members of a view: what is heard of them, and what the ring waits for.
 
-use std::fmt;
 use std::time::Duration;
 
+use super::links::Links;
 use super::readmission::Times;
-use crate::planted::planted;
+use super::verdict::{Evidence, Held, Progress, Suspicion};
 use crate::replica::Replica;
-use crate::types::{Instant, ReplicaId, Seq};
-
-/// Why a replica is suspected.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Suspicion {
-    /// It says that it wants a view without it.
-    Leaving,
-    /// Datagrams to it came back refused.
-    Refused,
-    /// It was not heard for so long.
-    Silent(Duration),
-    /// It says that it does not hear this replica.
-    Deaf,
-    /// It was started anew.
-    Restarted,
-    /// This replica is connected to a majority that it is not connected to.
-    CutOff,
-    /// It is not in the view yet, so long after the others.
-    NotInView,
-    /// It promised another view, which does not come to be.
-    Elsewhere,
-    /// It does not give out a number though it is its turn.
-    HoldsTurn(Seq),
-    /// It does not ack, and everybody waits for it.
-    HoldsAcks(Seq),
-    /// It stands still again and again, though never for long.
-    Stutters,
-    /// Nothing goes on, and what it was to send did not come lately: most likely it is that again.
-    Withholds,
-}
-
-impl fmt::Display for Suspicion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Leaving => {
-                write!(f, "it says that it cannot take part: its own status has the reason")
-            }
-            Self::Refused => write!(f, "nothing listens at its address"),
-            Self::Silent(silence) => write!(f, "not heard for {silence:.1?}"),
-            Self::Deaf => write!(f, "it does not hear this replica"),
-            Self::Restarted => write!(f, "it was restarted"),
-            Self::CutOff => write!(f, "it does not hear all other replicas"),
-            Self::NotInView => write!(f, "it did not join the view in time"),
-            Self::Elsewhere => write!(f, "it promised another view"),
-            Self::HoldsTurn(seq) => write!(f, "it did not number entry {} in its turn", seq.0),
-            Self::HoldsAcks(seq) => write!(f, "it did not ack entry {}", seq.0),
-            Self::Stutters => write!(f, "it stands still for more than a fifth of the time"),
-            Self::Withholds => write!(f, "its heartbeats arrive, but its data does not"),
-        }
-    }
-}
+use crate::types::{Instant, Member, ReplicaId, Seq};
 
 /// What the ring waits for, and since when.
 #[derive(Debug, Default)]
@@ -89,13 +38,6 @@ struct Lag {
     delivered: Seq,
 }
 
-/// What a single member holds up.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Held {
-    Turn(Seq),
-    Acks(Seq),
-}
-
 impl Replica {
     /// Why another replica cannot be talked with, if it cannot.
     pub(in crate::replica) fn unreachable(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
@@ -106,7 +48,7 @@ impl Replica {
     }
 
     /// Why the same cannot be heard, or does not hear this one.
-    pub(in crate::replica) fn unheard(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
+    pub(super) fn unheard(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
         if self.peers.is_refused(id) {
             return Some(Suspicion::Refused);
         }
@@ -118,68 +60,52 @@ impl Replica {
         (!self.peers.hears_me(id)).then_some(Suspicion::Deaf)
     }
 
-    /// Why another member of the present view is suspected, if it is.
-    pub(in crate::replica) fn suspicion(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
-        let view = self.status.view()?;
-        let life = view.incarnation_of(id)?;
-        if self.peers.incarnation_of(id).is_some_and(|heard| heard > life) {
-            return Some(Suspicion::Restarted);
-        }
-        let in_view_for = now.since(self.status_since);
-        // What it wanted before it promised this view is past: a disk that was new then is sound now.
-        if self.peers.is_leaving_since(id, view.number) {
-            return Some(Suspicion::Leaving);
-        }
-        match self.unheard(id, now) {
-            // What it said last may be of before it heard this replica for the first time: at a start who was asked for a
-            // promise by one replica need not have heard more of another.
-            Some(Suspicion::Deaf) if in_view_for <= self.config.silence => {}
-            None => {}
-            unheard => return unheard,
-        }
-        if self.stutters(id, view, now) {
-            return Some(Suspicion::Stutters);
-        }
-        let best = self.best_set(now, view.set());
-        let (mine, its) = (1 << self.me.id.0, 1 << id.0);
-        if best & mine != 0 && best & its == 0 && in_view_for > self.config.silence {
-            return Some(Suspicion::CutOff);
-        }
-        if self.peers.view_of(id) != view.number && in_view_for > self.config.view_timeout {
-            let elsewhere = self.peers.promised_by(id) > view.number;
-            let since = self.peers.absent_since(id).max(self.status_since);
-            // Others sync their promises, too, each perhaps after a sync that was under way.
-            let syncs = (self.promise_time.last() * 3).min(self.config.ack_timeout);
-            let syncs = if elsewhere { syncs } else { Duration::ZERO };
-            if now.since(since) > self.config.view_timeout + syncs {
-                return Some(if elsewhere { Suspicion::Elsewhere } else { Suspicion::NotInView });
-            }
-        }
-        // One whose disk hangs gives out numbers as ever, and heartbeats.
-        if let Some((seq, since)) = self.detector.stall.undelivered
-            && !planted!(self, NoAckTimeout)
-            && now.since(since.max(self.status_since)) > self.config.ack_timeout
-            && self.status.ring().acks.of(id) < seq
-        {
-            return Some(Suspicion::HoldsAcks(seq));
-        }
-        // Heartbeats say how much it holds, too: its acks may not get here.
-        let holds = self.status.ring().acks.of(id).max(self.peers.delivered_by(id));
-        if let Some(first) = self.is_about_to_wait(now).filter(|first| holds < *first) {
-            return Some(Suspicion::HoldsAcks(first));
-        }
-        let held = self.held_for_too_long(now)?;
-        let withholding = self.withholding(now);
-        if withholding & view.set() != 0 {
-            return (withholding & its != 0).then_some(Suspicion::Withholds);
-        }
-        match held {
-            Held::Turn(seq) if view.sequencer_of(seq) == id => Some(Suspicion::HoldsTurn(seq)),
-            Held::Acks(seq) if self.status.ring().acks.of(id) < seq => {
-                Some(Suspicion::HoldsAcks(seq))
-            }
+    /// The other members of the present view that are suspected, in id order, and why.
+    pub(in crate::replica) fn suspects(
+        &self,
+        now: Instant,
+        links: &Links,
+    ) -> Vec<(ReplicaId, Suspicion)> {
+        let Some(ring) = self.status.membership() else {
+            return Vec::new();
+        };
+        let (view, peers) = (&ring.told.view, &self.peers);
+        let best = links.best_set(view.set());
+        let withholding = self.withholding(now) & view.set();
+        let progress = Progress {
+            in_view_for: now.since(self.status_since),
+            promise_time: self.promise_time.last(),
+            undelivered: self
+                .detector
+                .stall
+                .undelivered
+                .map(|(seq, since)| (seq, now.since(since))),
+            about_to_wait: self.is_about_to_wait(now),
+            held: self.held_for_too_long(now),
+            some_withhold: !withholding.is_empty(),
+        };
+        let turn = match progress.held {
+            Some(Held::Turn(seq)) => Some(view.sequencer_of(seq)),
             _ => None,
-        }
+        };
+        let judge = |&Member { id, incarnation }: &Member| {
+            let in_view = peers.view_of(id) == view.number;
+            let evidence = Evidence {
+                restarted: peers.incarnation_of(id) > Some(incarnation),
+                leaving: peers.is_leaving_since(id, view.number),
+                unheard: self.unheard(id, now),
+                stutters: self.stutters(id, view, now),
+                cut_off: best.contains(self.me.id) && !best.contains(id),
+                absent_for: now.since(if in_view { now } else { peers.absent_since(id) }),
+                promised_later: peers.promised_by(id) > view.number,
+                acked: ring.acks.of(id),
+                delivered: peers.delivered_by(id),
+                has_turn: turn == Some(id),
+                withholds: withholding.contains(id),
+            };
+            Some((id, evidence.verdict(&progress, &self.config)?))
+        };
+        view.members.iter().filter(|member| member.id != self.me.id).filter_map(judge).collect()
     }
 
     /// What a single member has held up for longer than it may.

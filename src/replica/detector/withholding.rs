@@ -3,7 +3,7 @@
 //! each view that is to begin after that log comes to nothing (docs/protocol.md, V8).
 
 use crate::replica::Replica;
-use crate::replica::ids::bit;
+use crate::replica::ids::ReplicaSet;
 use crate::replica::status::Status;
 use crate::replica::view::View;
 use crate::replica::views::proposal::Promised;
@@ -26,7 +26,7 @@ impl Replica {
             && self.log.ordered_through() < install.fetch.last
         {
             let View { number, start, .. } = install.told.view;
-            self.judge(now, install.told.source, number, start);
+            self.blame(now, install.told.source, number, start);
         }
     }
 
@@ -34,15 +34,15 @@ impl Replica {
     /// others cannot get it.
     pub(in crate::replica) fn judge_last_proposal(&mut self, now: Instant) {
         if let Some((source, number, start)) = self.wish.take_vain() {
-            self.judge(now, source, number, start);
+            self.blame(now, source, number, start);
         }
     }
 
     /// A view that was to begin at `start`, after the log of `source`, came to nothing: unless others have that log, or its
     /// holder is not there any more, it cannot be had. One that has promised less than that view has lost its disk since.
-    fn judge(&mut self, now: Instant, source: ReplicaId, number: ViewNumber, start: Seq) {
+    fn blame(&mut self, now: Instant, source: ReplicaId, number: ViewNumber, start: Seq) {
         let delivered = self.peers.delivered_by_members().max(self.log.delivered_through());
-        let is_there = self.connected_set(now) & bit(source) != 0;
+        let is_there = self.connected(now).contains(source);
         let holds_it = self.peers.promised_by(source) >= number;
         if delivered < start && source != self.me.id && is_there && holds_it {
             self.note_withheld(now, source);
@@ -54,33 +54,20 @@ impl Replica {
         self.detector.readmission[id.index()].withheld.lately(now, self.config.view_timeout)
     }
 
-    /// Those of which it was so lately, by bit.
-    pub(in crate::replica) fn withholding(&self, now: Instant) -> u16 {
+    /// Those of which it was so lately.
+    pub(in crate::replica) fn withholding(&self, now: Instant) -> ReplicaSet {
         let ids = self.replicas();
-        ids.filter(|id| self.times_withheld(*id, now) > 0).fold(0, |set, id| set | bit(id))
+        ids.filter(|id| self.times_withheld(*id, now) > 0).collect()
     }
 
-    /// Those that are to be no members yet, because of that: by bit.
-    pub(in crate::replica) fn kept_out(&self, now: Instant) -> u16 {
+    /// Those that are to be no members yet, because of that.
+    pub(super) fn kept_out(&self, now: Instant) -> ReplicaSet {
         let ids = self.replicas();
         let waits = |id: &ReplicaId| {
             self.times_withheld(*id, now) > 0
                 && now < self.detector.readmission[id.index()].not_before
         };
-        ids.filter(waits).fold(0, |set, id| set | bit(id))
-    }
-
-    /// Whether a proposal is of no use: its view would need what this proposer has, and there can be one without it. From
-    /// outside of a view that works it is more likely that nothing gets in here.
-    pub(in crate::replica) fn is_useless(&self, now: Instant, proposer: ReplicaId) -> bool {
-        let withholding = self.withholding(now);
-        let works = self.peers.hears_member(now, self.config.silence, self.quorum.size());
-        let ids = self.replicas();
-        let staying = ids.filter(|id| !self.peers.is_leaving(*id));
-        let staying = staying.fold(0, |set, id| set | bit(id));
-        withholding & bit(proposer) != 0
-            && self.best_set(now, self.of_use(now) & staying & !withholding) != 0
-            && (self.status.view().is_some() || !works)
+        ids.filter(waits).collect()
     }
 
     /// The promises of which the greatest log is chosen. Those of any majority have all that can be committed: the others of

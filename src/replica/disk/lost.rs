@@ -11,7 +11,7 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::backoff::Backoff;
 use crate::replica::event::Effect;
-use crate::replica::ids::bit;
+use crate::replica::ids::ReplicaSet;
 use crate::replica::status::{Change, Status};
 use crate::types::{Instant, MAX_REPLICAS, Member, Seq, ViewNumber, in_words};
 use crate::wire::{Chunk, MAX_NUMBER};
@@ -74,9 +74,9 @@ impl Replica {
         }
         recovering.again.start(now);
         if recovering.again.take_due(now, bounds, &mut self.jitter) {
-            let answered = recovering.counting().fold(0, |set, answer| set | bit(answer.from.id));
+            let answered: ReplicaSet = recovering.counting().map(|answer| answer.from.id).collect();
             for id in self.replicas() {
-                if id != self.me.id && answered & bit(id) == 0 {
+                if id != self.me.id && !answered.contains(id) {
                     self.outbox.for_one(id, Chunk::Recover);
                 }
             }
@@ -179,9 +179,9 @@ impl Replica {
                     .to_owned()
             }
             (None, _) => {
-                let set = self.connected_set(now);
+                let set = self.connected(now);
                 let unheard: Vec<_> =
-                    self.replicas().filter(|id| set & bit(*id) == 0).collect();
+                    self.replicas().filter(|id| !set.contains(*id)).collect();
                 let wait = match unheard.len() + needed >= self.config.replicas {
                     true => format!("; it does not reach {}", in_words(&unheard)),
                     false => String::new(),

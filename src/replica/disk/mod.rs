@@ -16,6 +16,7 @@ use self::first_start::NewDisks;
 use self::lost::Recovering;
 use self::old_copy::Heard;
 use self::own_disk::Began;
+use super::ids::ReplicaSet;
 use crate::entry::DiskState;
 use crate::types::{DiskId, Incarnation, Instant, ReplicaId, ViewNumber};
 use crate::wire::{Chunk, Header};
@@ -38,8 +39,8 @@ pub(crate) struct OwnDisk {
     began: Option<Began>,
     /// Whether what others know of earlier lives counts no more: enough of them answered for it, or an operator did.
     settled: bool,
-    /// Whose word of what it must hold came in this life, by bit.
-    told_by: u16,
+    /// Whose word of what it must hold came in this life.
+    told_by: ReplicaSet,
     /// A life of this replica that is not before this one, but is known to others.
     outlived_by: Option<Incarnation>,
     /// Random bits for its id, should it be new.

@@ -10,7 +10,6 @@ use crate::entry::DiskState;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::ids::bit;
 use crate::types::{Incarnation, Instant, MAX_REPLICAS, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, Header, Known, MAX_NUMBER};
 
@@ -116,7 +115,7 @@ impl Replica {
         };
         if known.life.incarnation == self.me.incarnation {
             // Else it may have been said to an earlier life, and come late: before what this one must have.
-            self.own_disk.told_by |= bit(from);
+            self.own_disk.told_by.insert(from);
         }
         if known.life.incarnation > self.me.incarnation && known.life.incarnation.0 < MAX_NUMBER / 2
         {
@@ -152,7 +151,7 @@ impl Replica {
     /// Whether another replica that has heard this life has had its say of what must be on this disk. Nothing is promised to one that has
     /// not, and no promise of such a one counts: among those who form a view together nobody keeps back what another lacks.
     pub(in crate::replica) fn has_told(&self, id: ReplicaId) -> bool {
-        self.own_disk.told_by & bit(id) != 0 || planted!(self, TrustOldCopy)
+        self.own_disk.told_by.contains(id) || planted!(self, TrustOldCopy)
     }
 
     /// Whether the others have had their say of what must be on this disk: all of them, or as long as it takes to tell that

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use super::proposal::{Promised, Proposal};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::ids::{bit, by_id};
+use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::view::{Told, View};
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
@@ -19,6 +19,7 @@ impl Replica {
         now: Instant,
         number: ViewNumber,
         proposal: &Proposal,
+        fit: ReplicaSet,
     ) -> Option<Told> {
         let all =
             || by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
@@ -56,16 +57,9 @@ impl Replica {
             present.is_none_or(|present| present <= promise.incarnation)
         };
         let able = |id: ReplicaId, promise: &Promised| served(promise) && lives(id, promise);
-        let best = self.best_set(now, u16::MAX);
-        let fits = |id: ReplicaId| best & bit(self.me.id) == 0 || best & bit(id) != 0;
-        let kept_out = self.kept_out(now);
-        let welcome = |id: ReplicaId| {
-            id == self.me.id && !self.leaving
-                || id != self.me.id
-                    && fits(id)
-                    && proposal.excluded & bit(id) == 0
-                    && kept_out & bit(id) == 0
-                    && self.unreachable(id, now).is_none()
+        let welcome = |id: ReplicaId| match id == self.me.id {
+            true => !self.leaving,
+            false => (fit - proposal.excluded).contains(id),
         };
         let member =
             |(id, promise): (ReplicaId, &Promised)| Member { id, incarnation: promise.incarnation };
@@ -123,14 +117,16 @@ mod tests {
         let config = Config::new(me, 3).unwrap();
         let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
         let chosen_with = |fence: u64| {
-            let mut proposal = Proposal::new(3, 0, 0);
+            let mut proposal = Proposal::new(3, ReplicaSet::EMPTY, ReplicaSet::EMPTY);
             let mut log = replica.log_end();
             proposal.promises[lost.index()] =
                 Some(Promised { incarnation: Incarnation(5), log: log.clone() });
             log.fences = vec![Member { id: lost, incarnation: Incarnation(fence) }];
             proposal.promises[me.index()] = Some(Promised { incarnation: Incarnation(7), log });
             let number = ViewNumber { round: 1, proposer: me };
-            replica.choose(Instant(2), number, &proposal).map(|told| told.view.members.len())
+            replica
+                .choose(Instant(2), number, &proposal, ReplicaSet::EMPTY)
+                .map(|told| told.view.members.len())
         };
         assert_eq!(chosen_with(5), Some(2), "the fence is that life's own");
         assert_eq!(chosen_with(6), None, "one promise is no majority");
@@ -142,11 +138,11 @@ mod tests {
         for replicas in (1..=MAX_REPLICAS).step_by(2) {
             let config = Config::new(ReplicaId(0), replicas).unwrap();
             let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-            let mut proposal = Proposal::new(replicas, 0, 0);
+            let mut proposal = Proposal::new(replicas, ReplicaSet::EMPTY, ReplicaSet::EMPTY);
             let promised = Promised { incarnation: Incarnation(7), log: replica.log_end() };
             proposal.promises.fill(Some(promised));
             let number = ViewNumber { round: 1, proposer: ReplicaId(0) };
-            let told = replica.choose(Instant(2), number, &proposal).unwrap();
+            let told = replica.choose(Instant(2), number, &proposal, ReplicaSet::EMPTY).unwrap();
             let members: Vec<_> =
                 told.view.members.iter().map(|member| member.id.index()).collect();
             assert_eq!(members, Vec::from_iter(0..replicas));

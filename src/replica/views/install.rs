@@ -4,7 +4,6 @@ use crate::entry::Record;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::ids::bit;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::status::{Install, Status};
 use crate::replica::view::Told;
@@ -101,9 +100,9 @@ impl Replica {
         }
         // Where the view's beginning was copied, a majority has it.
         if let Some(ready) = install.ready.as_mut().filter(|_| next == install.told.view.start) {
-            let first = *ready & bit(self.me.id) == 0;
-            *ready |= bit(self.me.id);
-            if (ready.count_ones() as usize) < self.quorum.size() {
+            let first = !ready.contains(self.me.id);
+            ready.insert(self.me.id);
+            if ready.len() < self.quorum.size() {
                 if first {
                     self.tell_ready();
                 }
@@ -125,7 +124,7 @@ impl Replica {
         let Status::Installing(Install { told, ready: Some(ready), .. }) = &self.status else {
             return;
         };
-        if ready & bit(self.me.id) != 0 {
+        if ready.contains(self.me.id) {
             let number = told.view.number;
             let log = Box::new(self.log_end());
             self.outbox.for_all(Chunk::Promise { number, log });
@@ -148,7 +147,7 @@ impl Replica {
             && log.last.next() == told.view.start
             && chosen.is_none_or(|view| view == log.last_view)
         {
-            *ready |= bit(from.id);
+            ready.insert(from.id);
             self.continue_install(now, effects);
         }
     }

@@ -9,8 +9,10 @@
 //! install       each member makes its log the chosen one                    -> FETCH
 //! transitions   the only code that changes a replica's `Status`
 //! promise_time  how long to wait for promises
+//! bugs          planted bugs, for tests
 //! ```
 
+mod bugs;
 mod choice;
 mod install;
 mod promise;

@@ -5,6 +5,7 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::status::Status;
+use crate::replica::view::View;
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
 use crate::wire::Chunk;
 
@@ -25,21 +26,12 @@ impl Replica {
         if !self.takes_part() || !told && !planted!(self, TrustOldCopy) {
             return;
         }
-        if planted!(self, GoOnAfterPromise)
-            && number >= self.promised
-            && self.status.view().is_some()
-        {
-            if number > self.promised {
-                self.raise_promise(now, number, effects);
-            } else if self.writes.all_durable() {
-                let log = Box::new(self.log_end());
-                self.outbox.for_one(number.proposer, Chunk::Promise { number, log });
-            }
-            return;
+        if planted!(self, GoOnAfterPromise) && number >= self.promised && self.status.is_member() {
+            return self.plant_promise_in_view(now, number, effects);
         }
         if number > self.promised {
             // One outside may not know of the view yet; the next heartbeats tell it.
-            if self.is_content(now, from) || self.is_useless(now, from.id) {
+            if self.declines(now, from) {
                 self.counters.prepares_declined += 1;
                 return;
             }
@@ -56,16 +48,13 @@ impl Replica {
         }
     }
 
-    /// Whether this replica is in a view that works, as far as it knows, and the other one is not in it.
-    fn is_content(&self, now: Instant, other: Member) -> bool {
-        let Some(view) = self.status.view() else {
-            return false;
-        };
-        let others = view.members.iter().map(|member| member.id);
-        let mut others = others.filter(|id| *id != self.me.id);
-        !view.contains(other.id, other.incarnation)
-            && self.connected(now).len() >= self.quorum.size()
-            && !others.any(|id| self.suspicion(id, now).is_some())
+    /// Whether a proposal is ignored. As with pre-vote in etcd, a replica outside must not end a view that works.
+    fn declines(&self, now: Instant, proposer: Member) -> bool {
+        let standing = self.judge(now);
+        let works = standing.connected.len() >= self.quorum.size() && standing.suspects.is_empty();
+        let is_outside = |view: &View| !view.contains(proposer.id, proposer.incarnation);
+        works && self.status.view().is_some_and(is_outside)
+            || standing.declined.contains(proposer.id)
     }
 
     /// Promises are durable before anything that follows from them.

@@ -1,6 +1,7 @@
 //! A view that this replica proposes, and the promises for it so far.
 
 use crate::replica::backoff::Backoff;
+use crate::replica::ids::ReplicaSet;
 use crate::types::{Incarnation, Instant};
 use crate::wire::LogEnd;
 
@@ -12,10 +13,10 @@ pub(super) const NEVER: Instant = Instant(u64::MAX);
 pub(crate) struct Proposal {
     /// The promises so far, by replica.
     pub(crate) promises: Vec<Option<Promised>>,
-    /// Who is not to be a member, whatever it promises: by bit.
-    pub(super) excluded: u16,
+    /// Who is not to be a member, whatever it promises.
+    pub(crate) excluded: ReplicaSet,
     /// Who may promise, and cannot do a member's part all the same: a view with it may come to nothing.
-    pub(crate) unable: u16,
+    pub(crate) unable: ReplicaSet,
     /// When PREPARE was sent first; `NEVER` before.
     pub(super) prepared: Instant,
     /// When a majority's promises are enough, though others may follow; `NEVER` before a majority promised, and when it has
@@ -36,7 +37,7 @@ pub(crate) struct Promised {
 
 impl Proposal {
     /// Of a view that nobody has promised yet.
-    pub(crate) fn new(replicas: usize, excluded: u16, unable: u16) -> Self {
+    pub(crate) fn new(replicas: usize, excluded: ReplicaSet, unable: ReplicaSet) -> Self {
         Self {
             promises: vec![None; replicas],
             excluded,

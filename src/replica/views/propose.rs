@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::proposal::{NEVER, Promised, Proposal};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::detector::suspicion::Suspicion;
+use crate::replica::detector::standing::Standing;
 use crate::replica::event::Effect;
-use crate::replica::ids::{bit, by_id};
+use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::status::{Change, Status};
 use crate::replica::view::{View, new_view_chunk};
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
@@ -28,10 +28,9 @@ impl Replica {
         }
         self.note_accusation(now);
         self.judge_last_proposal(now);
-        let (excluded, unable) = (self.excluded(now), self.unable(now));
+        let Standing { connected, excluded, unable, .. } = self.judge(now);
         tracing::debug!(replica = %self.me.id, view = %number, reason, "proposing a view");
         self.counters.views_proposed += 1;
-        let connected = self.connected_set(now);
         self.wish.proposed(now, connected, self.config.view_timeout, &mut self.jitter);
         let proposal = Proposal::new(self.config.replicas, excluded, unable);
         self.enter_changing(now, number, Some(proposal), effects);
@@ -40,64 +39,11 @@ impl Replica {
         }
     }
 
-    /// Who is not to be a member of the next view, whatever it promises: by bit.
-    fn excluded(&self, now: Instant) -> u16 {
-        let Some(view) = self.status.view() else {
-            return 0;
-        };
-        let mut excluded = 0;
-        for member in &view.members {
-            let suspicion = self.suspicion(member.id, now).filter(|_| member.id != self.me.id);
-            if suspicion.is_some_and(|suspicion| !self.is_over(member.id, suspicion)) {
-                excluded |= bit(member.id);
-            }
-        }
-        if let Some(larger) = self.larger_set(now) {
-            excluded |= view.set() & !larger;
-        }
-        // One that came to nothing lately and is not to join yet is not taken along when another does; but there may be no
-        // majority without it.
-        let outside = self.replicas();
-        let outside = outside.filter(|id| view.incarnation_of(*id).is_none());
-        let late = outside.filter(|id| self.refused(*id, now) > 0 && !self.is_welcome(*id, now));
-        let without = late.fold(excluded, |set, id| set | bit(id));
-        let left = self.connected(now).into_iter().filter(|id| {
-            without & bit(*id) == 0 && self.is_at_hand(*id, now) && !self.peers.is_leaving(*id)
-        });
-        if left.count() >= self.quorum.size() { without } else { excluded }
-    }
-
-    /// Whether what a member is suspected of is past once it promises another view. One that was started anew is welcome in its new
-    /// life; and so is one that promised a view which somebody else proposed, and which came to nothing.
-    fn is_over(&self, id: ReplicaId, suspicion: Suspicion) -> bool {
-        match suspicion {
-            Suspicion::Restarted => true,
-            Suspicion::Elsewhere => self.peers.promised_by(id).proposer != id,
-            _ => false,
-        }
-    }
-
-    /// Who can promise, and is not to be a member or could not do a member's part: by bit. One that is not heard is none of
-    /// them: once it promises it is back. Nor is one that is cut off from another: with this replica it may make a view.
-    fn unable(&self, now: Instant) -> u16 {
-        let is_unable = |id: &ReplicaId| match self.unreachable(*id, now) {
-            _ if *id == self.me.id => false,
-            Some(why) => why == Suspicion::Leaving,
-            None => self
-                .suspicion(*id, now)
-                .is_some_and(|why| why != Suspicion::CutOff && !self.is_over(*id, why)),
-        };
-        let ids = self.replicas().filter(is_unable);
-        ids.fold(!self.of_use(now) | self.kept_out(now), |set, id| set | bit(id))
-    }
-
     /// How long after PREPARE promises beyond a majority's are waited for, where the disk of the last of that took so long:
     /// longer for those who came too late before, since each time costs all; and until a disk that is no slower has synced,
     /// perhaps after a sync that was under way. Who promised bears more ([`Replica::is_under_way`]).
-    fn grace(&self, now: Instant, sync_took: Duration) -> Duration {
-        let connected = self.connected(now).into_iter();
-        let late = connected.map(|id| self.refused(id, now));
-        let doublings = late.max().unwrap_or(0).min(8);
+    fn grace(&self, failed_joins: u32, sync_took: Duration) -> Duration {
+        let doublings = failed_joins.min(8);
         let grace = self.config.promise_grace * (1 << doublings);
         let disks = if planted!(self, HastyProposer) { Duration::ZERO } else { sync_took * 2 };
         let most = self.config.ack_timeout - self.config.view_timeout;
@@ -135,16 +81,7 @@ impl Replica {
             // It is asked again.
             return;
         }
-        if planted!(self, SecondNewView)
-            && let Some(told) = self.status.told()
-            && told.view.number == number
-            && number.proposer == self.me.id
-            && told.view.incarnation_of(from.id).is_none()
-        {
-            let mut told = told.clone();
-            told.view.members.push(from);
-            told.view.members.sort_unstable_by_key(|member| member.id);
-            self.outbox.for_all(new_view_chunk(&told));
+        if planted!(self, SecondNewView) && self.plant_second_new_view(from, number) {
             return;
         }
         if matches!(&self.status, Status::Installing(install) if install.told.view.number == number)
@@ -179,15 +116,16 @@ impl Replica {
         }
         let ids = self.replicas();
         let promised = ids.filter(|id| proposal.promises[id.index()].is_some());
-        let promised = promised.fold(0, |set, id| set | bit(id));
-        let able = promised & !proposal.unable;
+        let promised: ReplicaSet = promised.collect();
+        let able = promised - proposal.unable;
+        let Standing { links, failed_joins, .. } = self.judge(now);
         let heard = self.peers.promised_since(from).unwrap_or(now).max(proposal.prepared);
         let sync_took = now.since(heard) + self.config.heartbeat_interval;
-        let (grace, longer) = (self.grace(now, sync_took), self.config.view_timeout * 3);
-        let grace = if self.best_set(now, promised) == 0 {
+        let (grace, longer) = (self.grace(failed_joins, sync_took), self.config.view_timeout * 3);
+        let grace = if links.best_set(promised).is_empty() {
             // Some of them do not hear each other: their view would not last.
             grace.max(longer)
-        } else if self.best_set(now, able) == 0 {
+        } else if links.best_set(able).is_empty() {
             longer
         } else {
             grace
@@ -242,17 +180,13 @@ impl Replica {
         if !change.is_durable() && !planted!(self, PrepareBeforeSync) || proposal.count() < needed {
             return;
         }
-        let connected = self.connected(now);
-        let awaited = |id: &ReplicaId| {
-            proposal.promises[id.index()].is_none()
-                && proposal.excluded & bit(*id) == 0
-                && !self.peers.is_leaving(*id)
-        };
+        let standing = self.judge(now);
+        let wanted = standing.connected - standing.leaving - proposal.excluded;
         let waits = !proposal.waited && !planted!(self, MinorityPromises);
-        if waits && connected.iter().any(awaited) {
+        if waits && wanted.iter().any(|id| proposal.promises[id.index()].is_none()) {
             return;
         }
-        let Some(told) = self.choose(now, change.number, proposal) else {
+        let Some(told) = self.choose(now, change.number, proposal, standing.fit) else {
             return;
         };
         let chunk = new_view_chunk(&told);

@@ -6,6 +6,7 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::catch_up::learner::{Fetch, Learner};
 use crate::replica::event::Effect;
+use crate::replica::ids::ReplicaSet;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::status::{Change, Install, Status};
 use crate::replica::view::Told;
@@ -64,7 +65,7 @@ impl Replica {
         let chosen = Boundaries::told(&told.boundaries);
         let last = Seq(told.view.start.0 - 1);
         let fetch = Fetch::new(chosen, last, told.source, now);
-        let ready = self.waits_for_majority(&told).then_some(0);
+        let ready = self.waits_for_majority(&told).then_some(ReplicaSet::EMPTY);
         self.promise_time.agreed(now.since(self.status_since));
         self.leave_ring(now, Status::Installing(Install { told, fetch, unlike, ready }), "told");
     }

@@ -6,9 +6,10 @@ use crate::replica::Replica;
 use crate::replica::backoff::Jitter;
 use crate::replica::catch_up::copying::Copying;
 use crate::replica::catch_up::learner::Fetch;
-use crate::replica::detector::suspicion::Suspicion;
+use crate::replica::detector::standing::Standing;
+use crate::replica::detector::verdict::Suspicion;
 use crate::replica::event::Effect;
-use crate::replica::ids::bit;
+use crate::replica::ids::ReplicaSet;
 use crate::replica::status::{Change, Status};
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
@@ -25,9 +26,9 @@ pub(crate) struct Wish {
     due: Option<Instant>,
     /// Own proposals since the last view whose beginning was delivered.
     in_vain: u32,
-    /// Before this time there is no further own proposal, unless more replicas are connected than these, by bit.
+    /// Before this time there is no further own proposal, unless more replicas are connected than these.
     not_before: Instant,
-    connected: u16,
+    connected: ReplicaSet,
     /// Whose log was chosen for the last own proposal, where nobody else had it, with the view's number and where it was to begin.
     chosen: Option<(ReplicaId, ViewNumber, Seq)>,
     /// No majority's promises came for an own proposal, for longer than disks that work may take: others are to propose.
@@ -49,7 +50,7 @@ impl Wish {
     pub(super) fn proposed(
         &mut self,
         now: Instant,
-        connected: u16,
+        connected: ReplicaSet,
         view_timeout: Duration,
         jitter: &mut Jitter,
     ) {
@@ -99,20 +100,13 @@ impl Replica {
         if !self.takes_part() || !self.has_asked_around(now) {
             return self.wish.forget();
         }
-        let Some(reason) = self.wanted_view(now) else {
+        let standing = self.judge(now);
+        let Some(reason) = self.wanted_view(now, &standing) else {
             self.wish.forget();
             return;
         };
-        let of_use = self.of_use(now);
-        let staying = self.connected(now).into_iter().filter(|id| of_use & bit(*id) != 0);
-        let staying = staying.filter(|id| *id == self.me.id || !self.peers.is_leaving(*id));
-        let majority = staying.count() >= self.quorum.size();
-        // Where no majority is fully connected every view would have a member that another suspects at once: no view is
-        // better than one after the other.
-        let lasting = self.best_set(now, of_use) != 0;
         let willing = !self.leaving && !self.own_disk.is_full() && !self.disk_hangs();
-        let able = willing && majority && lasting;
-        if !able {
+        if !willing || !standing.can_form_view {
             self.wish.due = None;
             return;
         }
@@ -123,10 +117,10 @@ impl Replica {
             return;
         }
         let since = *self.wish.since.get_or_insert(now);
-        let rank = self.rank(now);
+        let rank = self.rank(&standing);
         // Who is before this one is to have made itself heard.
         let mut due = since + self.config.proposal_delay.max(self.distance()) * rank;
-        if self.connected_set(now) & !self.wish.connected == 0 {
+        if self.wish.connected.includes(standing.connected) {
             due = due.max(self.wish.not_before);
         }
         if now < due {
@@ -136,11 +130,6 @@ impl Replica {
         self.propose(now, &reason, effects);
     }
 
-    /// Who is connected, by bit.
-    pub(in crate::replica) fn connected_set(&self, now: Instant) -> u16 {
-        self.connected(now).into_iter().fold(0, |set, id| set | bit(id))
-    }
-
     /// How long others are waited for at least: where they are far the settings, which are for replicas near each other, are
     /// too short.
     pub(in crate::replica) fn distance(&self) -> Duration {
@@ -148,8 +137,8 @@ impl Replica {
     }
 
     /// Why another view is wanted, if one is.
-    fn wanted_view(&mut self, now: Instant) -> Option<String> {
-        let works = self.peers.hears_member(now, self.config.silence, self.quorum.size());
+    fn wanted_view(&mut self, now: Instant, standing: &Standing) -> Option<String> {
+        let works = standing.hears_working_view;
         let lasts = now.since(self.status_since);
         if let Status::Changing(change) = &mut self.status
             && self.peers.hears_in(change.number, now, self.config.silence)
@@ -161,7 +150,7 @@ impl Replica {
             change.formed_at.is_some_and(|at| now.since(at) <= self.config.view_timeout)
         };
         let in_vain = matches!(&self.status, Status::Changing(change) if lasts > change.patience(&self.config)
-            && !is_told(change) && (works || !self.is_under_way(change, now)));
+            && !is_told(change) && (works || !self.is_under_way(change, now, standing)));
         if in_vain && works {
             // Those in a view that works do not heed who is not in it. They take in who has learnt what they delivered.
             self.enter_outside(now, "the proposed view failed, and another one works");
@@ -180,31 +169,28 @@ impl Replica {
         }
         match &self.status {
             Status::Member(ring) => {
-                let members = ring.told.view.members.iter().map(|member| member.id);
-                let others = members.filter(|id| *id != self.me.id);
-                let suspected = others.filter_map(|id| Some((id, self.suspicion(id, now)?))).next();
-                if let Some((id, suspicion)) = suspected {
+                if let Some(&(id, suspicion)) = standing.suspects.first() {
                     if suspicion == Suspicion::Withholds {
                         self.note_withheld(now, id);
                     }
                     return Some(format!("{id} is suspected: {suspicion}"));
                 }
-                let ids = self.replicas();
-                let mut joins = ids.filter(|id| self.may_join(*id, &ring.told.view, now));
-                if let Some(joins) = joins.next() {
+                if !self.may_grow(&ring.told.view, now) {
+                    return None;
+                }
+                if let Some(joins) = standing.joins {
                     return Some(format!("{joins} wants to join"));
                 }
-                let larger = self.larger_set(now)?;
-                let may_grow = self.may_grow(&ring.told.view, now);
-                (may_grow && lasts > self.config.view_timeout)
-                    .then(|| format!("{} replicas hear each other", larger.count_ones()))
+                let larger = standing.larger?;
+                (lasts > self.config.view_timeout)
+                    .then(|| format!("{} replicas hear each other", larger.len()))
             }
             Status::Changing(change) => in_vain.then(|| format!("view {} failed", change.number)),
             Status::Installing(install) => cannot_install
                 .then(|| format!("view {} cannot be installed", install.told.view.number)),
             Status::Outside(learner) => {
                 // At a start the others may be a moment late.
-                let all = self.connected(now).len() == self.config.replicas;
+                let all = standing.connected.len() == self.config.replicas;
                 if !all && lasts < self.config.view_timeout / 5 {
                     return None;
                 }
@@ -235,7 +221,7 @@ impl Replica {
 
     /// Whether others may be taken into a view. Each is to bring all forward before the next one; but where its beginning is
     /// not delivered for longer than it took to agree on it, one of them may be just who is lacking.
-    pub(in crate::replica) fn may_grow(&self, view: &View, now: Instant) -> bool {
+    pub(super) fn may_grow(&self, view: &View, now: Instant) -> bool {
         let patience = self.config.view_timeout + self.promise_time.of_all() * 3;
         self.log.delivered_through() >= view.start || now.since(self.status_since) > patience
     }
@@ -243,12 +229,11 @@ impl Replica {
     /// Whether a promised view needs but time. The proposer is there in the life in which it proposed, a majority says that it
     /// has promised, and it is being synced for no longer than a disk may take; or, for an own proposal, a majority has
     /// promised, and the rest may still follow.
-    pub(super) fn is_under_way(&self, change: &Change, now: Instant) -> bool {
+    pub(super) fn is_under_way(&self, change: &Change, now: Instant, standing: &Standing) -> bool {
         if let Some(own) = change.proposal.as_ref().filter(|own| own.count() >= self.quorum.size())
         {
             return own.is_in_grace();
         }
-        let connected = self.connected(now);
         let said = |id: ReplicaId| {
             self.peers.promised_by(id) == change.number
                 && self.peers.view_of(id) == ViewNumber::NONE
@@ -260,12 +245,11 @@ impl Replica {
         };
         let proposer = change.number.proposer;
         let proposes = proposer == self.me.id
-            || connected.contains(&proposer)
+            || (standing.connected - standing.leaving).contains(proposer)
                 && said(proposer)
-                && !self.peers.is_leaving(proposer)
                 && self.peers.incarnation_of(proposer) == change.proposer_life;
         proposes
-            && connected.iter().filter(|id| promised(id)).count() >= self.quorum.size()
+            && standing.connected.iter().filter(promised).count() >= self.quorum.size()
             && now.since(self.status_since) <= self.config.ack_timeout
     }
 
@@ -273,50 +257,20 @@ impl Replica {
     /// outside would begin it anew.
     fn others_agree(&self, now: Instant) -> bool {
         let patience = self.config.view_timeout * 2 + self.promise_time.last() * 2;
-        let among = (!self.withholding(now), self.quorum.size());
+        let among = (ReplicaSet::ANY - self.withholding(now), self.quorum.size());
         self.peers.hears_change(now, self.config.silence, now - patience, among)
     }
 
     /// How many replicas are to propose before this one: the members of the largest fully connected set that holds a
     /// majority have their order, others come behind. While there is a view only its members propose. Whoever proposed in
     /// vain lets all others go first: promises may not reach it.
-    fn rank(&self, now: Instant) -> u32 {
-        let present = self.status.view();
-        let best = self.best_set(now, present.map_or(u16::MAX, View::set));
-        let ids = self.replicas();
-        let proposes = |id: &ReplicaId| {
-            best & bit(*id) != 0
-                && (*id == self.me.id || !self.peers.is_leaving(*id))
-                && present.is_none_or(|view| view.incarnation_of(*id).is_some())
-        };
-        let order: Vec<ReplicaId> = ids.filter(proposes).collect();
-        let place = order.iter().position(|id| *id == self.me.id);
+    fn rank(&self, standing: &Standing) -> u32 {
+        let among = self.status.view().map_or(ReplicaSet::ANY, View::set);
+        let order = standing.links.best_set(among) - standing.leaving;
+        let place = order.iter().position(|id| id == self.me.id);
         let rank = place.unwrap_or_else(|| order.len() + self.me.id.index());
         let last = self.wish.in_vain > 0 || self.wish.unanswered;
         let behind = if last { order.len() } else { 0 };
         u32::try_from(rank + behind).expect("few replicas")
-    }
-
-    /// A fully connected set that is larger than the view and has this replica: without it, replicas that one member
-    /// does not hear could stay outside for good.
-    ///
-    /// Those in it that want no view with them come later, or never. They count all the same where the others are as many
-    /// as the view: one of them may have lost its disk, and need just those others as members to say what was on it.
-    pub(super) fn larger_set(&self, now: Instant) -> Option<u16> {
-        let view = self.status.view()?;
-        let best = self.best_set(now, u16::MAX);
-        let ids = || self.replicas();
-        let staying = |id: &ReplicaId| best & bit(*id) != 0 && !self.peers.is_leaving(*id);
-        let members = view.members.len();
-        let larger = best.count_ones() as usize > members && best & bit(self.me.id) != 0;
-        let enough = ids().filter(staying).count() >= members;
-        let outside = || ids().filter(staying).filter(|id| bit(*id) & !view.set() != 0);
-        let joins = outside().next().is_some() && outside().all(|id| self.is_welcome(id, now));
-        (larger && enough && joins).then_some(best)
-    }
-
-    /// The largest fully connected set out of `among` that holds a majority.
-    pub(in crate::replica) fn best_set(&self, now: Instant, among: u16) -> u16 {
-        self.peers.best_set(among, now, self.config.silence, self.quorum.size())
     }
 }
