@@ -27,6 +27,26 @@ pub(crate) fn beginning(bytes: &[u8], most: usize) -> String {
     shown.chars().take(most - 1).chain(['…']).collect()
 }
 
+/// JSON with the same value that a terminal can show. JSON itself escapes only the ASCII control characters, not those above
+/// them, nor marks that hide or reorder text.
+pub(crate) fn shown_json(json: String) -> String {
+    let is_plain = |char: char| char < '\x7f' || char.escape_debug().len() == 1;
+    if json.chars().all(is_plain) {
+        return json;
+    }
+    let mut shown = String::with_capacity(json.len());
+    for char in json.chars() {
+        if is_plain(char) {
+            shown.push(char);
+        } else {
+            for unit in char.encode_utf16(&mut [0; 2]) {
+                write!(shown, "\\u{unit:04x}").unwrap_or_default();
+            }
+        }
+    }
+    shown
+}
+
 /// A file without the byte order mark that some editors begin it with.
 pub(crate) fn without_bom(file: &[u8]) -> &[u8] {
     file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file)

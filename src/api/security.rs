@@ -72,3 +72,26 @@ impl Security {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_other_machines_can_reach_is_warned_of() {
+        let flags = |security: &Security| {
+            let warnings = security.report().warnings.join(" ");
+            ["--tls-cert", "--callers", "--cluster-key-file"].map(|flag| warnings.contains(flag))
+        };
+        let mut security = Security::default();
+        assert_eq!(flags(&security), [false; 3]);
+        security.ports_exposed = true;
+        assert_eq!(flags(&security), [true, true, false]);
+        security.ring_exposed = true;
+        assert_eq!(flags(&security), [true; 3]);
+        let callers = Some(Watched::fixed(Default::default()));
+        security.gate = Arc::new(Gate { callers, ..Gate::default() });
+        security.keys = Some(Watched::fixed(Vec::new()));
+        assert_eq!(flags(&security), [true, false, false]);
+    }
+}

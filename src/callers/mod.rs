@@ -12,10 +12,10 @@ mod screen;
 mod tests;
 mod token;
 
-pub(crate) use caller::Caller;
+pub(crate) use caller::{Caller, check_name};
 pub(crate) use file::parse;
 pub(crate) use needs::{Decision, needs};
 pub(crate) use rights::{Missing, Right};
 pub(crate) use roster::Roster;
 pub(crate) use screen::{Held, Screen};
-pub(crate) use token::{TokenHash, is_whole_token};
+pub(crate) use token::{TokenHash, is_whole_token, new_token};

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use super::caller::Caller;
-use super::token::new_token;
 use super::*;
 use crate::queue::work::{Content, Done, Work};
 use crate::queue::{Action, Command, Limits, Name, Operation, Queues, RequestName};

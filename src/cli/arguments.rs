@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 
+use super::credentials::CredentialArguments;
 use super::settings;
 use crate::client::{Client, ClientOptions, Endpoint};
 
@@ -42,12 +43,16 @@ pub(crate) struct ConnectionArguments {
         value_parser = positive_duration
     )]
     pub timeout: Duration,
+
+    #[command(flatten)]
+    pub credentials: CredentialArguments,
 }
 
 impl ConnectionArguments {
     /// A client of that cluster.
     pub(crate) fn client(&self) -> Client {
-        Client::new(self.endpoints.clone(), ClientOptions::default().timeout(self.timeout))
+        let options = ClientOptions::default().timeout(self.timeout);
+        Client::new(self.endpoints.clone(), options.credentials(self.credentials.get()))
     }
 }
 
@@ -63,6 +68,9 @@ pub(crate) struct ReplicaArguments {
         default_value = FIRST_ENDPOINT.as_str()
     )]
     pub endpoint: Endpoint,
+
+    #[command(flatten)]
+    pub credentials: CredentialArguments,
 }
 
 /// The first replica of those that other commands call.

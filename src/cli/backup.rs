@@ -1,26 +1,26 @@
 //! `ftqueue backup`: all queues of a running cluster, in a file.
 
 use std::fs;
-use std::io::{self, IsTerminal as _, Read, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use prost::Message as _;
 use serde_json::{Value, json};
-use tonic::{Request, Streaming};
 
 use super::arguments::{OutputArguments, ReplicaArguments, is_stream, positive_duration};
+use super::backup_check::{NotMade, check};
 use super::backup_stream::pass_on;
 use super::backup_summary::Summary;
 use super::exit::Exit;
 use super::signals::Signals;
 use super::whole_file::WholeFile;
-use crate::client::{Endpoint, Failure, FailureCause, code_name, connect};
-use crate::proto::ft_queue_admin_client::FtQueueAdminClient;
+use crate::client::{Answers, Failure, FailureCause, Link, code_name};
 use crate::proto::{BackupRequest, BackupResponse};
-use crate::storage::{self, BackupHeader, BackupReader};
+use crate::storage::BackupReader;
 
 /// The arguments of `backup`.
 #[derive(Args, Debug)]
@@ -65,22 +65,6 @@ pub(crate) struct BackupArguments {
 
     #[command(flatten)]
     output: OutputArguments,
-}
-
-/// Why there is no backup.
-pub(super) enum NotMade {
-    /// By a replica, or on the way to one.
-    Call(Failure),
-    /// By this side, for people.
-    Here(String),
-    /// What came, or what this side's disk made of it, is no backup: why, for people.
-    Damaged(String),
-}
-
-impl From<io::Error> for NotMade {
-    fn from(error: io::Error) -> Self {
-        Self::Here(error.to_string())
-    }
 }
 
 /// Runs the command.
@@ -129,7 +113,7 @@ async fn back_up(arguments: &BackupArguments) -> Result<Summary, NotMade> {
             let why = "a backup is not text for a terminal: name a file, or send it to a pipe";
             return Err(NotMade::Here(why.to_owned()));
         }
-        let pieces = call(&replica.endpoint, *timeout).await.map_err(NotMade::Call)?;
+        let pieces = call(replica, *timeout).await.map_err(NotMade::Call)?;
         let out = io::stdout().as_fd().try_clone_to_owned()?.into();
         let progress = progress();
         let passed = pass_on(pieces, out, &progress).await;
@@ -139,7 +123,7 @@ async fn back_up(arguments: &BackupArguments) -> Result<Summary, NotMade> {
     must_be_free(file, *force)?;
     // Before a replica is troubled.
     let mut unfinished = WholeFile::create(file)?;
-    let pieces = call(&replica.endpoint, *timeout).await.map_err(NotMade::Call)?;
+    let pieces = call(replica, *timeout).await.map_err(NotMade::Call)?;
     let progress = progress();
     let taken = take(pieces, &mut unfinished, &progress).await;
     progress.finish_and_clear();
@@ -168,51 +152,26 @@ fn must_be_free(file: &Path, replace: bool) -> Result<(), NotMade> {
 }
 
 /// Asks for a backup, whose pieces come once the replica has begun.
-async fn call(
-    endpoint: &Endpoint,
-    patience: Duration,
-) -> Result<Streaming<BackupResponse>, Failure> {
+async fn call(replica: &ReplicaArguments, patience: Duration) -> Result<Answers, Failure> {
     let asking = async {
-        let channel = connect(endpoint, patience).await?;
-        let mut request = Request::new(BackupRequest {});
-        request.set_timeout(patience);
-        let answer = FtQueueAdminClient::new(channel).backup(request).await;
-        answer.map(tonic::Response::into_inner).map_err(|status| Failure::from_status(&status))
+        let link = Link::connect(&replica.endpoint, &replica.credentials.get(), patience).await?;
+        let request = BackupRequest {}.encode_to_vec();
+        link.stream("/ftqueue.v1.FTQueueAdmin/Backup", request, patience).await
     };
     tokio::time::timeout(patience, asking).await.unwrap_or_else(|_| Err(Failure::no_answer()))
 }
 
 /// Writes the pieces as they come.
 async fn take(
-    mut pieces: Streaming<BackupResponse>,
+    mut pieces: Answers,
     file: &mut WholeFile,
     progress: &ProgressBar,
 ) -> Result<(), NotMade> {
-    let failed = |status| NotMade::Call(Failure::from_status(&status));
-    while let Some(BackupResponse { piece }) = pieces.message().await.map_err(failed)? {
+    while let Some(BackupResponse { piece }) = pieces.next().await.map_err(NotMade::Call)? {
         file.write_all(&piece)?;
         progress.inc(piece.len() as u64);
     }
     Ok(())
-}
-
-/// Reads what was written from beginning to end, and says what it is.
-pub(super) fn check<R: Read>(
-    written: Result<(BackupReader<R>, BackupHeader), storage::Error>,
-    file: &Path,
-) -> Result<Summary, NotMade> {
-    let read = || {
-        let (mut backup, header) = written?;
-        while backup.part()?.is_some() {}
-        Ok(Summary { file: file.to_owned(), header, bytes: backup.bytes(), check: backup.check() })
-    };
-    read().map_err(|error: storage::Error| {
-        let why = format!("what came is no backup: {error}");
-        match error {
-            storage::Error::Damaged { .. } => NotMade::Damaged(why),
-            _ => NotMade::Here(why),
-        }
-    })
 }
 
 /// Shows on a terminal that something is going on; how much is to come is not known.
@@ -269,6 +228,7 @@ fn object(not_made: &NotMade) -> Value {
 #[cfg(test)]
 mod tests {
     use std::fs::File;
+    use std::io::Read as _;
     use std::io::{Seek as _, SeekFrom};
     use std::os::fd::OwnedFd;
 
@@ -276,11 +236,13 @@ mod tests {
     use tokio::task::JoinHandle;
     use tokio_stream::wrappers::TcpListenerStream;
     use tonic::transport::{Error, Server};
-    use tonic::{Response, Status};
+    use tonic::{Request, Response, Status};
 
     use super::*;
+    use crate::client::Endpoint;
     use crate::proto::ft_queue_admin_server::{FtQueueAdmin, FtQueueAdminServer};
     use crate::proto::{StatusRequest, StatusResponse};
+    use crate::storage::BackupHeader;
     use crate::storage::BackupWriter;
     use crate::types::ReplicaId;
 
@@ -327,7 +289,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let arguments = BackupArguments {
             file: directory.path().join("backup"),
-            replica: ReplicaArguments { endpoint },
+            replica: ReplicaArguments { endpoint, credentials: Default::default() },
             timeout: Duration::from_secs(30),
             force: false,
             output: OutputArguments { json: true },
@@ -341,7 +303,12 @@ mod tests {
     /// What comes of a backup of these pieces that is written to `out`.
     async fn pass_on_from(sent: Vec<Piece>, out: File) -> Result<Summary, NotMade> {
         let (endpoint, served) = replica_with(sent).await;
-        let pieces = call(&endpoint, Duration::from_secs(30)).await.map_err(NotMade::Call)?;
+        let pieces = call(
+            &ReplicaArguments { endpoint: endpoint, credentials: Default::default() },
+            Duration::from_secs(30),
+        )
+        .await
+        .map_err(NotMade::Call)?;
         let passed = pass_on(pieces, out, &ProgressBar::hidden()).await;
         served.abort();
         passed

@@ -7,11 +7,10 @@ use std::thread;
 
 use indicatif::ProgressBar;
 use tokio::sync::{mpsc, oneshot};
-use tonic::Streaming;
 
-use super::backup::{NotMade, check};
+use super::backup_check::{NotMade, check};
 use super::backup_summary::Summary;
-use crate::client::Failure;
+use crate::client::Answers;
 use crate::proto::BackupResponse;
 use crate::storage::BackupReader;
 
@@ -23,7 +22,7 @@ const WAITING: usize = 2;
 /// # Errors
 /// When the replica breaks off, the output fails, or what was written is no backup.
 pub(super) async fn pass_on(
-    mut pieces: Streaming<BackupResponse>,
+    mut pieces: Answers,
     out: File,
     progress: &ProgressBar,
 ) -> Result<Summary, NotMade> {
@@ -31,8 +30,7 @@ pub(super) async fn pass_on(
     let (tell, passed) = oneshot::channel();
     // Whoever reads the output may stall. A thread of its own lets signals end the command nevertheless.
     thread::Builder::new().spawn(move || tell.send(pass(Passing::new(received, out))))?;
-    let failed = |status| NotMade::Call(Failure::from_status(&status));
-    while let Some(BackupResponse { piece }) = pieces.message().await.map_err(failed)? {
+    while let Some(BackupResponse { piece }) = pieces.next().await.map_err(NotMade::Call)? {
         progress.inc(piece.len() as u64);
         if send.send(piece).await.is_err() {
             // The thread says why it wants no more.

@@ -4,21 +4,20 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use clap::Args;
-use tonic::Request;
+use prost::Message as _;
 use tonic_health::ServingStatus;
-use tonic_health::pb::HealthCheckRequest;
-use tonic_health::pb::health_client::HealthClient;
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
 use super::arguments::{ReplicaArguments, positive_duration};
 use super::exit::Exit;
-use crate::client::{Endpoint, connect};
+use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link, decode};
 
 /// The arguments of `health`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Prints SERVING and exits with 0 if the replica can answer calls. Otherwise it exits with 1, and `ftqueue status` says why. Do \
 not restart a replica for that reason: it may be catching up. The command uses the standard gRPC health service \
-(grpc.health.v1), as any other health checker can.
+(grpc.health.v1), as any other health checker can. It needs neither TLS nor a token, also in a secured cluster.
 
 Examples:
   ftqueue health --endpoint 127.0.0.1:7002
@@ -45,7 +44,9 @@ pub(crate) struct HealthArguments {
 pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
     let HealthArguments { replica, timeout } = arguments;
     let endpoint = &replica.endpoint;
-    match serving(endpoint, timeout).await {
+    // No token is needed, so none is put at risk.
+    let credentials = Credentials { token: None, ..replica.credentials.get() };
+    match serving_with(endpoint, &credentials, timeout).await {
         Ok(()) => {
             writeln!(io::stdout(), "SERVING")?;
             Ok(Exit::Ok)
@@ -63,19 +64,31 @@ pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
 /// # Errors
 /// Why it does not, for people.
 pub(crate) async fn serving(endpoint: &Endpoint, patience: Duration) -> Result<(), String> {
-    match tokio::time::timeout(patience, status(endpoint, patience)).await {
+    serving_with(endpoint, &Credentials::default(), patience).await
+}
+
+async fn serving_with(
+    endpoint: &Endpoint,
+    credentials: &Credentials,
+    patience: Duration,
+) -> Result<(), String> {
+    match tokio::time::timeout(patience, status(endpoint, credentials, patience)).await {
         Ok(Ok(status)) if status == ServingStatus::Serving as i32 => Ok(()),
         Ok(Ok(_)) => Err("it says NOT_SERVING; `ftqueue status` says why".to_owned()),
-        Ok(Err(why)) => Err(why),
-        Err(_) => Err("no answer in time".to_owned()),
+        Ok(Err(failure)) if failure.cause != FailureCause::NoAnswer => Err(failure.message),
+        Ok(Err(_)) | Err(_) => Err("no answer in time".to_owned()),
     }
 }
 
-async fn status(endpoint: &Endpoint, patience: Duration) -> Result<i32, String> {
-    let channel = connect(endpoint, patience).await.map_err(|failure| failure.message)?;
-    let request = Request::new(HealthCheckRequest { service: String::new() });
-    let response = HealthClient::new(channel).check(request).await;
-    response.map(|answer| answer.into_inner().status).map_err(|status| status.message().to_owned())
+async fn status(
+    endpoint: &Endpoint,
+    credentials: &Credentials,
+    patience: Duration,
+) -> Result<i32, Failure> {
+    let link = Link::connect(endpoint, credentials, patience).await?;
+    let request = HealthCheckRequest::default().encode_to_vec();
+    let answer = link.unary("/grpc.health.v1.Health/Check", request, patience).await?;
+    decode(answer).map(|HealthCheckResponse { status }| status)
 }
 
 #[cfg(test)]

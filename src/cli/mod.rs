@@ -2,12 +2,14 @@
 
 mod arguments;
 mod backup;
+mod backup_check;
 mod backup_stream;
 mod backup_summary;
 mod bench;
 mod call;
 mod check_history;
 mod cluster;
+mod credentials;
 mod echo_server;
 mod exit;
 mod health;
@@ -21,6 +23,7 @@ mod recover;
 mod restore;
 mod screen;
 mod secret;
+mod secure;
 mod serve;
 mod serve_security;
 mod settings;
@@ -34,6 +37,7 @@ mod whole_file;
 
 use std::future::Future;
 use std::io::{self, Write as _};
+use std::pin::Pin;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
@@ -110,6 +114,15 @@ enum Command {
     /// Bring back a replica whose disk is lost, with what can still be read
     Recover(recover::RecoverArguments),
 
+    /// Write the certificates, keys and first token of a secured cluster
+    Certs(secure::certs::CertsArguments),
+
+    /// Make a token for a caller
+    Token(secure::token::TokenArguments),
+
+    /// Check a callers file, and show who may do what
+    Callers(secure::callers::CallersArguments),
+
     /// Put load on a cluster and measure it
     Bench(bench::BenchArguments),
 
@@ -149,19 +162,22 @@ pub fn run() -> ExitCode {
     }
     let result = match command {
         Command::Serve(arguments) => Ok(serve::run(arguments, &unknown)),
-        Command::Cluster(arguments) => block_on(cluster::run(arguments)),
-        Command::Queues(command) => block_on(queues::run(command)),
-        Command::Call(call) => block_on(call::run(call)),
-        Command::Shell(arguments) => block_on(shell::run(arguments)),
-        Command::Health(arguments) => block_on(health::run(arguments)),
-        Command::Status(arguments) => block_on(status::run(arguments)),
+        Command::Cluster(arguments) => block_on(Box::pin(cluster::run(arguments))),
+        Command::Queues(command) => block_on(Box::pin(queues::run(command))),
+        Command::Call(call) => block_on(Box::pin(call::run(call))),
+        Command::Shell(arguments) => block_on(Box::pin(shell::run(arguments))),
+        Command::Health(arguments) => block_on(Box::pin(health::run(arguments))),
+        Command::Status(arguments) => block_on(Box::pin(status::run(arguments))),
         Command::Inspect(arguments) => inspect::run(&arguments),
-        Command::Backup(arguments) => block_on(backup::run(arguments)),
+        Command::Backup(arguments) => block_on(Box::pin(backup::run(arguments))),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
-        Command::Bench(arguments) => block_on(bench::run(arguments)),
+        Command::Certs(arguments) => secure::certs::run(&arguments),
+        Command::Token(arguments) => secure::token::run(&arguments),
+        Command::Callers(arguments) => secure::callers::run(&arguments),
+        Command::Bench(arguments) => block_on(Box::pin(bench::run(arguments))),
         Command::CheckHistory(arguments) => check_history::run(&arguments),
-        Command::EchoServer(arguments) => block_on(echo_server::run(arguments)),
+        Command::EchoServer(arguments) => block_on(Box::pin(echo_server::run(arguments))),
     };
     match result {
         Ok(exit) => exit.into(),
@@ -174,8 +190,9 @@ pub fn run() -> ExitCode {
     }
 }
 
-/// Runs a command's future on this thread: a client has nothing to do on a second one.
-fn block_on(command: impl Future<Output = io::Result<Exit>>) -> io::Result<Exit> {
+/// Runs a command's future on this thread: a client has nothing to do on a second one. It is boxed, so that
+/// the runtime is compiled once.
+fn block_on(command: Pin<Box<dyn Future<Output = io::Result<Exit>>>>) -> io::Result<Exit> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let result = runtime.block_on(command);
     // Else a name that is still being resolved, which nothing can stop, would hold up the end.

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::text::shown;
+
 /// A program as a person here would type it; quoted for a shell if it must be.
 pub(crate) fn typed(program: &Path) -> String {
     let path = std::env::var_os("PATH").unwrap_or_default();
@@ -34,9 +36,24 @@ pub(crate) fn quoted(word: &str) -> String {
     }
 }
 
+/// The same for a word that a terminal may not show as it is. Such a word is written as `$'\x1b'`, which bash and zsh read.
+pub(crate) fn quoted_visibly(word: &str) -> String {
+    if shown(word) == word.replace('\\', r"\\") {
+        quoted(word)
+    } else {
+        format!("$'{}'", word.as_bytes().escape_ascii())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_word_with_control_characters_is_spelt_out() {
+        assert_eq!(quoted_visibly(r"für \ x"), r"'für \ x'");
+        assert_eq!(quoted_visibly("a'\x1b\u{202e}"), r"$'a\'\x1b\xe2\x80\xae'");
+    }
 
     #[test]
     fn a_program_is_typed_as_a_person_would() {

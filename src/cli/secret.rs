@@ -1,6 +1,9 @@
 //! The secret that the replicas of a cluster share.
 
+use std::io;
+
 use ring::hmac;
+use ring::rand::{SecureRandom as _, SystemRandom};
 
 use crate::text::{hex, unhex};
 use crate::wire::{ClusterId, ClusterKey};
@@ -54,6 +57,25 @@ impl Secrets {
         };
         [self.0].into_iter().chain(self.1).map(fingerprint).collect()
     }
+}
+
+/// A new secret, as 64 hexadecimal digits.
+///
+/// # Errors
+/// As [`random`].
+pub(super) fn new_key() -> io::Result<String> {
+    Ok(hex(&random::<BYTES>()?))
+}
+
+/// Bytes that nobody can guess.
+///
+/// # Errors
+/// If the operating system gives none.
+pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    let filled = SystemRandom::new().fill(&mut bytes);
+    filled.map_err(|_| io::Error::other("the operating system gives no random bytes"))?;
+    Ok(bytes)
 }
 
 #[cfg(test)]

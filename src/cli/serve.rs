@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
@@ -16,6 +15,7 @@ use tracing::{debug, info, warn};
 use super::exit::Exit;
 use super::logs;
 use super::members::Members;
+use super::secret;
 use super::serve_security::{Keys, SecurityArguments};
 use super::signals::Signals;
 use super::stdin;
@@ -510,11 +510,7 @@ pub(super) fn unix_milliseconds() -> u64 {
 }
 
 fn seed() -> Result<u64, Failure> {
-    let mut bytes = [0; 8];
-    SystemRandom::new()
-        .fill(&mut bytes)
-        .map_err(|_| Failure::Start("the system gives no random numbers".to_owned()))?;
-    Ok(u64::from_le_bytes(bytes))
+    secret::random().map(u64::from_le_bytes).map_err(|error| Failure::Start(error.to_string()))
 }
 
 impl From<runtime::Failure> for Failure {

@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-use super::secret;
+use super::{credentials, secret};
 
 /// How the names of all settings begin.
 const PREFIX: &str = "FTQUEUE_";
@@ -22,7 +22,7 @@ pub(super) fn unknown_variables(
 ) -> Vec<String> {
     let flags = program.get_subcommands().flat_map(Command::get_arguments);
     let mut settings: Vec<_> = flags.filter_map(|flag| flag.get_env()?.to_str()).collect();
-    settings.push(secret::VARIABLE);
+    settings.extend([secret::VARIABLE, credentials::TOKEN]);
     let is_known = |name: &str| {
         settings.contains(&name)
             || OF_OTHERS.contains(&name)

@@ -3,12 +3,10 @@
 use std::future::Future;
 use std::time::Duration;
 
-use tonic::transport::Uri;
-
-use super::failure::changes_state;
 use super::link::Link;
-use super::{Answered, Connection, Failure};
-use crate::queue::{Action, Answer, RequestName};
+use super::{Answered, Failure};
+use crate::proto;
+use crate::queue::RequestName;
 
 /// A request to a cluster.
 pub(crate) trait Ask: Send + Sync {
@@ -32,26 +30,12 @@ pub(crate) trait Ask: Send + Sync {
     fn send(
         &self,
         link: Link,
-        origin: Uri,
         name: Option<&RequestName>,
         patience: Duration,
     ) -> impl Future<Output = Result<Answered<Self::Answer>, Failure>> + Send;
 }
 
-impl Ask for Action {
-    type Answer = Answer;
-
-    fn is_named(&self) -> bool {
-        changes_state(*self)
-    }
-
-    async fn send(
-        &self,
-        link: Link,
-        origin: Uri,
-        name: Option<&RequestName>,
-        patience: Duration,
-    ) -> Result<Answered, Failure> {
-        Connection::on(link, origin).call(*self, name, patience).await
-    }
+/// A request's name as messages have it.
+pub(super) fn on_the_wire(name: &RequestName) -> proto::RequestName {
+    proto::RequestName { client: name.client.to_string(), number: name.number }
 }

@@ -6,8 +6,6 @@ use std::pin::Pin;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use tonic::transport::Uri;
-
 use super::link::Link;
 use super::{Answered, Ask, Called, Failure};
 use crate::queue::RequestName;
@@ -23,7 +21,6 @@ pub(super) trait AnyAsking: Send + Sync {
     fn send<'a>(
         &'a self,
         link: Link,
-        origin: Uri,
         name: Option<&'a RequestName>,
         patience: Duration,
     ) -> Pin<Box<dyn Future<Output = Ended> + Send + 'a>>;
@@ -68,12 +65,11 @@ impl<A: Ask> AnyAsking for Asking<A> {
     fn send<'a>(
         &'a self,
         link: Link,
-        origin: Uri,
         name: Option<&'a RequestName>,
         patience: Duration,
     ) -> Pin<Box<dyn Future<Output = Ended> + Send + 'a>> {
         Box::pin(async move {
-            let answered = self.ask.send(link, origin, name, patience).await?;
+            let answered = self.ask.send(link, name, patience).await?;
             let Answered { answer, sequence, duplicate } = answered;
             *self.answer.lock().unwrap_or_else(PoisonError::into_inner) = Some(answer);
             Ok(Answered { answer: (), sequence, duplicate })

@@ -5,27 +5,37 @@ use std::fmt;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::str::FromStr;
 
-use tonic::transport::Uri;
+use hyper::Uri;
 
 /// A replica's gRPC address, `HOST:PORT`: made of text by [`str::parse`], or of a socket's address.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Endpoint {
     host_and_port: String,
+    /// The host that this is one address of.
+    resolved_from: Option<Box<str>>,
 }
 
 impl Endpoint {
     /// The address as a URI, which has no place for the scope of an IPv6 address: `%2` in `[fe80::1%2]:7001`.
-    pub(crate) fn uri(&self) -> String {
+    pub(super) fn origin(&self, scheme: &str) -> Uri {
         let (before, scope_and_port) = self.host_and_port.split_once('%').unwrap_or_default();
-        match scope_and_port.split_once(']') {
-            Some((_, port)) => format!("http://{before}]{port}"),
-            None => format!("http://{}", self.host_and_port),
-        }
+        let uri = match scope_and_port.split_once(']') {
+            Some((_, port)) => format!("{scheme}://{before}]{port}"),
+            None => format!("{scheme}://{}", self.host_and_port),
+        };
+        uri.parse().expect("an endpoint is HOST:PORT")
     }
 
-    /// The same, parsed.
-    pub(super) fn origin(&self) -> Uri {
-        self.uri().parse().expect("an endpoint is HOST:PORT")
+    /// The host as a certificate names it: without port, brackets and scope.
+    pub(super) fn host(&self) -> &str {
+        let (host, _port) = self.host_and_port.rsplit_once(':').unwrap_or_default();
+        let host = host.trim_start_matches('[').split(['%', ']']).next().unwrap_or_default();
+        self.resolved_from.as_deref().unwrap_or(host)
+    }
+
+    /// One of its addresses. The certificate there must still name this endpoint's host.
+    pub(crate) fn at(&self, address: SocketAddr) -> Self {
+        Self { host_and_port: address.to_string(), resolved_from: Some(self.host().into()) }
     }
 
     /// `HOST:PORT`.
@@ -63,13 +73,13 @@ impl FromStr for Endpoint {
         {
             return Err(expected());
         }
-        Ok(Self { host_and_port: text.to_owned() })
+        Ok(Self { host_and_port: text.to_owned(), resolved_from: None })
     }
 }
 
 impl From<SocketAddr> for Endpoint {
     fn from(address: SocketAddr) -> Self {
-        Self { host_and_port: address.to_string() }
+        Self { host_and_port: address.to_string(), resolved_from: None }
     }
 }
 
@@ -96,14 +106,13 @@ mod tests {
         for text in ["127.0.0.1:7001", "localhost:1", "replica-0.example:65535", "[::1]:7001"] {
             assert_eq!(text.parse::<Endpoint>().unwrap().to_string(), text);
         }
-        assert_eq!("a:1".parse::<Endpoint>().unwrap().uri(), "http://a:1");
+        let named: Endpoint = "a:1".parse().unwrap();
+        assert_eq!(named.origin("http"), "http://a:1");
+        assert_eq!(named.at(([127, 0, 0, 1], 1).into()).host(), "a");
         let scoped = SocketAddrV6::new("fe80::1".parse().unwrap(), 7001, 0, 2);
         let scoped = Endpoint::from(SocketAddr::from(scoped));
-        assert_eq!(
-            (scoped.as_str(), scoped.uri().as_str()),
-            ("[fe80::1%2]:7001", "http://[fe80::1]:7001")
-        );
-        assert_eq!(scoped.origin().port_u16(), Some(7001));
+        assert_eq!((scoped.as_str(), scoped.host()), ("[fe80::1%2]:7001", "fe80::1"));
+        assert_eq!(scoped.origin("https"), "https://[fe80::1]:7001");
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 
 use super::{Endpoint, Failure, Location, Outcome, code_name};
 use crate::queue::RequestName;
+use crate::text::shown;
 
 /// A call that failed: all its tries did, or one of them in a way that no other try would change.
 ///
@@ -98,7 +99,7 @@ impl fmt::Display for CallError {
             (Outcome::NotExecuted, _) => f.write_str("not executed)"),
             (Outcome::Unknown, None) => f.write_str("outcome unknown)"),
             (Outcome::Unknown, Some(RequestName { client, number })) => {
-                write!(f, "outcome unknown, request {number} of {client})")
+                write!(f, "outcome unknown, request {number} of {})", shown(&**client))
             }
         }
     }

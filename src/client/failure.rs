@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use tonic::{Code, ConnectError, Status, TimeoutExpired};
+use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
 use crate::queue::Action;
@@ -74,6 +74,11 @@ impl Failure {
         Self::of_this_side(FailureCause::NotConnected, Code::Unavailable, "NOT_CONNECTED", message)
     }
 
+    /// The time was up before there was a connection.
+    pub(super) fn not_connected_in_time() -> Self {
+        Self::not_connected("no connection in time".to_owned())
+    }
+
     /// The time was up before the call could be sent.
     pub(crate) fn not_sent() -> Self {
         let message = "the timeout passed before the call could be sent".to_owned();
@@ -110,10 +115,7 @@ impl Failure {
     pub(crate) fn from_status(status: &Status) -> Self {
         // Only what this side makes up has a source; what the replica sent has none.
         match status.source() {
-            Some(_) if is_caused_by::<ConnectError>(status) || was_not_processed(status) => {
-                Self::not_connected(deepest(status))
-            }
-            Some(_) if is_caused_by::<TimeoutExpired>(status) => Self::no_answer(),
+            Some(_) if was_not_processed(status) => Self::not_connected(deepest(status)),
             Some(_) => Self::of_this_side(
                 FailureCause::ConnectionLost,
                 Code::Unavailable,
@@ -221,10 +223,6 @@ fn was_not_processed(status: &Status) -> bool {
     chain(status).any(|error| {
         error.downcast_ref().is_some_and(waited) || error.downcast_ref().is_some_and(refused)
     })
-}
-
-fn is_caused_by<E: Error + 'static>(status: &Status) -> bool {
-    chain(status).any(|error| error.is::<E>())
 }
 
 /// The message at the end of the chain of sources: what the operating system said, without its number.

@@ -10,7 +10,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::failure::deepest;
 use super::replica::Replica;
-use super::{Endpoint, Failure, Location};
+use super::{Credentials, Endpoint, Failure, Location};
 
 /// Gives the addresses of an endpoint's name; may block.
 pub(super) type Resolve = Arc<dyn Fn(&Endpoint) -> io::Result<Vec<SocketAddr>> + Send + Sync>;
@@ -26,6 +26,7 @@ pub(super) struct Host {
     /// The only replica, where the endpoint is an address and not a name.
     fixed: Option<Arc<Replica>>,
     resolve: Resolve,
+    credentials: Credentials,
     known: Mutex<Known>,
     /// How many lookups succeeded.
     lookups: AtomicU64,
@@ -39,11 +40,13 @@ struct Known {
 }
 
 impl Host {
-    pub(super) fn new(endpoint: Endpoint, resolve: Resolve) -> Self {
+    pub(super) fn new(endpoint: Endpoint, resolve: Resolve, credentials: Credentials) -> Self {
         let address = endpoint.as_str().parse().ok();
-        let fixed = address.map(|address| Arc::new(Replica::new(endpoint.clone().into(), address)));
+        let fixed = address.map(|address| {
+            Arc::new(Replica::new(endpoint.clone().into(), address, credentials.clone()))
+        });
         let known = Mutex::new(Known { replicas: Vec::new(), running: None });
-        Self { endpoint, fixed, resolve, known, lookups: AtomicU64::new(0) }
+        Self { endpoint, fixed, resolve, credentials, known, lookups: AtomicU64::new(0) }
     }
 
     pub(super) fn endpoint(&self) -> &Endpoint {
@@ -102,7 +105,9 @@ impl Host {
             };
             let same = |one: &&Arc<Replica>| one.is_at(&location, address);
             let known = before.iter().find(same).cloned();
-            known.unwrap_or_else(|| Arc::new(Replica::new(location, address)))
+            known.unwrap_or_else(|| {
+                Arc::new(Replica::new(location, address, self.credentials.clone()))
+            })
         };
         addresses.into_iter().map(replica).collect()
     }

@@ -1,54 +1,211 @@
-//! One HTTP/2 connection to one socket address.
+//! One HTTP/2 connection to one socket address, with or without TLS.
 //!
 //! A tonic `Channel` would connect again by itself when the connection was lost: to the same address, which may be
 //! another machine's by then.
 
 use std::error::Error;
-use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
+use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
-use hyper::http::{Request, Response};
+use hyper::header::AUTHORIZATION;
+use hyper::http::uri::PathAndQuery;
+use hyper::http::{Request, Response, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use tokio::net::TcpStream;
+use prost::Message;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::timeout;
+use tonic::Streaming;
 use tonic::body::Body;
+use tonic::client::Grpc;
 use tower::Service;
 
-use super::connection::SIGN_OF_LIFE;
+use super::codec::Encoded;
+use super::credentials::{Contents, Credentials};
+use super::endpoint::Endpoint;
+use super::failure::{Failure, deepest};
+use crate::tls::Stream;
+
+/// How long a connection on which calls wait may be silent before its other end is asked for a sign, and how long that
+/// sign may take. One whose other end vanished without a word would else hang for as long as TCP resends: minutes.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
+
+/// A future behind a pointer: its code is compiled once, and not into each of its callers.
+type Boxed<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 'a>>;
 
 /// A connection. Clones share it; it is closed when the last one is dropped.
 #[derive(Clone)]
 pub(crate) struct Link {
     requests: http2::SendRequest<Body>,
+    opened: Arc<Opened>,
+}
+
+/// What a connection was opened with.
+struct Opened {
+    /// What calls name as their authority: the endpoint, whichever of its addresses this is.
+    origin: Uri,
+    credentials: Contents,
 }
 
 impl Link {
-    /// Connects.
+    /// Connects to the first address of an endpoint that accepts, within `patience`.
     ///
     /// # Errors
-    /// When nobody listens there, or not to HTTP/2.
-    pub(super) async fn open(address: SocketAddr) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        let stream = TcpStream::connect(address).await?;
-        // Calls are small and wait for nothing, so no packet is held back.
-        stream.set_nodelay(true)?;
-        let (requests, connection) = http2::Builder::new(TokioExecutor::new())
-            .timer(TokioTimer::new())
-            .keep_alive_interval(SIGN_OF_LIFE)
-            .keep_alive_timeout(SIGN_OF_LIFE)
-            .handshake(TokioIo::new(stream))
-            .await?;
-        // Why it ends is told to the calls on it.
-        drop(tokio::spawn(connection));
-        Ok(Self { requests })
+    /// A failure whose cause is `NotConnected`.
+    pub(crate) fn connect<'a>(
+        endpoint: &'a Endpoint,
+        credentials: &'a Credentials,
+        patience: Duration,
+    ) -> Boxed<'a, Self> {
+        let connecting = async move {
+            let found = lookup_host(endpoint.as_str()).await.map_err(|error| failed(&error))?;
+            let addresses: Vec<_> = found.collect();
+            // An address that is silent costs only its share.
+            let share = patience / u32::try_from(addresses.len().max(1)).unwrap_or(u32::MAX);
+            let mut failure = Failure::not_connected_in_time();
+            for address in addresses {
+                match timeout(share, TcpStream::connect(address)).await {
+                    Ok(Ok(stream)) => return Self::over(stream, endpoint, credentials).await,
+                    Ok(Err(error)) => failure = failed(&error),
+                    Err(_) => {}
+                }
+            }
+            Err(failure)
+        };
+        Box::pin(async move {
+            timeout(patience, connecting).await.map_err(|_| Failure::not_connected_in_time())?
+        })
+    }
+
+    /// Connects to one address of an endpoint.
+    ///
+    /// # Errors
+    /// A failure whose cause is `NotConnected`.
+    pub(super) async fn open(
+        address: SocketAddr,
+        endpoint: &Endpoint,
+        credentials: &Credentials,
+    ) -> Result<Self, Failure> {
+        let stream = TcpStream::connect(address).await.map_err(|error| failed(&error))?;
+        Self::over(stream, endpoint, credentials).await
+    }
+
+    fn over<'a>(
+        stream: TcpStream,
+        endpoint: &'a Endpoint,
+        credentials: &'a Credentials,
+    ) -> Boxed<'a, Self> {
+        Box::pin(async move {
+            // Calls are small and wait for nothing, so no packet is held back.
+            stream.set_nodelay(true).map_err(|error| failed(&error))?;
+            let name = credentials.name.as_deref().unwrap_or_else(|| endpoint.host());
+            let credentials = credentials.read().await.map_err(Failure::not_connected)?;
+            let (scheme, stream) = match credentials.connector().map_err(Failure::not_connected)? {
+                Some(tls) => ("https", tls.connect(name, stream).await),
+                None => ("http", Ok(Stream::Plain(stream))),
+            };
+            let (requests, connection) = http2::Builder::new(TokioExecutor::new())
+                .timer(TokioTimer::new())
+                .keep_alive_interval(SIGN_OF_LIFE)
+                .keep_alive_timeout(SIGN_OF_LIFE)
+                .handshake(TokioIo::new(stream.map_err(Failure::not_connected)?))
+                .await
+                .map_err(|error| failed(&error))?;
+            // Why it ends is told to the calls on it.
+            drop(tokio::spawn(connection));
+            let opened = Arc::new(Opened { origin: endpoint.origin(scheme), credentials });
+            Ok(Self { requests, opened })
+        })
     }
 
     /// Whether calls can be made on it, as far as is known.
     pub(super) fn is_open(&self) -> bool {
         !self.requests.is_closed()
     }
+
+    /// Whether the files of the credentials have changed since it was opened.
+    pub(super) async fn is_outdated(&self, credentials: &Credentials) -> bool {
+        credentials.read().await.as_ref() != Ok(&self.opened.credentials)
+    }
+
+    /// Sends an encoded request once, and waits for its answer for at most `patience`, of which the replica is told.
+    ///
+    /// # Errors
+    /// A failure; its outcome says what is known of the operation.
+    pub(crate) fn unary(
+        self,
+        path: &'static str,
+        request: Vec<u8>,
+        patience: Duration,
+    ) -> Boxed<'static, Bytes> {
+        Box::pin(async move {
+            let (mut grpc, path) = (self.grpc(), PathAndQuery::from_static(path));
+            let answer = timeout(patience, grpc.unary(within(patience, request), path, Encoded));
+            let answer = answer.await.map_err(|_| Failure::no_answer())?;
+            answer.map(tonic::Response::into_inner).map_err(|status| Failure::from_status(&status))
+        })
+    }
+
+    /// Asks for a stream of answers. The replica is told to begin within `patience`; the caller limits the wait.
+    ///
+    /// # Errors
+    /// If the stream does not begin.
+    pub(crate) async fn stream(
+        self,
+        path: &'static str,
+        request: Vec<u8>,
+        patience: Duration,
+    ) -> Result<Answers, Failure> {
+        let (mut grpc, path) = (self.clone().grpc(), PathAndQuery::from_static(path));
+        let begun = grpc.server_streaming(within(patience, request), path, Encoded).await;
+        let stream = begun.map_err(|status| Failure::from_status(&status))?.into_inner();
+        Ok(Answers { stream, _link: self })
+    }
+
+    fn grpc(self) -> Grpc<Self> {
+        let origin = self.opened.origin.clone();
+        Grpc::with_origin(self, origin)
+    }
+}
+
+/// A stream of answers.
+pub(crate) struct Answers {
+    stream: Streaming<Bytes>,
+    _link: Link,
+}
+
+impl Answers {
+    /// The next answer; none at the end.
+    ///
+    /// # Errors
+    /// If the stream breaks off.
+    pub(crate) async fn next<T: Message + Default>(&mut self) -> Result<Option<T>, Failure> {
+        let next = self.stream.message().await.map_err(|status| Failure::from_status(&status))?;
+        next.map(decode).transpose()
+    }
+}
+
+/// Reads an answer.
+///
+/// # Errors
+/// If the bytes are no such message.
+pub(crate) fn decode<T: Message + Default>(answer: Bytes) -> Result<T, Failure> {
+    T::decode(answer).map_err(|error| Failure::bad_answer(&error.to_string()))
+}
+
+fn within(patience: Duration, message: Vec<u8>) -> tonic::Request<Vec<u8>> {
+    let mut request = tonic::Request::new(message);
+    request.set_timeout(patience);
+    request
+}
+
+fn failed(error: &(dyn Error + 'static)) -> Failure {
+    Failure::not_connected(deepest(error))
 }
 
 impl Service<Request<Body>> for Link {
@@ -61,7 +218,10 @@ impl Service<Request<Body>> for Link {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        if let Some(token) = &self.opened.credentials.token {
+            request.headers_mut().insert(AUTHORIZATION, token.clone());
+        }
         Box::pin(self.requests.send_request(request))
     }
 }

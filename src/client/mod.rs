@@ -2,13 +2,17 @@
 //!
 //! [`Client`] is what users have. Below it: [`retry`] makes one call out of tries, [`names`] says under which name,
 //! [`replicas`] knows whom to try, [`host`] finds the addresses of a name, [`replica`] keeps a connection to each, and
-//! [`Connection`] makes one try, which is all that `bench` wants. [`queues`] has the calls of work queues, [`worker`] works on
+//! a [`Link`] carries the tries, with the [`Credentials`]. [`Connection`] makes single tries, which is all that `bench`
+//! wants. [`queues`] has the calls of work queues, [`worker`] works on
 //! them.
 
+mod actions;
 mod ask;
 mod asking;
 mod backoff;
+mod codec;
 mod connection;
+mod credentials;
 mod endpoint;
 mod error;
 mod failure;
@@ -43,11 +47,13 @@ use self::retry::{Bounds, Cluster, Step, Tried};
 use crate::queue::{Action, Answer, QueueId, RequestName};
 
 pub(crate) use ask::Ask;
-pub(crate) use connection::{Connection, connect};
+pub(crate) use connection::Connection;
+pub(crate) use credentials::{Credentials, Source};
 pub use endpoint::{Endpoint, InvalidEndpoint};
 pub use error::CallError;
 pub use failure::Outcome;
 pub(crate) use failure::{Failure, FailureCause, code_name};
+pub(crate) use link::{Answers, Link, decode};
 pub(crate) use location::Location;
 pub use options::ClientOptions;
 pub(crate) use queues::push_request;
@@ -161,10 +167,11 @@ impl Client {
         options: ClientOptions,
         resolve: Resolve,
     ) -> Self {
-        let ClientOptions { timeout, name } = options;
+        let ClientOptions { timeout, name, credentials } = options;
         let given = |(client, next)| Names::given(client, next, timeout);
         let names = name.map_or_else(Names::random, given);
-        let inner = Inner { replicas: Replicas::new(endpoints, &resolve), timeout, names };
+        let inner =
+            Inner { replicas: Replicas::new(endpoints, &resolve, &credentials), timeout, names };
         Self { inner: Arc::new(inner), unreached: None }
     }
 

@@ -1,12 +1,19 @@
 //! What a client can be told besides its endpoints.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
+use super::credentials::{Credentials, Source};
+
 /// The options of a [`Client`](super::Client).
+///
+/// Files of certificates and tokens are read again for each connection. If a replica refuses credentials whose files have changed,
+/// the client connects again by itself. If a file cannot be used, calls fail as `NOT_CONNECTED`, and the message names it.
 #[derive(Clone, Debug)]
 pub struct ClientOptions {
     pub(super) timeout: Duration,
     pub(super) name: Option<(Box<str>, u64)>,
+    pub(super) credentials: Credentials,
 }
 
 impl ClientOptions {
@@ -33,10 +40,51 @@ impl ClientOptions {
     pub fn name(self, client: impl Into<Box<str>>, next: u64) -> Self {
         Self { name: Some((client.into(), next)), ..self }
     }
+
+    /// Speaks TLS, and trusts the certificate authorities in this PEM file and no others.
+    #[must_use]
+    pub fn tls_ca(mut self, file: impl Into<PathBuf>) -> Self {
+        self.credentials.ca = Some(Source::file(file.into()));
+        self
+    }
+
+    /// The DNS name or IP address that the replicas' certificates must have, instead of each endpoint's host. It needs
+    /// [`Self::tls_ca`].
+    #[must_use]
+    pub fn tls_name(mut self, name: impl Into<String>) -> Self {
+        self.credentials.name = Some(name.into());
+        self
+    }
+
+    /// The PEM files with the caller's own certificate and its private key. It needs [`Self::tls_ca`].
+    #[must_use]
+    pub fn tls_cert(mut self, certificate: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
+        self.credentials.own = Some((Source::file(certificate.into()), Source::file(key.into())));
+        self
+    }
+
+    /// The file with the caller's token. Without [`Self::tls_ca`], the token is sent unencrypted.
+    #[must_use]
+    pub fn token_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.credentials.token = Some(Source::file(file.into()));
+        self
+    }
+
+    /// The caller's token itself, instead of [`Self::token_file`]. `Debug` does not show it.
+    #[must_use]
+    pub fn token(mut self, token: impl Into<String>) -> Self {
+        self.credentials.token = Some(Source::given("the token", token.into().into_bytes()));
+        self
+    }
+
+    /// All certificates and the token at once.
+    pub(crate) fn credentials(self, credentials: Credentials) -> Self {
+        Self { credentials, ..self }
+    }
 }
 
 impl Default for ClientOptions {
     fn default() -> Self {
-        Self { timeout: Self::DEFAULT_TIMEOUT, name: None }
+        Self { timeout: Self::DEFAULT_TIMEOUT, name: None, credentials: Credentials::default() }
     }
 }

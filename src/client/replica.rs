@@ -4,12 +4,11 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tonic::transport::Uri;
+use tonic::Code;
 
 use super::asking::AnyAsking;
-use super::failure::deepest;
 use super::link::Link;
-use super::{Answered, Failure, FailureCause, Location};
+use super::{Answered, Credentials, Failure, FailureCause, Location};
 use crate::queue::RequestName;
 
 /// A replica and the connection to it: made when it is first needed, and made again when it was closed, or when a call
@@ -17,8 +16,7 @@ use crate::queue::RequestName;
 pub(super) struct Replica {
     location: Location,
     address: SocketAddr,
-    /// What calls name as their authority: the endpoint, whichever of its addresses this is.
-    origin: Uri,
+    credentials: Credentials,
     line: Mutex<Line>,
     /// Held by the call that connects. Apart from the line, so that a call that has failed waits for nobody.
     connecting: tokio::sync::Mutex<()>,
@@ -31,10 +29,9 @@ struct Line {
 }
 
 impl Replica {
-    pub(super) fn new(location: Location, address: SocketAddr) -> Self {
-        let origin = location.endpoint.origin();
+    pub(super) fn new(location: Location, address: SocketAddr, credentials: Credentials) -> Self {
         let line = Mutex::new(Line { link: None, made: 0 });
-        Self { location, address, origin, line, connecting: tokio::sync::Mutex::default() }
+        Self { location, address, credentials, line, connecting: tokio::sync::Mutex::default() }
     }
 
     pub(super) fn location(&self) -> &Location {
@@ -63,8 +60,7 @@ impl Replica {
         if let Some(connected) = self.connected() {
             return Ok(connected);
         }
-        let link = Link::open(self.address).await;
-        let link = link.map_err(|error| Failure::not_connected(deepest(&*error)))?;
+        let link = Link::open(self.address, &self.location.endpoint, &self.credentials).await?;
         let mut line = self.line();
         line.link = Some(link.clone());
         line.made += 1;
@@ -110,10 +106,16 @@ impl Connected {
         request: Option<&RequestName>,
         patience: Duration,
     ) -> Result<Answered<()>, Failure> {
-        let (link, origin) = (self.link.clone(), self.replica.origin.clone());
-        let result = ask.send(link, origin, request, patience).await;
-        if result.as_ref().is_err_and(|failure| failure.cause != FailureCause::Replica) {
+        let result = ask.send(self.link.clone(), request, patience).await;
+        let Err(failure) = &result else { return result };
+        if failure.cause != FailureCause::Replica {
             self.replica.give_up(self.made);
+        } else if failure.code == Code::Unauthenticated
+            && self.link.is_outdated(&self.replica.credentials).await
+        {
+            // A connection can outlive its token or certificate. The next try opens one with the new files.
+            self.replica.give_up(self.made);
+            return Err(Failure::not_connected("the caller's credentials have changed".to_owned()));
         }
         result
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::host::{Host, Resolve};
 use super::replica::{Connected, Replica};
 use super::retry::{Reached, Step};
-use super::{Endpoint, Location};
+use super::{Credentials, Endpoint, Location};
 
 /// The replicas behind a client's endpoints.
 pub(super) struct Replicas {
@@ -17,8 +17,12 @@ pub(super) struct Replicas {
 impl Replicas {
     /// # Panics
     /// When there is no endpoint.
-    pub(super) fn new(endpoints: impl IntoIterator<Item = Endpoint>, resolve: &Resolve) -> Self {
-        let host = |endpoint| Arc::new(Host::new(endpoint, resolve.clone()));
+    pub(super) fn new(
+        endpoints: impl IntoIterator<Item = Endpoint>,
+        resolve: &Resolve,
+        credentials: &Credentials,
+    ) -> Self {
+        let host = |endpoint| Arc::new(Host::new(endpoint, resolve.clone(), credentials.clone()));
         let hosts: Vec<_> = endpoints.into_iter().map(host).collect();
         assert!(!hosts.is_empty(), "a client needs an endpoint");
         Self { hosts, last: Mutex::default() }

@@ -80,7 +80,7 @@ impl ClientCa {
         self.verify_at(chain, Instant::now(), UnixTime::now)
     }
 
-    pub(super) fn verify_at(&self, chain: &Chain, now: Instant, date: fn() -> UnixTime) -> Verdict {
+    fn verify_at(&self, chain: &Chain, now: Instant, date: fn() -> UnixTime) -> Verdict {
         let mut verdicts = self.verdicts.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, verdict)) = verdicts.get(&chain.hash).filter(|(ends, _)| now < *ends) {
             return verdict.clone();
@@ -126,5 +126,50 @@ fn why(error: &Error) -> &'static str {
         },
         Error::InvalidCertRevocationList(_) => "the revocation list of its CA cannot be verified",
         _ => UNUSABLE,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_tools::Random;
+    use crate::tls::issue;
+
+    fn file(bytes: impl Into<Vec<u8>>) -> File {
+        File { path: "it".into(), bytes: bytes.into() }
+    }
+
+    fn authority() -> File {
+        file(issue::ca(&file(issue::key().unwrap())).unwrap())
+    }
+
+    #[test]
+    fn a_verdict_lasts_for_a_minute() {
+        let ca = ClientCa::parse(&authority()).unwrap();
+        let chain = Chain::new(&pem::certificates(&authority()).unwrap());
+        let (now, late) = (Instant::now(), || UnixTime::since_unix_epoch(Duration::MAX));
+        let first = ca.verify_at(&chain, now, UnixTime::now);
+        assert_eq!(ca.verify_at(&chain, now + Duration::from_secs(59), late), first);
+        assert_eq!(
+            ca.verify_at(&chain, now + Duration::from_secs(60), late),
+            Err("it has expired")
+        );
+    }
+
+    #[test]
+    fn any_bytes_are_refused_and_take_bounded_memory() {
+        let (good, mut random) = (authority(), Random::new(1));
+        let ca = ClientCa::parse(&good).unwrap();
+        let der = pem::certificates(&good).unwrap().remove(0);
+        for _ in 0..=MAX_KEPT {
+            let chain = Chain::new(&[random.mutated(&der).into(), random.bytes(8).into()]);
+            assert!(ca.verify(&chain).is_err());
+            assert!(ca.verdicts.lock().unwrap().len() <= MAX_KEPT);
+        }
+        let parsed = (0..1_000).map(|_| ClientCa::parse(&file(random.mutated(&good.bytes))));
+        let errors: Vec<_> = parsed.filter_map(Result::err).collect();
+        assert!(errors.len() > 500 && errors.iter().all(|error| error.starts_with("it: ")));
+        // Joined without a line break, the second section would be passed over.
+        assert!(ClientCa::parse(&file([good.bytes.trim_ascii(), &good.bytes].concat())).is_err());
     }
 }

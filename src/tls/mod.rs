@@ -5,12 +5,15 @@
 
 mod acceptor;
 mod client_ca;
+mod connector;
 mod identity;
+pub(crate) mod issue;
 mod key_holder;
 mod pem;
 mod stream;
 
 pub(crate) use acceptor::{Acceptor, HANDSHAKE};
 pub(crate) use client_ca::{Chain, ClientCa};
+pub(crate) use connector::{Connector, server_name};
 pub(crate) use identity::{Identity, Protocol};
 pub(crate) use stream::Stream;

@@ -159,7 +159,7 @@ fn clients(load: &Load, recorder: Option<Recorder>) -> Result<Vec<Client>, Failu
     let mut connections = Vec::new();
     for _ in 0..load.connections_per_endpoint() {
         for endpoint in &load.endpoints {
-            connections.push(Connection::open_later(endpoint, load.timeout)?);
+            connections.push(Connection::open_later(endpoint, &load.credentials)?);
         }
     }
     let client = |number: u32| {
@@ -231,6 +231,7 @@ mod tests {
 
     fn load(endpoints: Vec<crate::client::Endpoint>) -> Load {
         Load {
+            credentials: Default::default(),
             endpoints,
             clients: 8,
             queues: 3,

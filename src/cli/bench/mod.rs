@@ -126,6 +126,7 @@ impl BenchArguments {
     fn load(&self) -> Load {
         Load {
             endpoints: self.connection.endpoints.clone(),
+            credentials: self.connection.credentials.get(),
             clients: self.clients,
             queues: self.queues,
             mix: self.mix,
@@ -219,8 +220,13 @@ async fn echo(load: &Load, progress: &Progress, interrupt: &mut Interrupt) -> Op
     let servers = EchoServers::start(load.endpoints.len()).await;
     let loaded = match &servers {
         Ok(servers) => {
-            // An echo's queues are never empty.
-            let load = Load { endpoints: servers.endpoints(), drain: false, ..load.clone() };
+            // An echo's queues are never empty, and it speaks no TLS.
+            let load = Load {
+                endpoints: servers.endpoints(),
+                credentials: Default::default(),
+                drain: false,
+                ..load.clone()
+            };
             let loaded = load::run(&load, None, progress, interrupt).await;
             loaded.map_err(|failure| failure.message)
         }

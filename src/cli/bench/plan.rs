@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use super::mix::Mix;
-use crate::client::Endpoint;
+use crate::client::{Credentials, Endpoint};
 
 /// What a load is.
 #[derive(Clone, Debug)]
 pub(super) struct Load {
     /// Where the clients call, spread evenly.
     pub endpoints: Vec<Endpoint>,
+    /// How they say who they are.
+    pub credentials: Credentials,
     /// How many clients.
     pub clients: u32,
     /// How many queues, made for the run and destroyed after it.

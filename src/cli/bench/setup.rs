@@ -26,13 +26,13 @@ const ROUND_PAUSE: Duration = Duration::from_millis(100);
 
 impl Setup {
     /// # Errors
-    /// When an endpoint cannot be one.
+    /// When the credentials cannot be used.
     pub(super) fn new(load: &Load, recorder: Option<Recorder>) -> Result<Self, Failure> {
         let callers = load.endpoints.iter().enumerate().map(|(endpoint, address)| {
             Ok(Caller {
                 number: load.clients,
                 endpoint,
-                connection: Connection::open_later(address, load.timeout)?,
+                connection: Connection::open_later(address, &load.credentials)?,
                 timeout: load.timeout,
                 recorder: recorder.clone(),
             })

@@ -19,7 +19,9 @@ pub(super) async fn spread(endpoints: Vec<Endpoint>) -> Vec<Endpoint> {
         let found = timeout(PATIENCE, lookup_host(endpoint.as_str())).await;
         let addresses = found.ok().and_then(Result::ok).into_iter().flatten().collect();
         match listening(addresses).await {
-            several if several.len() > 1 => spread.extend(several.into_iter().map(Endpoint::from)),
+            several if several.len() > 1 => {
+                spread.extend(several.into_iter().map(|address| endpoint.at(address)))
+            }
             _ => spread.push(endpoint),
         }
     }

@@ -20,6 +20,7 @@ use super::signals::Signals;
 use crate::client::{Called, Client};
 use crate::history::op_name;
 use crate::queue::{Action, RequestName};
+use crate::text::shown_json;
 
 /// Runs the command. A signal ends it with what is known by then.
 ///
@@ -30,7 +31,8 @@ pub(crate) async fn run(call: Call<CallArguments>) -> io::Result<Exit> {
     let CallArguments { connection, output } = call.further();
     let client = connection.client();
     let (out, err) = (&mut io::stdout(), &mut io::stderr());
-    let line = |words: &str| line_to_paste(words, &connection.endpoints);
+    let line =
+        |words: &str| line_to_paste(words, &connection.endpoints) + &connection.credentials.flags();
     let mut signals = Signals::new()?;
     let stop = pin!(async {
         signals.next().await;
@@ -54,7 +56,7 @@ async fn call_for_machines(
     for (done, request) in requests.iter().enumerate() {
         let (action, name) = request.clone();
         let called = client.call_until(action, name, stop.as_mut(), |_| ()).await;
-        let record = serde_json::to_string(&CallRecord::new(request.0, &called))?;
+        let record = shown_json(serde_json::to_string(&CallRecord::new(request.0, &called))?);
         let written = writeln!(out, "{record}");
         if let Err(failure) = &called.result {
             if written.is_err()

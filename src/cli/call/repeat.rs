@@ -1,6 +1,6 @@
 //! How a call is repeated by its name, in words to paste: it counts once.
 
-use crate::cli::paste::{quoted, typed};
+use crate::cli::paste::{quoted, quoted_visibly, typed};
 use crate::client::{Called, Endpoint, Outcome};
 use crate::history::op_name;
 use crate::queue::{Action, RequestName};
@@ -48,7 +48,7 @@ fn words_by_name(requests: &[(Action, Option<RequestName>)], name: &RequestName)
         | Action::Top { queue }
         | Action::Size { queue } => queue.to_string(),
     };
-    let (op, client) = (op_name(first), quoted(client));
+    let (op, client) = (op_name(first), quoted_visibly(client));
     format!("{op} {arguments} --client {client} --number {number}")
 }
 

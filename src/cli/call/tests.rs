@@ -41,7 +41,12 @@ async fn people_until(
 }
 
 fn calling(endpoint: &Endpoint, timeout: Duration) -> Client {
-    ConnectionArguments { endpoints: vec![endpoint.clone()], timeout }.client()
+    ConnectionArguments {
+        endpoints: vec![endpoint.clone()],
+        timeout,
+        credentials: Default::default(),
+    }
+    .client()
 }
 
 fn client(replica: &TestReplica) -> Client {
@@ -117,7 +122,12 @@ async fn one_replica_that_is_down_is_no_news() {
     let nobody = Nobody::new();
     let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
     let endpoints = vec![nobody.endpoint.clone(), replica.endpoint.clone()];
-    let client = ConnectionArguments { endpoints, timeout: Duration::from_secs(60) }.client();
+    let client = ConnectionArguments {
+        endpoints,
+        timeout: Duration::from_secs(60),
+        credentials: Default::default(),
+    }
+    .client();
     assert_eq!(people(&client, &[CREATE]).await, (Exit::Ok, "1\n".to_owned(), String::new()));
 }
 

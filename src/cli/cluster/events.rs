@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use tokio::time::Instant;
 
 use crate::cli::health::serving;
-use crate::client::{Client, ClientOptions, Endpoint};
+use crate::client::{Client, ClientOptions, Credentials, Endpoint};
 
 /// How often a replica that was started is asked whether it serves, and how long it may take to answer.
 pub(super) const HEALTH_INTERVAL: Duration = Duration::from_millis(50);
@@ -30,6 +30,7 @@ pub(super) fn how(id: u8, status: ExitStatus) -> String {
 pub(super) async fn after_loss(
     what: String,
     left: Vec<Endpoint>,
+    credentials: Credentials,
     replicas: usize,
     patience: Duration,
 ) -> String {
@@ -37,7 +38,8 @@ pub(super) async fn after_loss(
     if count <= replicas / 2 {
         return format!("{what}; calls wait until a majority is back");
     }
-    let client = Client::new(left, ClientOptions::default().timeout(patience));
+    let client =
+        Client::new(left, ClientOptions::default().timeout(patience).credentials(credentials));
     let called = Instant::now();
     let outcome = client.id(LABEL).await;
     let waited = called.elapsed().as_millis();
@@ -45,6 +47,7 @@ pub(super) async fn after_loss(
         Ok(_) => {
             format!("{what}; {count} of {replicas} go on, and a call made then took {waited} ms")
         }
+        Err(error) if !error.is_temporary() => format!("{what}; {count} of {replicas} go on"),
         Err(_) => format!("{what}; a call made then still waits after {waited} ms"),
     }
 }

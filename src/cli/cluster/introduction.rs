@@ -13,7 +13,8 @@ pub(super) fn introduction(
 ) -> String {
     let (layout, program) = (&starter.layout, typed(&starter.program));
     let calls = lines_to_paste(&program, &layout.grpc(0).to_string());
-    let calls: String = calls.iter().map(|line| format!("  {line}\n")).collect();
+    let exports = starter.certs.iter().flat_map(|certs| certs.exports());
+    let calls: String = exports.chain(calls).map(|line| format!("  {line}\n")).collect();
     let is_relative = program.contains('/') && !program.starts_with(['/', '\'']);
     let place = if is_relative { ", in this directory" } else { "" };
     let count = match processes.len() {
@@ -24,11 +25,12 @@ pub(super) fn introduction(
         format!("  replica {id}, {}:  kill -9 {pid}\n", layout.grpc(*id))
     };
     let kills: String = processes.iter().map(kill).collect();
+    let scheme = if starter.certs.is_some() { "https" } else { "http" };
     let metrics = match layout.metrics() {
         [] => String::new(),
-        [one] => format!("Metrics: http://{one}/metrics\n"),
+        [one] => format!("Metrics: {scheme}://{one}/metrics\n"),
         [first, .., last] => {
-            format!("Metrics: http://{first}/metrics, and so on up to port {}\n", last.port())
+            format!("Metrics: {scheme}://{first}/metrics, and so on up to port {}\n", last.port())
         }
     };
     let fate =

@@ -15,7 +15,6 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use clap::Args;
-use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
@@ -30,6 +29,8 @@ use super::complain;
 use super::exit::Exit;
 use super::health::serving;
 use super::logs;
+use super::secret::new_key;
+use super::secure::folder::Folder;
 use super::signals::{Signals, ignores_hangup};
 use crate::config::Config;
 use crate::runtime::Address;
@@ -39,7 +40,7 @@ use crate::types::ReplicaId;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 For trying things out and for tests. All replicas listen on 127.0.0.1: replica i on TCP port base + 1 + i for clients, and on \
-UDP port base + 101 + i for the others. Each run has a new cluster key.
+UDP port base + 101 + i for the others. Each run has a new cluster key, unless --secure keeps one.
 
 A replica that ends is reported and started again after a second, unless it cannot run (exit codes 2 to 6). Calls go on \
 meanwhile. Ctrl-C stops all replicas, and deletes their data unless --data is given. A second Ctrl-C kills them. The exit code \
@@ -50,6 +51,7 @@ FTQUEUE_CLUSTER_NAME set to the new name.
 
 Examples:
   ftqueue cluster
+  ftqueue cluster --secure
   ftqueue cluster --replicas 5 --base-port 8000 --data ./data")]
 pub(crate) struct ClusterArguments {
     /// How many replicas: an odd number
@@ -63,6 +65,10 @@ pub(crate) struct ClusterArguments {
     /// Where to keep data and logs [default: a temporary directory, deleted at the end]
     #[arg(long, env = "FTQUEUE_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
+
+    /// Require TLS and a token. The files are in DIR/certs; missing ones are written as by `ftqueue certs`
+    #[arg(long, env = "FTQUEUE_SECURE")]
+    secure: bool,
 
     /// Serve the metrics of replica 0 at this address, over HTTP at /metrics; each other replica uses the next port
     #[arg(long, env = "FTQUEUE_METRICS", value_name = "HOST:PORT")]
@@ -95,7 +101,7 @@ const DID_NOT_START: &str = "the cluster did not start";
 /// # Errors
 /// When the operating system refuses something that a cluster needs.
 pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
-    let ClusterArguments { replicas, base_port, data, metrics, log } = arguments;
+    let ClusterArguments { replicas, base_port, data, secure, metrics, log } = arguments;
     let layout = match Layout::new(replicas, base_port, metrics.as_ref()) {
         Ok(layout) => layout,
         Err(why) => return Ok(refuse(Exit::Usage, &why)),
@@ -105,7 +111,7 @@ pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
     }
     let directory = Directory::prepare(data)?;
     let mut signals = StopSignals::new()?;
-    let mut cluster = Cluster::start(layout, log, directory.path())?;
+    let mut cluster = Cluster::start(layout, log, directory.path(), secure)?;
     let served = cluster.serve(&mut signals, &directory).await;
     let stopped = cluster.stop(&mut signals).await?;
     if !stopped || cluster.starter.log.is_some() {
@@ -193,11 +199,17 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn start(layout: Layout, log: Option<String>, directory: &Path) -> io::Result<Self> {
+    fn start(
+        layout: Layout,
+        log: Option<String>,
+        directory: &Path,
+        secure: bool,
+    ) -> io::Result<Self> {
         let ended = signal(SignalKind::child())?;
         let program = std::env::current_exe()?;
+        let certs = secure.then(|| Folder::complete(&directory.join("certs"), &[])).transpose()?;
         let starter =
-            Starter { layout, program, key: random_key()?, directory: directory.into(), log };
+            Starter { layout, program, key: new_key()?, certs, directory: directory.into(), log };
         let (mut processes, mut logs, mut returns) = (Vec::new(), Vec::new(), Vec::new());
         for id in starter.layout.ids() {
             logs.push(Log::follow(&starter.log(id))?);
@@ -329,7 +341,8 @@ impl Cluster {
             let what = events::how(id, status);
             // Before it is back.
             let patience = RESTART_DELAY - HEALTH_INTERVAL;
-            self.news.spawn(events::after_loss(what, left, replicas, patience));
+            let admin = self.starter.certs.as_ref().map(Folder::admin).unwrap_or_default();
+            self.news.spawn(events::after_loss(what, left, admin, replicas, patience));
             if may_run_again(status) {
                 self.restarts.push((now + RESTART_DELAY, id, now));
             } else {
@@ -380,12 +393,4 @@ fn was_ended(status: ExitStatus) -> bool {
 fn may_run_again(status: ExitStatus) -> bool {
     let hopeless = Exit::Usage.code()..=Exit::Damaged.code();
     status.code().is_none_or(|code| !hopeless.contains(&u8::try_from(code).unwrap_or(0)))
-}
-
-/// A new cluster key: 64 hex digits.
-fn random_key() -> io::Result<String> {
-    let mut key = [0; 32];
-    let filled = SystemRandom::new().fill(&mut key);
-    filled.map_err(|_| io::Error::other("the operating system gives no random bytes"))?;
-    Ok(key.iter().map(|byte| format!("{byte:02x}")).collect())
 }

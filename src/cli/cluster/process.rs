@@ -10,6 +10,7 @@ use tokio::process::{Child, ChildStdin, Command};
 
 use super::directory::Directory;
 use super::layout::Layout;
+use crate::cli::secure::folder::Folder;
 
 /// What the replicas' processes are started with.
 pub(super) struct Starter {
@@ -19,6 +20,8 @@ pub(super) struct Starter {
     pub layout: Layout,
     /// The cluster key, 64 hex digits: by the environment, since anyone may list a process's arguments.
     pub key: String,
+    /// The files of a secured cluster. Their key is used instead.
+    pub certs: Option<Folder>,
     /// Where the replicas' directories and logs are made.
     pub directory: PathBuf,
     /// What they log, where that is not the default.
@@ -55,8 +58,15 @@ impl Starter {
         let output = OpenOptions::new().create(true).append(true).open(&log);
         let output = output.map_err(|error| at(&log, &error))?;
         let metrics = self.layout.metrics().get(usize::from(id)).map(ToString::to_string);
-        let mut child = Command::new(&self.program)
-            .arg("serve")
+        let mut command = Command::new(&self.program);
+        command.arg("serve").env("FTQUEUE_CLUSTER_KEY", &self.key);
+        if let Some(certs) = &self.certs {
+            command.env_remove("FTQUEUE_CLUSTER_KEY");
+            for (flag, path) in certs.serve_flags() {
+                command.arg(flag).arg(path);
+            }
+        }
+        let mut child = command
             .args(["--id", &id.to_string()])
             .args(["--cluster", &self.layout.cluster()])
             .args(["--listen", &self.layout.grpc(id).to_string()])
@@ -65,7 +75,6 @@ impl Starter {
             .arg("--stop-with-stdin")
             .args(metrics.iter().flat_map(|address| ["--metrics", address]))
             .args(self.log.iter().flat_map(|filter| ["--log", filter]))
-            .env("FTQUEUE_CLUSTER_KEY", &self.key)
             // Meant for one replica that a person starts; here they would clash.
             .env_remove("FTQUEUE_CLUSTER_KEY_FILE")
             .env_remove("FTQUEUE_RING_LISTEN")

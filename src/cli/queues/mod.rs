@@ -26,7 +26,7 @@ use super::exit::Exit;
 use super::signals::Signals;
 use crate::client::{CallError, Client};
 use crate::queue::work::limits::MAX_NAME;
-use crate::text::shown;
+use crate::text::{shown, shown_json};
 
 /// The commands for work queues.
 #[derive(Subcommand, Debug)]
@@ -160,7 +160,7 @@ fn failed(what: &str, error: &CallError, client: &Client) -> String {
 
 /// Prints a record as a line of JSON.
 fn print(record: &impl Serialize) -> io::Result<()> {
-    let line = serde_json::to_string(record)?;
+    let line = shown_json(serde_json::to_string(record)?);
     writeln!(io::stdout(), "{line}")
 }
 

@@ -37,7 +37,7 @@ impl Process {
     /// When it cannot be started.
     pub(super) fn start(
         words: &[OsString],
-        endpoints: &str,
+        cluster: &[(&str, OsString)],
         item: &Item,
         guard: &Arc<Guard>,
     ) -> io::Result<Self> {
@@ -51,7 +51,7 @@ impl Process {
                 command.env_remove(&name);
             }
         }
-        command.env("FTQUEUE_ENDPOINTS", endpoints);
+        command.envs(cluster.iter().cloned());
         command.env(format!("{ITEM}ID"), item.id.to_string());
         command.env(format!("{ITEM}ATTEMPT"), item.attempts.to_string());
         command.env(format!("{ITEM}QUEUE"), &item.queue);

@@ -13,7 +13,7 @@ use super::{items, print, queue_name, tell};
 use crate::cli::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::call::{NameArguments, explain, line_to_paste, still_trying};
 use crate::cli::exit::Exit;
-use crate::cli::paste::quoted;
+use crate::cli::paste::{quoted, quoted_visibly};
 use crate::cli::signals::Signals;
 use crate::client::{Called, Client, Failure, Outcome, push_request};
 use crate::proto::PushResponse;
@@ -95,7 +95,7 @@ impl SendArguments {
             self.bodies.iter().skip(first - 1).map(|body| body.to_str()).collect();
         let by_hand = format!(
             "the same command with --client {} --number {number}, from item {first} on",
-            quoted(client)
+            quoted_visibly(client)
         );
         let Some(bodies) = bodies else { return by_hand };
         let headers = self.headers.iter().map(|(key, value)| format!("{key}={value}"));
@@ -103,7 +103,8 @@ impl SendArguments {
             headers.map(|header| format!("--header {} ", quoted(&header))).collect();
         let lines = if self.lines { "--lines " } else { "" };
         let words = format!("send {lines}{headers}--client {} --number {number}", quoted(client));
-        let words = line_to_paste(&words, &self.connection.endpoints);
+        let words = line_to_paste(&words, &self.connection.endpoints)
+            + &self.connection.credentials.flags();
         let bodies: String = bodies.iter().map(|body| format!(" {}", quoted(body))).collect();
         let line = format!("{words} -- {}{bodies}", quoted(&self.queue));
         // A line that a terminal would not show as it is cannot be copied from it.

@@ -77,7 +77,8 @@ enum Phase {
 /// What each item needs.
 struct Job {
     command: Vec<OsString>,
-    endpoints: String,
+    /// The variables by which the command can call the cluster as this worker does.
+    cluster: Vec<(&'static str, OsString)>,
     guard: Arc<Guard>,
     phase: watch::Sender<Phase>,
     /// Why the command cannot be started, whatever the item.
@@ -97,9 +98,10 @@ pub(super) async fn run(arguments: WorkArguments) -> io::Result<Exit> {
     tokio::spawn(async move { names::tell_if_missing(&client_to_look, &name).await });
     let endpoints: Vec<_> = connection.endpoints.iter().map(Endpoint::as_str).collect();
     let (phase, mut stop) = watch::channel(Phase::Works);
-    let (endpoints, broken) = (endpoints.join(","), OnceLock::new());
+    let (mut cluster, broken) = (connection.credentials.variables(), OnceLock::new());
+    cluster.push(("FTQUEUE_ENDPOINTS", endpoints.join(",").into()));
     let guard = Arc::new(Guard::start());
-    let job = Arc::new(Job { command, endpoints, guard, phase, broken });
+    let job = Arc::new(Job { command, cluster, guard, phase, broken });
 
     let mut worker = Worker::new(client.clone(), [queue]).parallel(parallel.into());
     if let Some(lease) = lease {
@@ -146,7 +148,7 @@ fn ended(job: &Job, client: &Client, result: Result<(), CallError>) -> Exit {
 impl Job {
     /// Runs the command for an item.
     async fn run(self: Arc<Self>, item: Item) -> Result<(), Release> {
-        let process = match Process::start(&self.command, &self.endpoints, &item, &self.guard) {
+        let process = match Process::start(&self.command, &self.cluster, &item, &self.guard) {
             Ok(process) => process,
             // Something in the item, such as a header with a zero byte.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {

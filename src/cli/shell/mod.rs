@@ -164,6 +164,7 @@ mod tests {
 
     async fn shell(replica: &TestReplica, input: &'static str) -> (Exit, String, String) {
         let connection = ConnectionArguments {
+            credentials: Default::default(),
             endpoints: vec![replica.endpoint.clone()],
             timeout: Duration::from_secs(5),
         };
@@ -197,6 +198,7 @@ mod tests {
         let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
         shell(&replica, "create 7\npush 1 5 6").await;
         let connection = ConnectionArguments {
+            credentials: Default::default(),
             endpoints: vec![replica.endpoint.clone()],
             timeout: Duration::from_secs(5),
         };

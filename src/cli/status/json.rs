@@ -28,6 +28,16 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
             "round_trip_us": peer.round_trip_us,
         })
     };
+    let security = status.security.as_ref().map(|security| {
+        json!({
+            "tls": security.tls,
+            "certificate_expires": security.certificate_expires,
+            "callers_hash": security.callers_hash,
+            "cluster_keys": security.cluster_keys,
+            "warnings": security.warnings,
+            "file_errors": security.file_errors,
+        })
+    });
     json!({
         "endpoint": endpoint.to_string(),
         "replica": status.replica,
@@ -48,6 +58,7 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
         "open_calls": status.open_calls,
         "durability": status.durability,
         "rejects": status.rejects,
+        "security": security,
         "peers": status.peers.iter().map(peer).collect::<Vec<_>>(),
     })
 }

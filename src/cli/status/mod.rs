@@ -2,6 +2,7 @@
 
 mod diagnosis;
 mod json;
+mod security;
 mod table;
 mod trouble;
 
@@ -9,19 +10,24 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use clap::Args;
+use prost::Message as _;
 use serde_json::json;
 use tokio::task::JoinSet;
-use tonic::Request;
+use tonic::Code;
 
 use self::diagnosis::diagnose;
+use super::credentials::CredentialArguments;
 use super::exit::Exit;
 use super::screen::wrapped;
-use crate::client::{Endpoint, connect};
-use crate::proto::ft_queue_admin_client::FtQueueAdminClient;
+use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link, decode};
 use crate::proto::{StatusRequest, StatusResponse};
 
 /// How long a replica has to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Instead of a diagnosis, which would take a replica that refuses for one that is down.
+const REFUSED: &str =
+    "A replica runs, but refuses to tell this caller its status. Check --tls-ca and --token-file.";
 
 /// The arguments of `status`.
 #[derive(Args, Debug)]
@@ -57,6 +63,9 @@ pub(crate) struct StatusArguments {
     /// Print one JSON object
     #[arg(long)]
     json: bool,
+
+    #[command(flatten)]
+    credentials: CredentialArguments,
 }
 
 /// What came of asking a replica.
@@ -67,7 +76,11 @@ type Answer = (Endpoint, Result<StatusResponse, String>);
 /// # Errors
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
-    let answers = ask_all(arguments.endpoints).await;
+    let asked = ask_all(arguments.endpoints, &arguments.credentials.get()).await;
+    let mut failures = asked.iter().filter_map(|(_, answer)| answer.as_ref().err());
+    let is_refused = failures.any(|failure| failure.code == Code::Unauthenticated);
+    let answers: Vec<Answer> =
+        asked.into_iter().map(|(at, answer)| (at, answer.map_err(why))).collect();
     let serving = answers.iter().filter(|(_, answer)| serves(answer)).count();
     let majority = serving > answers.len() / 2;
     let mut out = io::stdout().lock();
@@ -75,10 +88,12 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
         writeln!(out, "{}", json!({ "majority_serves": majority, "replicas": replicas }))?;
     } else {
-        writeln!(out, "{}\n", wrapped(&diagnose(&answers)))?;
+        let diagnosis = if is_refused { REFUSED.to_owned() } else { diagnose(&answers) };
+        writeln!(out, "{}\n", wrapped(&diagnosis))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         writeln!(out, "{table}")?;
-        let remarks = table::remarks(&answers, arguments.verbose);
+        let mut remarks = table::remarks(&answers, arguments.verbose);
+        remarks.extend(security::remarks(&answers, arguments.verbose));
         if !remarks.is_empty() {
             writeln!(out)?;
         }
@@ -92,14 +107,16 @@ fn serves(answer: &Result<StatusResponse, String>) -> bool {
 }
 
 /// Asks all at once; the answers are in the order of the endpoints.
-async fn ask_all(endpoints: Vec<Endpoint>) -> Vec<Answer> {
+async fn ask_all(
+    endpoints: Vec<Endpoint>,
+    credentials: &Credentials,
+) -> Vec<(Endpoint, Result<StatusResponse, Failure>)> {
     let mut asked = JoinSet::new();
     for (place, endpoint) in endpoints.into_iter().enumerate() {
+        let credentials = credentials.clone();
         asked.spawn(async move {
-            let answer = match tokio::time::timeout(PATIENCE, ask(&endpoint)).await {
-                Ok(answer) => answer,
-                Err(_) => Err("no answer in time".to_owned()),
-            };
+            let answer = tokio::time::timeout(PATIENCE, ask(&endpoint, &credentials)).await;
+            let answer = answer.unwrap_or_else(|_| Err(Failure::no_answer()));
             (place, (endpoint, answer))
         });
     }
@@ -108,10 +125,17 @@ async fn ask_all(endpoints: Vec<Endpoint>) -> Vec<Answer> {
     answers.into_iter().map(|(_, answer)| answer).collect()
 }
 
-async fn ask(endpoint: &Endpoint) -> Result<StatusResponse, String> {
-    let channel = connect(endpoint, PATIENCE).await.map_err(|failure| failure.message)?;
-    let answer = FtQueueAdminClient::new(channel).status(Request::new(StatusRequest {})).await;
-    answer.map(tonic::Response::into_inner).map_err(|status| status.message().to_owned())
+async fn ask(endpoint: &Endpoint, credentials: &Credentials) -> Result<StatusResponse, Failure> {
+    let link = Link::connect(endpoint, credentials, PATIENCE).await?;
+    let request = StatusRequest {}.encode_to_vec();
+    decode(link.unary("/ftqueue.v1.FTQueueAdmin/Status", request, PATIENCE).await?)
+}
+
+fn why(failure: Failure) -> String {
+    match failure.cause {
+        FailureCause::NoAnswer => "no answer in time".to_owned(),
+        _ => failure.message,
+    }
 }
 
 #[cfg(test)]

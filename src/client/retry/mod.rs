@@ -105,7 +105,7 @@ pub(super) async fn call<C: Cluster>(
                 reached = timeout_at(deadline, round.next()) => reached,
             };
             let late = |_| {
-                let why = Failure::not_connected("no connection in time".to_owned());
+                let why = Failure::not_connected_in_time();
                 Some((cluster.first(), Err(why)))
             };
             let Some((location, reached)) = reached.unwrap_or_else(late) else { break };

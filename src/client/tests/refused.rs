@@ -26,7 +26,8 @@ fn go_away(last: u8, code: u8) -> Vec<u8> {
 async fn answered_by(frame: Vec<u8>) -> Failure {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let replica = Arc::new(Replica::new(Endpoint::from(address).into(), address));
+    let replica =
+        Arc::new(Replica::new(Endpoint::from(address).into(), address, Default::default()));
     let answer = async {
         let mut caller = listener.accept().await.unwrap().0;
         caller.write_all(SETTINGS).await.unwrap();

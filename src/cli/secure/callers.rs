@@ -1,0 +1,128 @@
+//! `ftqueue callers`: checks a callers file, and prints who may do what.
+
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use crate::callers::{self, Caller, Right};
+use crate::cli::arguments::{OutputArguments, is_stream};
+use crate::cli::complain;
+use crate::cli::exit::Exit;
+use crate::queue::Pattern;
+use crate::text::{shown, shown_json};
+use crate::watched::File;
+
+/// The arguments of `callers`.
+#[derive(Args, Debug)]
+#[command(
+    after_help = r#"Exits with 0 if replicas accept the file, and with 2 if not. A callers file looks like this:
+
+  [callers.billing]
+  tokens = ["sha256:9f86…"]                        # from `ftqueue token billing`
+  certificates = ["spiffe://example.org/billing"]  # a URI or DNS name in its certificate
+  push = ["invoices*", "7"]                        # add items; * only at the end
+  work = ["payments"]                              # take and finish items
+  read = ["payments"]                              # look at items
+  manage = ["invoices*"]                           # set, purge, retry, delete
+
+  [callers.ops]
+  tokens = ["sha256:60c1…"]
+  admin = true                                     # everything, and backups
+
+  [anonymous]                                      # calls without credentials
+  reflection = true
+
+Example:
+  ftqueue callers certs/callers.toml"#
+)]
+pub(crate) struct CallersArguments {
+    /// The callers file, or `-` for standard input
+    file: PathBuf,
+
+    #[command(flatten)]
+    output: OutputArguments,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// If the output cannot be written.
+pub(crate) fn run(CallersArguments { file, output }: &CallersArguments) -> io::Result<Exit> {
+    let file = File::read(if is_stream(file) { Path::new("/dev/stdin") } else { file });
+    let mut out = io::stdout().lock();
+    let roster = match file.and_then(|it| callers::parse(&it.bytes).map_err(|why| it.error(&why))) {
+        Ok(roster) => roster,
+        Err(why) => {
+            match output.json {
+                true => writeln!(out, "{}", json!({ "error": why }))?,
+                false => complain(&why),
+            }
+            return Ok(Exit::Usage);
+        }
+    };
+    if output.json {
+        let callers: Vec<_> = roster.named.iter().map(|caller| object(caller)).collect();
+        let anonymous = roster.anonymous.as_deref().map(object);
+        let all = json!({ "hash": roster.hash, "callers": callers, "anonymous": anonymous });
+        writeln!(out, "{}", shown_json(all.to_string()))?;
+        return Ok(Exit::Ok);
+    }
+    for caller in &roster.named {
+        writeln!(out, "{} ({})\n{}", caller.name(), credentials(caller), rights(caller))?;
+    }
+    match &roster.anonymous {
+        Some(caller) => {
+            let reflection = if caller.may_reflect() { "; may use reflection" } else { "" };
+            writeln!(out, "anonymous (calls without credentials{reflection})\n{}", rights(caller))?;
+        }
+        None => writeln!(out, "Calls without credentials are refused.")?,
+    }
+    writeln!(out, "`ftqueue status` shows this file as: callers {}", roster.hash)?;
+    Ok(Exit::Ok)
+}
+
+fn credentials(caller: &Caller) -> String {
+    let tokens = match caller.tokens {
+        0 if caller.certificates.is_empty() => Some("no credentials: it cannot call".to_owned()),
+        0 => None,
+        1 => Some("1 token".to_owned()),
+        count => Some(format!("{count} tokens")),
+    };
+    let certificates = caller.certificates.iter().map(|name| format!("certificate {name}"));
+    tokens.into_iter().chain(certificates).collect::<Vec<_>>().join(", ")
+}
+
+fn rights(caller: &Caller) -> String {
+    if caller.has_on_all(Right::Admin) {
+        return "  admin   everything, on all queues".to_owned();
+    }
+    let held = Right::ON_QUEUES.into_iter().filter(|right| caller.has_on_some(*right));
+    let line =
+        |right: Right| format!("  {:8}{}", right.name(), shown(queues(caller, right).join(", ")));
+    let lines: Vec<_> = held.map(line).collect();
+    if lines.is_empty() { "  no rights on queues".to_owned() } else { lines.join("\n") }
+}
+
+fn queues(caller: &Caller, right: Right) -> Vec<String> {
+    let text = |pattern| match pattern {
+        Pattern::Name(name) => name.to_owned(),
+        Pattern::Prefix(prefix) => format!("{prefix}*"),
+    };
+    caller.patterns(right).map(text).collect()
+}
+
+fn object(caller: &Caller) -> Value {
+    let mut object = json!({
+        "name": caller.name(),
+        "tokens": caller.tokens,
+        "certificates": caller.certificates,
+        "admin": caller.has_on_all(Right::Admin),
+        "reflection": caller.may_reflect(),
+    });
+    for right in Right::ON_QUEUES {
+        object[right.name()] = queues(caller, right).into();
+    }
+    object
+}

@@ -1,0 +1,6 @@
+//! The commands that make and check the files of a secured cluster. None of them calls a replica.
+
+pub(super) mod callers;
+pub(super) mod certs;
+pub(super) mod folder;
+pub(super) mod token;

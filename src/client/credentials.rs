@@ -1,0 +1,126 @@
+//! Whom a client trusts, and how it says who it is. The files are read again for each connection.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use hyper::header::HeaderValue;
+
+use crate::text::without_bom;
+use crate::tls::Connector;
+use crate::watched::File;
+
+/// Where a client's certificates and token are. By default it has none.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Credentials {
+    /// With this, the client speaks TLS.
+    pub ca: Option<Source>,
+    /// The name expected in certificates, if it is not the endpoint's host.
+    pub name: Option<String>,
+    /// Its own certificate and key.
+    pub own: Option<(Source, Source)>,
+    pub token: Option<Source>,
+}
+
+/// A file that is read when it is needed, or content that cannot be read again.
+#[derive(Clone)]
+pub(crate) struct Source {
+    path: PathBuf,
+    kept: Arc<Mutex<Option<File>>>,
+}
+
+impl Source {
+    pub(crate) fn file(path: PathBuf) -> Self {
+        Self { path, kept: Arc::default() }
+    }
+
+    /// Content that errors call by this name.
+    pub(crate) fn given(name: &str, bytes: Vec<u8>) -> Self {
+        let kept = Some(File { path: name.into(), bytes });
+        Self { path: name.into(), kept: Arc::new(Mutex::new(kept)) }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The content. This can block.
+    ///
+    /// # Errors
+    /// Names the file and the cause.
+    pub(crate) fn read(&self) -> Result<File, String> {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        // A pipe, such as the shell's `<(command)`, can be read only once.
+        if kept.is_none() && self.path.metadata().is_ok_and(|about| !about.is_file()) {
+            *kept = Some(File::read(&self.path)?);
+        }
+        kept.clone().map_or_else(|| File::read(&self.path), Ok)
+    }
+}
+
+impl fmt::Debug for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.fmt(f)
+    }
+}
+
+/// What the files held at one moment.
+#[derive(Default, PartialEq, Eq)]
+pub(super) struct Contents {
+    ca: Option<File>,
+    own: Option<(File, File)>,
+    /// The header `authorization`.
+    pub(super) token: Option<HeaderValue>,
+}
+
+impl Credentials {
+    /// Checks that the files can be used. This can block.
+    ///
+    /// # Errors
+    /// Names the file and the cause.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        self.read_blocking()?.connector().map(drop)
+    }
+
+    /// Reads the files on a thread that may block.
+    pub(super) async fn read(&self) -> Result<Contents, String> {
+        if let Self { ca: None, name: None, own: None, token: None } = self {
+            return Ok(Contents::default());
+        }
+        let same = self.clone();
+        let read = tokio::task::spawn_blocking(move || same.read_blocking());
+        read.await.map_err(|error| error.to_string())?
+    }
+
+    fn read_blocking(&self) -> Result<Contents, String> {
+        if self.ca.is_none() && (self.own.is_some() || self.name.is_some()) {
+            // TLS was meant, so nothing must be sent without it.
+            return Err("a TLS name or certificate is set, but no CA".to_owned());
+        }
+        Ok(Contents {
+            ca: self.ca.as_ref().map(Source::read).transpose()?,
+            own: match &self.own {
+                Some((chain, key)) => Some((chain.read()?, key.read()?)),
+                None => None,
+            },
+            token: self.token.as_ref().map(|token| bearer(&token.read()?)).transpose()?,
+        })
+    }
+}
+
+impl Contents {
+    /// None if the client does not speak TLS.
+    pub(super) fn connector(&self) -> Result<Option<Connector>, String> {
+        self.ca.as_ref().map(|ca| Connector::parse(ca, self.own.as_ref())).transpose()
+    }
+}
+
+fn bearer(file: &File) -> Result<HeaderValue, String> {
+    let token = without_bom(&file.bytes).trim_ascii();
+    // A wrong path must not send another secret, such as the cluster key.
+    let is_token = token.starts_with(b"ftq_") && token.iter().all(u8::is_ascii_graphic);
+    let header = HeaderValue::from_bytes(&[b"Bearer ", token].concat()).ok().filter(|_| is_token);
+    // It is not marked as sensitive, so HTTP/2 sends it once for each connection and then refers to it. That is safe because
+    // nobody else can put headers on the connection.
+    header.ok_or_else(|| file.error("expected one token, which begins with ftq_"))
+}
