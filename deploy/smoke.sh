@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the image, starts deploy/docker-compose.yml as a project of its own on free ports, uses one queue
-# through all three replicas, starts a second project beside it on the same network, and removes everything again.
-# Prints each check, then `N passed, N failed`.
+# through all three replicas, starts a second project beside it on the same network, then a secured one, and removes
+# everything again. Prints each check, then `N passed, N failed`.
 #
 #   deploy/smoke.sh
 #   FTQUEUE_BINARY=FILE deploy/smoke.sh      with a static binary that is there already
@@ -20,6 +20,7 @@ export FTQUEUE_BINARY=${FTQUEUE_BINARY:-}
 health_seconds=60
 project=ftqueue-smoke-$$
 second=$project-second
+secured=$project-secured
 network=$project-shared
 files=$(mktemp -d)
 passed=0
@@ -56,6 +57,7 @@ main() {
     lose_each_in_turn
     start_second_cluster
     start_second_cluster_on_the_ring
+    project=$secured start_secured_cluster
 
     echo "$passed passed, $failed failed"
     [ "$failed" = 0 ]
@@ -85,12 +87,29 @@ use_one_queue() {
     check "size of the destroyed at replica 2 says that it is not there" not_found 2 size "$queue"
 }
 
+# One command starts it, its health checks need no credentials, and only the caller with the token gets in.
+start_secured_cluster() {
+    local certs tls=(--tls-ca "$files/ca.pem") admin=(--tls-ca "$files/ca.pem" --token-file "$files/admin.token")
+    compose up -d
+    wait_until_healthy
+    certs=$(compose ps -a -q certs)
+    docker cp "$certs:/data/ca.pem" "$files"
+    docker cp "$certs:/data/admin.token" "$files"
+    check "secured: admin sends an item" call_of 0 send mail it "${admin[@]}"
+    check "secured: a call without TLS is refused" grep -q TLS_REQUIRED <(call_of 1 peek mail 2>&1)
+    check "secured: a call without a token is refused" \
+        grep -q CREDENTIALS_MISSING <(call_of 2 peek mail "${tls[@]}" 2>&1)
+    check "secured: status warns of nothing" grep -qF '"warnings":[]' <(call_of 1 status --json "${admin[@]}")
+    check "secured: the certificate is renewed" compose run --rm -T certs certs /data --renew
+}
+
 look_at_containers() {
     local id ports setting
     for id in 0 1 2; do
         ports=$(docker port "$(container "$id")" | sort)
         check "replica $id publishes gRPC and metrics, on loopback: $(tr '\n' ' ' <<<"$ports")" \
             test "$(sed 's/:[0-9]*$//' <<<"$ports" | tr '\n' ' ')" = "7000/tcp -> 127.0.0.1 7200/tcp -> 127.0.0.1 "
+        check "replica $id warns that it is open" grep -q "beyond loopback without TLS" <(call "$id" status --json)
         check "replica $id serves metrics" grep -q '^ftqueue_' <(metrics "$id")
         for setting in "${settings[@]}"; do
             check "replica $id has $setting" grep -qF "\"$setting\"" <(docker inspect "$(container "$id")")
@@ -229,8 +248,10 @@ choose_compose() {
 }
 
 compose() {
+    local more=$files/shared.yml
+    [ "$project" != "$secured" ] || more=$here/docker-compose.secure.yml
     "${compose_command[@]}" -p "$project" --env-file "$files/cluster.env" \
-        -f "$here/docker-compose.yml" -f "$files/shared.yml" "$@"
+        -f "$here/docker-compose.yml" -f "$more" "$@"
 }
 
 container() {
@@ -324,7 +345,8 @@ clean_up() {
     trap - EXIT
     [ "$failed" = 0 ] || compose logs --no-color --tail 40 >&2 || true
     project=$second compose down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
-    compose down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
+    project=$secured compose down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
+    project=${secured%-secured} compose down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
     docker network rm "$network" >/dev/null 2>&1 || true
     rm -rf "$files"
     docker image rm "$FTQUEUE_IMAGE" >/dev/null 2>&1 || true

@@ -96,15 +96,17 @@ fn labels_items_and_names_are_arguments() {
 
 #[test]
 fn the_compose_file_passes_on_every_setting_of_serve() {
-    // The image and the compose file say where a replica is, and files would have to be mounted.
-    let fixed = ["ID", "LISTEN", "DATA", "RING_LISTEN", "CLUSTER_KEY_FILE", "CALLERS"];
-    let file = include_str!("../../deploy/docker-compose.yml");
+    // The image and the compose file say where a replica is.
+    let fixed = ["ID", "LISTEN", "DATA", "RING_LISTEN"];
+    let file = concat!(
+        include_str!("../../deploy/docker-compose.yml"),
+        include_str!("../../deploy/docker-compose.secure.yml")
+    );
     let program = Cli::command();
     let serve = program.find_subcommand("serve").expect("a command");
     let settings = serve.get_arguments().filter_map(|argument| argument.get_env()?.to_str());
     let missing: Vec<_> = settings
         .filter(|setting| !fixed.contains(&setting.trim_start_matches("FTQUEUE_")))
-        .filter(|setting| !setting.starts_with("FTQUEUE_TLS_"))
         .filter(|setting| !file.contains(&format!("\n    {setting}:")))
         .collect();
     assert!(missing.is_empty(), "{missing:?}");

@@ -1,0 +1,54 @@
+# Adds TLS, callers and a cluster key to docker-compose.yml: see docs/security.md. From the project's folder:
+#
+#   compose() { docker compose -f deploy/docker-compose.yml -f deploy/docker-compose.secure.yml "$@"; }
+#   compose up -d
+#   compose cp certs:/data/ca.pem . && compose cp certs:/data/admin.token .
+#   ftqueue status --tls-ca ca.pem --token-file admin.token
+#
+# Give both files to every `up`: with the first one alone, the replicas come back open to all.
+#
+#   change the callers        compose cp certs:/data/callers.toml .     edit it, and keep it readable by all
+#                             compose cp callers.toml certs:/data/
+#   renew the certificate     compose run --rm certs certs /data --renew
+#   FTQUEUE_NAMES             more host names for a new or renewed certificate, separated by commas
+#
+# docker-compose 1 has no `cp`: use `docker cp "$(compose ps -a -q certs)":/data/ca.pem .`
+
+x-secured: &secured
+  depends_on:
+    certs: {condition: service_completed_successfully}
+  volumes: ["certs:/certs:ro"]
+  environment:
+    FTQUEUE_TLS_CERT: /certs/replica.pem
+    FTQUEUE_TLS_KEY: /certs/replica.key
+    FTQUEUE_CALLERS: /certs/callers.toml
+    FTQUEUE_CLUSTER_KEY_FILE: /certs/cluster.key
+    # The file replaces it.
+    FTQUEUE_CLUSTER_KEY: ""
+    # A setting without a value here is passed on if it is set.
+    FTQUEUE_TLS_CLIENT_CA:
+    FTQUEUE_TLS_OPTIONAL:
+
+services:
+  # Writes the files that are missing, and ends.
+  certs:
+    image: ${FTQUEUE_IMAGE:-ftqueue}
+    build:
+      context: .
+      dockerfile: not-built.Dockerfile
+      args:
+        IMAGE: ${FTQUEUE_IMAGE:-}
+    command: [certs, /data]
+    # At /data a new volume gets the image's user as its owner.
+    volumes: ["certs:/data"]
+    environment:
+      FTQUEUE_NAMES:
+    network_mode: none
+    healthcheck: {disable: true}
+
+  replica-0: *secured
+  replica-1: *secured
+  replica-2: *secured
+
+volumes:
+  certs:
