@@ -19,7 +19,10 @@ pub(crate) fn run(page: &Page) -> (usize, Vec<String>) {
         match block.marker.as_deref() {
             Some("run") => examples.push((block, false)),
             Some("run: numbers differ") => examples.push((block, true)),
-            Some("run: the cluster" | "run: grpcurl" | "run: python" | "test command") => {}
+            Some(
+                "run: the cluster" | "run: grpcurl" | "run: python" | "run: secured"
+                | "test command",
+            ) => {}
             Some(marker) if marker.starts_with("not run: ") => {}
             _ if is_shell => {
                 wrong.push(format!("{}: no marker says if it is run", page.at(block.line)))

@@ -19,7 +19,7 @@ STOP_SECONDS = 20
 class Cluster:
     """Started by `with`, and stopped at its end whatever happened."""
 
-    def __init__(self, binary: str, work: Path) -> None:
+    def __init__(self, binary: str, work: Path, *flags: str) -> None:
         base = free_base_port()
         self.endpoints = [f"127.0.0.1:{base + 1 + replica}" for replica in range(REPLICAS)]
         self.output = work / "cluster.log"
@@ -27,7 +27,7 @@ class Cluster:
         shutil.rmtree(data, ignore_errors=True)
         data.mkdir(parents=True)
         self._command = [binary, "cluster", "--replicas", str(REPLICAS)]
-        self._command += ["--base-port", str(base), "--data", str(data)]
+        self._command += ["--base-port", str(base), "--data", str(data), *flags]
 
     def __enter__(self) -> "Cluster":
         with self.output.open("w") as output:

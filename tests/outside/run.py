@@ -8,6 +8,7 @@ import with_client
 import with_grpcurl
 import with_pages
 import with_retries
+import with_tls
 import with_worker
 from checks import Checks
 from cluster import Cluster
@@ -21,6 +22,7 @@ def main(binary: str, work: Path) -> int:
         checks.part("Ctrl-C ends the cluster", lambda: end(checks, cluster))
     checks.part(with_pages.__doc__, lambda: with_pages.run(checks, binary, work / "pages"))
     checks.part(with_retries.__doc__, lambda: with_retries.run(checks, binary, work / "retries"))
+    checks.part(with_tls.__doc__, lambda: with_tls.run(checks, binary, work / "tls"))
     print(f"{checks.passed} passed, {checks.failed} failed")
     return 0 if checks.failed == 0 and checks.passed > 0 else 1
 
