@@ -1,0 +1,116 @@
+//! The commands that make the files, what `serve` says of bad ones, and the commands that call with them.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use rustls::pki_types::UnixTime;
+
+use crate::cluster::{Cluster, ftqueue};
+use crate::pki::{Authority, named};
+use crate::site::{Site, until};
+use crate::tool::{endpoints, run};
+
+#[test]
+fn certs_keeps_what_is_there_and_renews_with_the_same_names() {
+    let site = Site::new();
+    let secrets = ["ca.key", "replica.key", "cluster.key", "admin.token"];
+    for name in secrets {
+        assert_eq!(fs::metadata(site.path(name)).unwrap().permissions().mode() & 0o777, 0o600);
+    }
+    let kept =
+        || (secrets.map(|name| site.read(name)), site.read("ca.pem"), site.read("callers.toml"));
+    let before = kept();
+    let certs = || run(&["certs", &site.path(""), "--names", "q0,192.0.2.5"]);
+    assert!(certs().err.contains("callers of 192.0.2.5 will refuse it"));
+    run(&["certs", &site.path(""), "--renew", "--names", "192.0.2.5"]);
+    let renewed = run(&["certs", &site.path(""), "--renew", "--names", "q0"]);
+    assert!(certs().err.starts_with("All files were there, and are kept.\n\nGive"));
+    assert!(renewed.err.starts_with("Wrote replica.pem.\n\nGive"), "{renewed:?}");
+    assert!(renewed.out.starts_with(&format!("export FTQUEUE_TLS_CA={}\n", site.path("ca.pem"))));
+    assert!(kept() == before);
+
+    fs::remove_file(site.path("replica.pem")).unwrap();
+    site.write("ca.key", &Site::new().read("ca.key"));
+    assert!(certs().exit != 0 && !fs::exists(site.path("replica.pem")).unwrap());
+}
+
+#[tokio::test]
+async fn serve_names_the_file_that_it_cannot_use() {
+    let site = Site::new();
+    site.write("encrypted", &site.read("replica.key").replace("PRIVATE", "ENCRYPTED PRIVATE"));
+    site.write("pasted", &format!("[callers.a]\ntokens = ['{}']", site.token("admin")));
+    site.write("empty", "");
+    let mut cluster = Cluster::start_some(1, &[]);
+    let replica = &mut cluster.replicas[0];
+    for (variable, name, words) in [
+        ("FTQUEUE_TLS_CERT", "replica.key", ": it has no certificate"),
+        ("FTQUEUE_TLS_KEY", "replica.pem", ": it has no private key"),
+        ("FTQUEUE_TLS_KEY", "ca.key", ": it is not the key of"),
+        ("FTQUEUE_TLS_KEY", "encrypted", ": the key is encrypted"),
+        ("FTQUEUE_TLS_CLIENT_CA", "empty", ": it has no certificate"),
+        ("FTQUEUE_CALLERS", "empty", ": it has no callers"),
+        ("FTQUEUE_CALLERS", "pasted", ": line 2, column 11: this is a token"),
+        ("FTQUEUE_CALLERS", "missing", " cannot be read"),
+        ("FTQUEUE_CLUSTER_KEY_FILE", "empty", " does not hold 64"),
+    ] {
+        replica.start_with(&site.settings(&[(variable, &site.path(name))]));
+        assert_eq!(replica.exit_code().await, Some(2), "{variable}={name}");
+        assert!(replica.log().contains(&(site.path(name) + words)), "{words}");
+    }
+    replica.start_with(&site.settings(&[("FTQUEUE_CLUSTER_KEY", &site.read("cluster.key"))]));
+    assert_eq!(replica.exit_code().await, Some(2));
+    assert!(replica.log().contains("exclude each other") && !replica.log().contains("ftq_"));
+    assert_eq!(run(&["callers", &site.path("pasted")]).exit, 2);
+    assert_eq!(run(&["id", "7", "--token-file", &site.path("cluster.key")]).exit, 2);
+}
+
+#[tokio::test]
+async fn an_expired_certificate_only_warns() {
+    let (site, authority) = (Site::new(), Authority::new());
+    let mut expired = named(&["ftqueue"]);
+    expired.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    authority.sign(&expired).save(&site, "replica");
+    site.write("ca.pem", &authority.pem);
+    let cluster = site.start(1, &[]).await;
+    let warning = "replica.pem: the certificate has expired";
+    until("a warning", || cluster.replicas[0].log().contains(warning)).await;
+    assert!(site.run(&cluster, "admin", &["health"]).err.contains("its certificate has expired"));
+}
+
+#[tokio::test]
+async fn status_shows_what_is_in_force_and_where_it_differs() {
+    let site = Site::new();
+    let mut cluster = site.start(3, &[]).await;
+    let hash = run(&["callers", &site.path("callers.toml"), "--json"]).object()["hash"].clone();
+    assert_eq!(site.status(&cluster, "/security/callers_hash"), vec![hash; 3]);
+    let expires = site.status(&cluster, "/security/certificate_expires")[0].as_u64().unwrap();
+    assert_eq!((expires - UnixTime::now().as_secs()).div_ceil(86_400), 365);
+    assert!(!site.run(&cluster, "admin", &["status"]).out.contains("warning"));
+
+    site.write("other.toml", &(site.read("callers.toml") + "[callers.other]"));
+    cluster.replicas[2].kill().await;
+    cluster.replicas[2]
+        .start_with(&site.settings(&[("FTQUEUE_CALLERS", &site.path("other.toml"))]));
+    assert!(cluster.all_serve().await);
+    assert!(site.run(&cluster, "admin", &["status"]).out.contains("the callers files differ"));
+}
+
+#[tokio::test]
+async fn commands_call_with_their_credentials() {
+    let site = Site::new();
+    site.add_caller("worker", "work = ['in']\npush = ['out']");
+    let cluster = site.start(1, &[]).await;
+    let bench = ["bench", "--clients", "2", "--warmup", "0s", "--duration", "500ms"];
+    assert_eq!(site.run(&cluster, "admin", &bench).exit, 0);
+    let mut send = ftqueue();
+    send.args(["send", "in", "the item", "--endpoints", &endpoints(&cluster)]);
+    send.env("FTQUEUE_TLS_CA", site.path("ca.pem")).env("FTQUEUE_TOKEN", site.token("admin"));
+    let sent = send.output().unwrap();
+    assert!(sent.status.success() && sent.stderr.is_empty(), "{sent:?}");
+    // The worker's command calls as the worker does, and then ends it.
+    let (job, program) = (r#""$0" send out; kill $PPID"#, send.get_program().to_str().unwrap());
+    let worked = site.run(&cluster, "worker", &["work", "in", "--", "/bin/sh", "-c", job, program]);
+    assert!(site.run(&cluster, "admin", &["peek", "out"]).out.contains("the item"), "{worked:?}");
+    let refused = site.run(&cluster, "worker", &["work", "out", "--", "true"]);
+    assert!(refused.exit == 1 && refused.err.contains("lacks the right work on queue out"));
+}

@@ -1,0 +1,199 @@
+//! Every method, with every right, on the caller's own queue, a foreign one and a missing one. A method without a row fails.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use ftqueue::testing::proto::*;
+use ftqueue::{Client, Receive};
+use prost::Message as _;
+use prost_types::FileDescriptorSet;
+use tonic::Status;
+
+use crate::line::{Line, reason, tls};
+use crate::site::{Site, client};
+
+const RIGHTS: [&str; 4] = ["push", "work", "read", "manage"];
+
+/// How a request says which queue it means.
+#[derive(Clone, Copy, PartialEq)]
+enum By {
+    Name,
+    Id,
+    Lease,
+    Prefix,
+    Nothing,
+}
+
+/// Callers have their right on the labels that begin with 1.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Whose {
+    Own = 1,
+    Foreign = 2,
+    Missing = 3,
+}
+
+/// A queue with a leased item and a ready one.
+#[derive(Clone, Copy, Default)]
+struct Target {
+    label: i64,
+    queue_id: i64,
+    lease: u64,
+}
+
+/// The table: what a method needs, and a request for a queue.
+#[allow(clippy::needless_update, reason = "one macro for all requests")]
+fn row(path: &str, Target { label, queue_id, lease }: Target) -> (&'static str, By, Vec<u8>) {
+    macro_rules! row {
+        ($needs:literal, $by:ident, $request:ident { $($field:ident),* }) => {
+            ($needs, By::$by, $request { $($field,)* ..Default::default() }.encode_to_vec())
+        };
+    }
+    let (queue, prefix) = (label.to_string(), label.to_string());
+    // The first queue is always allowed: each one must be checked.
+    let queues = vec!["1".to_owned(), queue.clone()];
+    let (leases, ids, items) = (vec![lease], vec![1], vec![NewItem::default()]);
+    let (wait, paused) = (Some(Default::default()), Some(true));
+    match path.trim_start_matches("ftqueue.v1.") {
+        "FTQueue/QCreate" => row!("push", Name, QCreateRequest { label }),
+        "FTQueue/QDestroy" => row!("manage", Id, QDestroyRequest { queue_id }),
+        "FTQueue/QId" => row!("any", Name, QIdRequest { label }),
+        "FTQueue/QPush" => row!("push", Id, QPushRequest { queue_id }),
+        "FTQueue/QPop" => row!("work", Id, QPopRequest { queue_id }),
+        "FTQueue/QTop" => row!("read", Id, QTopRequest { queue_id }),
+        "FTQueue/QSize" => row!("read", Id, QSizeRequest { queue_id }),
+        "Queues/Push" => row!("push", Name, PushRequest { queue, items }),
+        "Queues/Receive" => row!("work", Name, ReceiveRequest { queues, wait }),
+        "Queues/Ack" => row!("work", Lease, AckRequest { leases }),
+        "Queues/Renew" => row!("work", Lease, RenewRequest { leases }),
+        "Queues/Release" => row!("work", Lease, ReleaseRequest { leases }),
+        "Queues/SetQueue" => row!("manage", Name, SetQueueRequest { queue, paused }),
+        "Queues/DeleteQueue" => row!("manage", Name, DeleteQueueRequest { queue }),
+        "Queues/ListQueues" => row!("any", Prefix, ListQueuesRequest { prefix }),
+        "Queues/ListItems" => row!("read", Name, ListItemsRequest { queue }),
+        "Queues/RemoveItems" => row!("manage", Name, RemoveItemsRequest { queue, ids }),
+        "Queues/RetryItems" => row!("manage", Name, RetryItemsRequest { queue }),
+        "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
+        "FTQueueAdmin/Backup" => row!("admin", Nothing, BackupRequest {}),
+        "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
+        | "grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => {
+            ("known", By::Nothing, Vec::new())
+        }
+        "grpc.health.v1.Health/Check" | "grpc.health.v1.Health/Watch" => {
+            ("nothing", By::Nothing, Vec::new())
+        }
+        _ => panic!("{path} has no row: which right does it need?"),
+    }
+}
+
+/// What a caller gets who is named after its only right.
+fn expected(needs: &str, by: By, caller: &str, whose: Whose) -> &'static str {
+    let knows = whose == Whose::Own && RIGHTS.contains(&caller);
+    let has = knows && (needs == caller || needs == "any");
+    match by {
+        _ if has || caller == "admin" || ["nothing", "known"].contains(&needs) => "OK",
+        By::Id | By::Lease | By::Prefix if !knows => "hidden",
+        _ => "RIGHT_MISSING",
+    }
+}
+
+/// `OK`, a reason, or `hidden` for the answer that a queue gives which does not exist.
+fn seen(by: By, target: Target, answer: Result<Bytes, Status>) -> String {
+    let is_hidden = match (by, answer.clone()) {
+        (By::Id, Err(status)) => {
+            status.message() == format!("there is no queue {}", target.queue_id)
+        }
+        // All three answers begin with the lost leases.
+        (By::Lease, Ok(bytes)) => AckResponse::decode(bytes).unwrap().lost == [target.lease],
+        (By::Prefix, Ok(bytes)) => {
+            let page = ListQueuesResponse::decode(bytes).unwrap();
+            page.queues.is_empty() && page.next_page_token.is_empty()
+        }
+        _ => false,
+    };
+    match answer {
+        _ if is_hidden => "hidden".to_owned(),
+        Ok(_) => "OK".to_owned(),
+        Err(status) => reason(&status),
+    }
+}
+
+fn methods() -> Vec<String> {
+    let sets = [
+        &include_bytes!("../../src/proto/descriptors.bin")[..],
+        tonic_health::pb::FILE_DESCRIPTOR_SET,
+        tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET,
+        tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
+    ];
+    let mut paths = Vec::new();
+    for file in sets.into_iter().flat_map(|set| FileDescriptorSet::decode(set).unwrap().file) {
+        for service in &file.service {
+            let name = format!("{}.{}", file.package(), service.name());
+            paths.extend(service.method.iter().map(|method| format!("{name}/{}", method.name())));
+        }
+    }
+    assert!(paths.len() >= 24, "{paths:?}");
+    paths
+}
+
+async fn target(admin: &Client, whose: Whose, number: i64) -> Target {
+    let label = whose as i64 * 10_000 + number;
+    if whose == Whose::Missing {
+        return Target { label, queue_id: 1 << 40, lease: 1 << 60 };
+    }
+    let (queue_id, name) = (admin.create(label).await.unwrap().answer, label.to_string());
+    admin.send(&name, ["1", "2"]).await.unwrap();
+    let long = Receive { lease: Some(Duration::from_secs(3_600)), ..Receive::default() };
+    let lease = admin.receive(&[&name], long).await.unwrap().answer[0].lease;
+    Target { label, queue_id, lease }
+}
+
+#[tokio::test]
+async fn each_method_needs_its_right_and_no_other_will_do() {
+    let site = Site::new();
+    RIGHTS.iter().for_each(|right| site.add_caller(right, &format!("{right} = ['1*']")));
+    site.add_caller("none", "");
+    let cluster = site.start(1, &[("FTQUEUE_DURABILITY", "async")]).await;
+    let admin = client(&cluster, site.options("admin"));
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let all = [Whose::Own, Whose::Foreign, Whose::Missing];
+    let callers = RIGHTS.into_iter().chain(["none"]);
+    let cases = callers.flat_map(|caller| all.map(|whose| (caller, whose)));
+    let mut numbers = 0..;
+    for path in methods() {
+        for (caller, whose) in cases.clone().chain([("admin", Whose::Foreign)]) {
+            let target = target(&admin, whose, numbers.next().unwrap()).await;
+            let name = target.label.to_string();
+            let state = async || admin.list_queues(&name, 1, None).await.unwrap().answer;
+            let before = state().await;
+            let (needs, by, request) = row(&path, target);
+            let seen = seen(by, target, line.as_caller(&site, caller).call(&path, &request).await);
+            assert_eq!(seen, expected(needs, by, caller, whose), "{path}, {caller}, {whose:?}");
+            if seen != "OK" {
+                assert_eq!(state().await, before, "{path}, {caller}, {whose:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn strangers_get_nothing_but_health() {
+    let site = Site::new();
+    let cluster = site.start(1, &[]).await;
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let plain = Line::open(cluster.replicas[0].grpc, &None).await.unwrap();
+    for (line, refusal) in [
+        (plain.as_caller(&site, "admin"), "TLS_REQUIRED"),
+        (line.as_caller(&Site::new(), "admin"), "TOKEN_INVALID"),
+        (line.clone(), "CREDENTIALS_MISSING"),
+    ] {
+        for path in methods() {
+            let (needs, by, request) = row(&path, Target::default());
+            let seen = seen(by, Target::default(), line.call(&path, &request).await);
+            assert_eq!(seen, if needs == "nothing" { "OK" } else { refusal }, "{path}");
+        }
+    }
+    for path in ["grpc.health.v1.Health/../", "grpc.health.v1.Health/", "/"] {
+        let status = line.call(&format!("{path}ftqueue.v1.FTQueueAdmin/Backup"), &[]).await;
+        assert_eq!(reason(&status.unwrap_err()), "CREDENTIALS_MISSING");
+    }
+}
