@@ -197,8 +197,8 @@ mod tests {
     #[tokio::test]
     async fn an_answer_is_unread_until_its_body_goes() {
         let address = ([127, 0, 0, 1], 1).into();
-        let origin =
-            Arc::new(Origin { address, is_tls: false, chain: None, unread: Arc::default() });
+        let (unread, share) = (Arc::default(), crate::api::long_answers::Share::new());
+        let origin = Arc::new(Origin { address, is_tls: false, chain: None, unread, share });
         let unread = &origin.unread;
         let mut service = Admission::new(9, 9).layer(service_fn(|_| async {
             let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
