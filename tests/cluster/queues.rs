@@ -62,8 +62,11 @@ async fn jobs_of_any_length_are_done_once() {
     assert_eq!(clients[0].ack(ack.clone()).await.unwrap().into_inner().lost, [0; 0]);
     assert_eq!(clients[1].ack(ack).await.unwrap().into_inner().lost, leases);
 
-    let long =
-        PushRequest { queue: "mail".to_owned(), items: items(&[vec![0; 60_001]]), request: None };
+    let long = PushRequest {
+        queue: "mail".to_owned(),
+        items: items(&[vec![0; (1 << 20) + 1]]),
+        request: None,
+    };
     let refused = clients[0].push(long).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert_eq!(refused.get_details_error_info().unwrap().reason, "FIELD_OUT_OF_RANGE");

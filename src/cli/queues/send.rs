@@ -43,7 +43,7 @@ pub(crate) struct SendArguments {
     #[arg(value_name = "NAME", value_parser = queue_name)]
     queue: String,
 
-    /// The items' bodies, up to 60,000 bytes each
+    /// The items' bodies, up to 1 MiB each
     #[arg(value_name = "BODY", allow_negative_numbers = true)]
     bodies: Vec<OsString>,
 

@@ -11,9 +11,10 @@ use crate::client::NewItem;
 use crate::proto;
 use crate::queue::work::limits::{MAX_BODY, MAX_ITEMS};
 
-/// How many bytes of items go into one call: a replica takes 64 KiB, of which the rest is for the names.
+/// How many bytes of items go into one call, unless a single item has more. A push above 64 KiB gives way to other calls;
+/// the rest of that is for the names.
 const MOST_BYTES: usize = (64 << 10) - 300;
-/// How many lines are read ahead.
+/// How many lines are read ahead. If all are as long as a body can be, they take 200 MiB.
 const AHEAD: usize = 2 * MAX_ITEMS;
 
 /// Items that go out together.
@@ -169,7 +170,7 @@ mod tests {
             assert_eq!(lengths(source.next().await.unwrap()), Some(expected));
         }
         assert!(source.next().await.unwrap().is_none());
-        let too_long = Source::of(vec![body(60_001)], Vec::new()).next().await;
+        let too_long = Source::of(vec![body(MAX_BODY + 1)], Vec::new()).next().await;
         assert!(too_long.is_err_and(|error| error.to_string().starts_with("item 1 has more")));
     }
 }

@@ -18,13 +18,17 @@ use crate::queue::RequestName;
 
 /// A call that has a name: however often it is sent, it is executed once.
 macro_rules! named {
-    ($request:ident, $response:ident, $method:literal) => {
+    ($request:ident, $response:ident, $method:literal $(, $wait:ident)?) => {
         impl Ask for $request {
             type Answer = $response;
 
             fn is_named(&self) -> bool {
                 true
             }
+
+            $(fn wait(&self) -> Duration {
+                $wait(self)
+            })?
 
             async fn send(
                 &self,
@@ -77,7 +81,7 @@ macro_rules! nameless {
     };
 }
 
-named!(PushRequest, PushResponse, "Push");
+named!(PushRequest, PushResponse, "Push", time_to_upload);
 named!(AckRequest, AckResponse, "Ack");
 // No item is lost if an answer is: its lease ends by itself, and the item is handed out again.
 nameless!(ReceiveRequest, ReceiveResponse, "Receive", |_| true, wait_of);
@@ -93,6 +97,15 @@ nameless!(ListItemsRequest, ListItemsResponse, "ListItems", |_| true);
 // The second try would do it to other items, or count none.
 nameless!(RemoveItemsRequest, RemoveItemsResponse, "RemoveItems", |_| false);
 nameless!(RetryItemsRequest, RetryItemsResponse, "RetryItems", |_| false);
+
+/// A push above 64 KiB gives way to other calls between the replicas. Under load it takes about a tenth of this.
+fn time_to_upload(request: &PushRequest) -> Duration {
+    const PER_MIB: Duration = Duration::from_secs(10);
+    match request.encoded_len() >> 10 {
+        ..64 => Duration::ZERO,
+        kib => PER_MIB.mul_f64(kib.min(1_024) as f64 / 1_024.0),
+    }
+}
 
 fn wait_of(request: &ReceiveRequest) -> Duration {
     let wait = request.wait.and_then(|wait| Duration::try_from(wait).ok());

@@ -40,7 +40,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(20);
 /// ```
 impl Client {
     /// Appends items to a queue, all or none, and gives their ids. Makes the queue if there is none. At most 100 items, with
-    /// 60,000 bytes in all. Counts once, however often it is tried.
+    /// 1 MiB in all. Counts once, however often it is tried. Above 64 KiB it may take 10 s a MiB longer than the timeout.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `ITEMS_FULL` or `QUEUES_FULL` where there is no room.

@@ -9,7 +9,7 @@ use crate::proto;
 /// An item to send to a queue. A body alone is one, too: bytes or text.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct NewItem {
-    /// What the worker gets: at most 60,000 bytes.
+    /// What the worker gets: at most 1 MiB.
     pub body: Vec<u8>,
     /// For the worker, such as a content type: at most 16, with 4,096 bytes in all.
     pub headers: BTreeMap<String, String>,
