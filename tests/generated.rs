@@ -14,7 +14,7 @@ fn what_is_generated_from_the_protos_is_current() {
     let descriptors = protox::compile(files, [package.join("proto")]).expect("the protos compile");
     let made = tempfile::tempdir().expect("a temporary directory");
     fs::write(made.path().join("descriptors.bin"), descriptors.encode_to_vec()).expect("room");
-    let generator = tonic_prost_build::configure().out_dir(made.path());
+    let generator = tonic_prost_build::configure().build_transport(false).out_dir(made.path());
     generator.compile_fds(descriptors).expect("the protos have code");
 
     for name in ["descriptors.bin", "ftqueue.v1.rs"] {

@@ -335,17 +335,6 @@ pub mod ft_queue_client {
     pub struct FtQueueClient<T> {
         inner: tonic::client::Grpc<T>,
     }
-    impl FtQueueClient<tonic::transport::Channel> {
-        /// Attempt to create a new client by connecting to a given endpoint.
-        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
-        where
-            D: TryInto<tonic::transport::Endpoint>,
-            D::Error: Into<StdError>,
-        {
-            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
-            Ok(Self::new(conn))
-        }
-    }
     impl<T> FtQueueClient<T>
     where
         T: tonic::client::GrpcService<tonic::body::Body>,
@@ -1086,17 +1075,6 @@ pub mod ft_queue_admin_client {
     pub struct FtQueueAdminClient<T> {
         inner: tonic::client::Grpc<T>,
     }
-    impl FtQueueAdminClient<tonic::transport::Channel> {
-        /// Attempt to create a new client by connecting to a given endpoint.
-        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
-        where
-            D: TryInto<tonic::transport::Endpoint>,
-            D::Error: Into<StdError>,
-        {
-            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
-            Ok(Self::new(conn))
-        }
-    }
     impl<T> FtQueueAdminClient<T>
     where
         T: tonic::client::GrpcService<tonic::body::Body>,
@@ -1468,7 +1446,7 @@ pub mod ft_queue_admin_server {
 /// An item to push.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NewItem {
-    /// What the worker gets: at most 60,000 bytes.
+    /// What the worker gets: at most 1 MiB.
     #[prost(bytes = "vec", tag = "1")]
     pub body: ::prost::alloc::vec::Vec<u8>,
     /// For the worker, such as a content type or a trace id: at most 16, with 4,096 bytes in all.
@@ -1880,17 +1858,6 @@ pub mod queues_client {
     #[derive(Debug, Clone)]
     pub struct QueuesClient<T> {
         inner: tonic::client::Grpc<T>,
-    }
-    impl QueuesClient<tonic::transport::Channel> {
-        /// Attempt to create a new client by connecting to a given endpoint.
-        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
-        where
-            D: TryInto<tonic::transport::Endpoint>,
-            D::Error: Into<StdError>,
-        {
-            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
-            Ok(Self::new(conn))
-        }
     }
     impl<T> QueuesClient<T>
     where
