@@ -67,7 +67,7 @@ const DOORS: &[(&str, &[&str])] = &[
 ];
 
 /// Imports that close a circle and still have to go.
-const KNOWN_CIRCLES: &[(&str, &str)] = &[("history::order", "history::work")];
+const KNOWN_CIRCLES: &[(&str, &str)] = &[];
 
 /// The names after `crate::` in a line of code.
 fn imported(line: &str) -> impl Iterator<Item = &str> {

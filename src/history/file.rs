@@ -104,7 +104,7 @@ impl History {
         if !checks.partial {
             found.push(("patterns", patterns::of_both(&both)));
             if !self.work.is_empty() {
-                found.push(("work queues", work::check(&both, checks.patience)));
+                found.push(("work queues", super::work_check::check(&both, checks.patience)));
             }
         }
         if let Some((calls, work)) = &self.lines {

@@ -5,7 +5,7 @@
 //! record    a call as a line of a file: the one form that `bench --history` writes and `check-history` reads
 //! witness   replays the calls in the order of their sequences: exact, and trusts the sequences
 //! patterns  looks for what no order at all can explain: trusts no sequence
-//! work      checks the calls of `Queues`, by their sequences, leases and times
+//! work      the calls of `Queues`; `work_check` checks them by their sequences, leases and times
 //! order     the order of all calls, which no two share
 //! tries     makes one call of the tries of one request, for all checks
 //! ```
@@ -20,6 +20,7 @@ mod record;
 mod tries;
 mod witness;
 pub mod work;
+mod work_check;
 
 pub(crate) use file::Outcomes;
 pub use file::{Checks, History};

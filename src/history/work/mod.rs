@@ -1,33 +1,17 @@
-//! The check of the calls of `Queues`, and of the calls of `FTQueue` on the same queues.
+//! The calls of `Queues` as a history has them.
 //!
 //! ```text
 //! record    a call as a line of a file, in the JSON form of protobuf; `json` has its numbers, times and bodies
 //! replies   the same calls as the state machine has them: for tests
 //! shared    which queues both services use
-//! open      what the calls of unknown outcome may have done
-//! replay    goes through the calls in their order; `leases`, `items` and `integers` judge them, `presence` knows
-//!           which items are there
-//! queue     what is known of a queue and its items
 //! ```
-//!
-//! It is no second state machine: it knows neither the clock of leases nor the places of items that are tried again. It
-//! judges what a caller can rely on, and only where that holds whichever way the calls of unknown outcome went. So a
-//! correct history never has a finding.
 
-mod integers;
-mod items;
 mod json;
-mod leases;
-mod open;
-mod presence;
-mod queue;
 mod record;
-mod replay;
 mod replies;
 mod shared;
 
 pub(super) use self::record::Line;
-pub(super) use self::replay::check;
 pub(super) use self::shared::Shared;
 use crate::queue::Name;
 
@@ -188,7 +172,7 @@ pub enum Body {
 
 impl Body {
     /// Whether items with these bodies can be the same.
-    fn fits(self, other: Self) -> bool {
+    pub(super) fn fits(self, other: Self) -> bool {
         self == other || self == Self::Unknown || other == Self::Unknown
     }
 }

@@ -53,12 +53,12 @@ impl Shared {
     }
 
     /// Whether calls of `Queues` use the queue of this name: `ListQueues` only looks.
-    pub(super) fn uses(&self, name: &Name) -> bool {
+    pub(in crate::history) fn uses(&self, name: &Name) -> bool {
         self.used.contains(name)
     }
 
     /// The name of the queue with this id, if the history tells it.
-    pub(super) fn name(&self, id: QueueId) -> Option<&Name> {
+    pub(in crate::history) fn name(&self, id: QueueId) -> Option<&Name> {
         self.names.get(&id)
     }
 

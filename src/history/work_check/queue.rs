@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
-use super::{Back, Body};
+use crate::history::work::{Back, Body};
 
 /// What is known of an item.
 #[derive(Debug)]

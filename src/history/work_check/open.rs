@@ -3,9 +3,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{Asked, Body, Told};
 use crate::history::Outcome;
 use crate::history::order::Both;
+use crate::history::work::{Asked, Body, Told};
 use crate::queue::{Action, Name};
 
 /// When the first call of some kind began, whose outcome is not known.

@@ -2,8 +2,8 @@
 
 use super::queue::HandOut;
 use super::replay::{At, Replay, surely};
-use super::{Back, Item};
 use crate::history::Class;
+use crate::history::work::{Back, Item};
 use crate::queue::Name;
 
 impl Replay<'_> {

@@ -1,8 +1,8 @@
 //! The calls of `FTQueue` on queues that `Queues` uses too. They tell no ids, so items are known by their values where these
 //! are distinct.
 
-use super::Body;
 use super::replay::{At, Replay};
+use crate::history::work::Body;
 use crate::history::{Call, Class};
 use crate::queue::{Action, Answer, Name};
 

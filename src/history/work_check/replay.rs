@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use super::open::{Names, Open};
 use super::queue::{Item, Mark, Queue};
-use super::{Asked, Body, Call, Told};
 use crate::history::order::{Both, Placed};
+use crate::history::work::{Asked, Body, Call, Told};
 use crate::history::{Class, Findings, Outcome};
 use crate::queue::Name;
 

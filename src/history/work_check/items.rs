@@ -2,8 +2,8 @@
 
 use super::queue::{self, Missed};
 use super::replay::{At, Replay};
-use super::{Body, Item, Queue};
 use crate::history::Class;
+use crate::history::work::{Body, Item, Queue};
 
 impl Replay<'_> {
     /// Items were pushed.
