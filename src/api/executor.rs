@@ -179,7 +179,8 @@ impl Executor {
         if matches!(operation.command, Command::Action(_)) || self.work_is_known.load(Relaxed) {
             return self.replica.submit_with(operation, patience, wait, screen).await;
         }
-        let begun = Instant::now();
+        // The refusal must reach the caller well before its deadline.
+        let (begun, longest) = (Instant::now(), KNOWN_WITHIN.min(patience / 2));
         loop {
             let left = patience.saturating_sub(begun.elapsed());
             let (wait, screen) = (wait.clone(), screen.clone());
@@ -187,7 +188,7 @@ impl Executor {
                 Err(Stopped::Refused(Refusal::Unavailable {
                     reason: Unavailable::UpgradeUnderWay { .. },
                     ..
-                })) if begun.elapsed() < KNOWN_WITHIN.min(patience) => {}
+                })) if begun.elapsed() + TRIED_EVERY < longest => {}
                 answer => {
                     self.work_is_known.fetch_or(answer.is_ok(), Relaxed);
                     return answer;

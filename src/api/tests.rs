@@ -15,7 +15,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 use tonic_types::StatusExt as _;
 
-use super::executor::Executor;
+use super::executor::{Call, Executor};
 use super::service::Service;
 use crate::proto::ft_queue_admin_client::FtQueueAdminClient;
 use crate::proto::ft_queue_client::FtQueueClient;
@@ -24,8 +24,11 @@ use crate::proto::{
     BackupRequest, QCreateRequest, QDestroyRequest, QPopRequest, QPushRequest, QSizeRequest,
     RequestName,
 };
+use crate::queue::work::Work;
 use crate::queue::{Answer, Executed, Limits, Queues, Reply};
-use crate::runtime::{Backups, Durability, Handle, Readiness, Reason, Refusal, Submission};
+use crate::runtime::{
+    Backups, Durability, Handle, Readiness, Reason, Refusal, Submission, Unavailable,
+};
 use crate::types::ReplicaId;
 
 /// Far beyond what anything here takes.
@@ -363,4 +366,26 @@ async fn health_follows_the_replica_to_its_end() {
     let ended = async { while watch.next().await.is_some() {} };
     timeout(LONG, ended).await.unwrap();
     timeout(LONG, edge.served).await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_waits_for_an_upgrade_is_told_so_before_its_deadline() {
+    let (submit, mut submissions) = mpsc::channel::<Submission>(1);
+    let replica = Handle::new(submit, mpsc::channel(1).0, watch::channel(Readiness::Ready).1);
+    tokio::spawn(async move {
+        while let Some(submission) = submissions.recv().await {
+            let reason = Unavailable::UpgradeUnderWay { waiting_for: vec![ReplicaId(2)] };
+            let refusal = Refusal::Unavailable { reason, sent: false, detail: String::new() };
+            submission.answer.send(Err(refusal.into())).ok();
+        }
+    });
+    let executor = Executor::new(replica, Default::default());
+    for patience in [20, 520, 5_000].map(Duration::from_millis) {
+        let (mut call, begun) = (Call::of(&Request::new(())), tokio::time::Instant::now());
+        call.patience = patience;
+        let refused = executor.execute(call, Work::Ack { leases: vec![1] }.into()).await;
+        let info = Status::from(refused.unwrap_err()).get_details_error_info().unwrap();
+        assert_eq!(info.reason, "UPGRADE_UNDER_WAY");
+        assert!(begun.elapsed() < patience, "{patience:?}");
+    }
 }
