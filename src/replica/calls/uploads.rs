@@ -22,7 +22,9 @@ const UNNUMBERED: u64 = 2;
 const LEAST_PIECE: usize = 64;
 /// While other calls are executed, each long upload earns its lane a piece in this time. A piece costs every replica about
 /// as much as a message full of calls.
-const PIECE_EVERY: Duration = Duration::from_millis(1);
+const PIECE_EVERY: Duration = Duration::from_micros(1_500);
+/// How long such a piece waits for a message that leaves anyway: then it takes no turn of the ring.
+const WAIT_FOR_RIDE: Duration = Duration::from_millis(4);
 /// How long after the last executed call that limit ends, and how much time a lane can save up.
 const BUSY_FOR: Duration = Duration::from_millis(10);
 
@@ -42,6 +44,8 @@ pub(crate) struct Uploads {
     busy_until: Instant,
     /// When the long lane has earned its next piece.
     earned_at: Instant,
+    /// The last message of small operations that took a piece of the long lane along.
+    last_ride: LocalSeq,
 }
 
 #[derive(Debug, Default)]
@@ -118,19 +122,28 @@ impl Uploads {
         }
     }
 
-    /// Whether a message with a piece may leave, if messages through `numbered` have their numbers.
-    pub(crate) fn may_send(&self, now: Instant, numbered: LocalSeq) -> bool {
-        (self.short.may_send() || self.long_may_send(now)) && self.unnumbered(numbered) < UNNUMBERED
+    /// Whether a message with a piece may leave, if messages through `numbered` have their numbers. `rides`: whether
+    /// that message leaves anyway, with small operations.
+    pub(crate) fn may_send(&self, now: Instant, numbered: LocalSeq, rides: bool) -> bool {
+        (self.short.may_send() || self.long_may_send(now, rides))
+            && self.unnumbered(numbered) < UNNUMBERED
     }
 
     /// One piece may always be in flight: its delivery sends the next one, so no timer is needed.
-    fn long_may_send(&self, now: Instant) -> bool {
-        let gives_way = now < self.busy_until && now < self.earned_at;
+    fn long_may_send(&self, now: Instant, rides: bool) -> bool {
+        let due = if rides { self.earned_at } else { self.earned_at + WAIT_FOR_RIDE };
+        let gives_way = now < self.busy_until && now < due;
         self.long.may_send() && (!gives_way || self.long.messages.is_empty())
     }
 
+    /// Whether small operations must wait for one of so many unnumbered messages. They never wait for a message that left
+    /// for the sake of a piece.
+    pub(crate) fn hold_up_small(&self, unnumbered: u64, numbered: LocalSeq) -> bool {
+        unnumbered > self.unnumbered(numbered) || self.last_ride > numbered
+    }
+
     /// How many messages with pieces have no number yet.
-    pub(crate) fn unnumbered(&self, numbered: LocalSeq) -> u64 {
+    fn unnumbered(&self, numbered: LocalSeq) -> u64 {
         let of = |lane: &Lane| lane.messages.iter().rev().take_while(|it| **it > numbered).count();
         (of(&self.short) + of(&self.long)) as u64
     }
@@ -144,9 +157,10 @@ impl Uploads {
         largest: usize,
         payload: &mut Vec<u8>,
     ) -> Vec<Option<CallId>> {
+        let rides = !payload.is_empty();
         // The lanes take turns.
         let short_is_next = self.short.messages.back() < self.long.messages.back();
-        let is_long = self.long_may_send(now) && !(self.short.may_send() && short_is_next);
+        let is_long = self.long_may_send(now, rides) && !(self.short.may_send() && short_is_next);
         let lane = if is_long { &mut self.long } else { &mut self.short };
         let callers = u32::try_from(lane.leaving.len()).unwrap_or(u32::MAX);
         let mut calls = Vec::new();
@@ -165,6 +179,9 @@ impl Uploads {
         }
         if !calls.is_empty() {
             lane.messages.push_back(local);
+            if is_long && rides {
+                self.last_ride = local;
+            }
             if is_long {
                 self.earned_at = self.earned_at.clamp(now - BUSY_FOR, now) + PIECE_EVERY / callers;
             }
@@ -234,7 +251,7 @@ mod tests {
             let now = Instant(step * 10_000);
             uploads.watch_others(now, if others_call { step } else { 0 });
             uploads.delivered(LocalSeq(last.0.saturating_sub(10)));
-            if uploads.may_send(now, last) {
+            if uploads.may_send(now, last, false) {
                 last = last.next();
                 let mut payload = Vec::new();
                 let calls = uploads.pack(now, last, LARGEST, &mut payload).into_iter().flatten();

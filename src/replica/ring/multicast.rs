@@ -16,14 +16,13 @@ impl Replica {
         let ring = self.status.ring();
         let unnumbered = self.unnumbered();
         let largest = max_payload(self.config.max_datagram);
-        // A message with a piece of an upload holds up no small operations.
         let uploads = &mut self.calls.uploads;
         uploads.watch_others(now, self.queues.sequence());
         let numbered = ring.order.own_numbered_through();
-        let held_up = unnumbered > uploads.unnumbered(numbered);
-        let with_piece = uploads.may_send(now, numbered);
+        let held_up = uploads.hold_up_small(unnumbered, numbered);
         let enough = !held_up || self.calls.waiting_bytes() >= largest;
         let short = self.calls.has_short() && enough;
+        let with_piece = self.calls.uploads.may_send(now, numbered, short);
         if !with_piece && !short {
             return false;
         }
