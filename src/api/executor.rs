@@ -74,6 +74,11 @@ impl Executor {
         }
     }
 
+    /// See [`Handle::give_back`].
+    pub(super) fn give_back(&self, leases: Vec<u64>) {
+        self.replica.give_back(leases);
+    }
+
     /// Decides what the operation alone can decide. Gives the check that is left for the replica, if any.
     fn authorize(
         &self,

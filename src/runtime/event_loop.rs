@@ -302,6 +302,9 @@ impl EventLoop {
                 answer.send((stats, is_all)).ok();
             }
             Some(Query::Rekey(key)) => self.replica.rekey(&key),
+            Some(Query::GiveBack(leases)) => {
+                self.replica.handle(self.clock.now(), Event::Unheard { leases }, &mut self.effects);
+            }
             None => {}
         }
     }

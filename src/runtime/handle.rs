@@ -89,6 +89,8 @@ pub(crate) enum Query {
     Queues(QueueStats, oneshot::Sender<(QueueStats, bool)>),
     /// To use another cluster key.
     Rekey(Box<ClusterKey>),
+    /// To give back the items of these leases: no caller has heard of them.
+    GiveBack(Vec<u64>),
 }
 
 /// A running replica, as the API sees it. Cheap to clone.
@@ -147,6 +149,15 @@ impl Handle {
             if self.queries.send(rekey).await.is_err() {
                 return;
             }
+        }
+    }
+
+    /// Gives back items that were handed out, but will never reach their caller. That attempt does not count.
+    pub(crate) fn give_back(&self, leases: Vec<u64>) {
+        let queries = self.queries.clone();
+        // If the replica stops first, the leases end by themselves.
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(async move { queries.send(Query::GiveBack(leases)).await.ok() });
         }
     }
 

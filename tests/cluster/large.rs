@@ -165,10 +165,15 @@ async fn unread_answers_take_bounded_memory() {
     let mut client = client(&cluster, 0).await;
     client.push(within(LIMIT, longest(0))).await.unwrap();
     let before = cluster.replicas[0].memory("VmRSS");
-    let list = ListItemsRequest { queue: queue(), ..ListItemsRequest::default() };
+    let list = ListItemsRequest { queue: queue(), page_size: 1, ..ListItemsRequest::default() };
     let unread = flood(&cluster, "ListItems", &list.encode_to_vec(), 0).await.join_all().await;
     let grown = cluster.replicas[0].memory("VmHWM") - before;
     assert!(grown < CAP, "grown by {grown} bytes");
+
+    // An item that finds no room goes back to its queue, long before its lease ends.
+    let receive = ReceiveRequest { queues: vec![queue()], ..ReceiveRequest::default() };
+    client.receive(within(Duration::from_secs(1), receive.clone())).await.unwrap_err();
     drop(unread);
-    assert_holds(&mut client, &[0]).await;
+    let items = client.receive(receive).await.unwrap().into_inner().items;
+    assert_eq!(items.iter().map(|item| item.attempts).collect::<Vec<_>>(), [1]);
 }

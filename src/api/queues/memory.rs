@@ -10,6 +10,7 @@ use tonic::{Request, Response};
 use tower::Service as _;
 
 use crate::api::errors::Failure;
+use crate::api::executor::Executor;
 use crate::api::long_answers::{self, LongAnswers, Room};
 use crate::api::long_requests::LongRequests;
 use crate::api::origin::Origin;
@@ -72,12 +73,20 @@ impl<'a> Reservation<'a> {
     }
 
     /// Waits for room for items that were handed out: a receive cannot hold room while it waits for them. Meanwhile they
-    /// share their contents with the queue, and their leases run.
-    pub(super) async fn for_received(&mut self, items: &mut [Item]) -> Result<(), Failure> {
+    /// share their contents with the queue. They are given back if the call ends, or half of a lease has passed.
+    pub(super) async fn for_received(
+        &mut self,
+        items: &mut [Item],
+        executor: &Executor,
+    ) -> Result<(), Failure> {
         let error = |item: &Item| item.last_error.as_deref().map_or(0, str::len);
         let bytes = items.iter().map(|item| PER_ROW + item.content.len() + error(item)).sum();
         let begun = Instant::now();
+        let shortest = items.iter().map(|item| item.time_left).min().unwrap_or_default();
+        self.patience = self.patience.min(begun - self.begun + shortest / 2);
+        let unheard = Unheard { items, executor };
         self.take(bytes, true).await?;
+        std::mem::forget(unheard);
         let waited = begun.elapsed();
         items.iter_mut().for_each(|item| item.time_left = item.time_left.saturating_sub(waited));
         Ok(())
@@ -110,5 +119,17 @@ impl<'a> Reservation<'a> {
         })?;
         self.room = Some(room);
         Ok(())
+    }
+}
+
+/// Gives items back when it is dropped.
+struct Unheard<'a> {
+    items: &'a [Item],
+    executor: &'a Executor,
+}
+
+impl Drop for Unheard<'_> {
+    fn drop(&mut self) {
+        self.executor.give_back(self.items.iter().map(|item| item.lease).collect());
     }
 }

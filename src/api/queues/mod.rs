@@ -99,7 +99,7 @@ impl Queues for QueuesService {
         let Answered { done: Done::Received(mut items), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
-        room.for_received(&mut items).await?;
+        room.for_received(&mut items, &self.executor).await?;
         let items = items.into_iter().map(response::item).collect();
         Ok(room.respond(ReceiveResponse { items, sequence }))
     }
