@@ -241,7 +241,7 @@ impl Calls {
         let waiting = Waiting::new(operation);
         match waiting.form {
             Form::Encoded(operation) if waiting.bytes > longest => {
-                self.uploads.begin(call, operation.into());
+                self.uploads.begin(call, operation.into(), now + deadline.since(now) / 2);
             }
             _ => self.wait(call, waiting),
         }

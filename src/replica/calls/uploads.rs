@@ -36,7 +36,7 @@ pub(crate) struct Uploads {
     short: Lane,
     long: Lane,
     /// Those that have left whole, until they are executed: if a piece was lost with a view, all are sent again.
-    left: BTreeMap<CallId, Bytes>,
+    left: BTreeMap<CallId, Upload>,
     /// The bytes of all.
     bytes: usize,
     /// The sequence of the last call that was executed, and until when long uploads give way because of it.
@@ -64,9 +64,18 @@ struct Upload {
     operation: Bytes,
     /// How many bytes have left.
     sent: usize,
+    late_at: Instant,
 }
 
 impl Lane {
+    /// The upload that leaves now. One that is late begins only if all are: otherwise, under overload, each would begin
+    /// just before its deadline, and none would end.
+    fn next(&mut self, now: Instant) -> Option<&mut Upload> {
+        let is_next = |upload: &Upload| upload.number.is_some() || now < upload.late_at;
+        self.leaving.rotate_left(self.leaving.iter().position(is_next).unwrap_or(0));
+        self.leaving.front_mut()
+    }
+
     fn may_send(&self) -> bool {
         !self.leaving.is_empty() && self.messages.len() < UNDELIVERED
     }
@@ -98,11 +107,11 @@ impl Upload {
 }
 
 impl Uploads {
-    /// An operation must leave in pieces.
-    pub(crate) fn begin(&mut self, call: CallId, operation: Bytes) {
+    /// An operation must leave in pieces. Half of its caller's time is over at `late_at`.
+    pub(crate) fn begin(&mut self, call: CallId, operation: Bytes, late_at: Instant) {
         self.bytes += operation.len();
         let lane = if operation.len() <= SHORT { &mut self.short } else { &mut self.long };
-        lane.leaving.push_back(Upload { call, number: None, operation, sent: 0 });
+        lane.leaving.push_back(Upload { call, number: None, operation, sent: 0, late_at });
     }
 
     /// How many have not left whole.
@@ -164,7 +173,7 @@ impl Uploads {
         let lane = if is_long { &mut self.long } else { &mut self.short };
         let callers = u32::try_from(lane.leaving.len()).unwrap_or(u32::MAX);
         let mut calls = Vec::new();
-        while let Some(upload) = lane.leaving.front_mut() {
+        while let Some(upload) = lane.next(now) {
             let number = *upload.number.get_or_insert(self.last + 1);
             self.last = self.last.max(number);
             if upload.pack_piece(number, largest, payload) {
@@ -174,8 +183,7 @@ impl Uploads {
                 break;
             }
             calls.push(Some(upload.call));
-            self.left.insert(upload.call, upload.operation.clone());
-            lane.leaving.pop_front();
+            self.left.extend(lane.leaving.pop_front().map(|upload| (upload.call, upload)));
         }
         if !calls.is_empty() {
             lane.messages.push_back(local);
@@ -200,16 +208,16 @@ impl Uploads {
 
     /// A call's operation was executed, or nobody waits for it any more.
     pub(crate) fn end(&mut self, call: CallId) {
-        if let Some(operation) = self.left.remove(&call) {
-            self.bytes -= operation.len();
+        if let Some(upload) = self.left.remove(&call) {
+            self.bytes -= upload.operation.len();
         }
     }
 
     /// A call's operation left whole, but lacked pieces when its end was delivered: all of it leaves again.
     pub(crate) fn begin_again(&mut self, call: CallId) {
-        if let Some(operation) = self.left.remove(&call) {
-            self.bytes -= operation.len();
-            self.begin(call, operation);
+        if let Some(upload) = self.left.remove(&call) {
+            self.bytes -= upload.operation.len();
+            self.begin(call, upload.operation, upload.late_at);
         }
     }
 
@@ -243,7 +251,7 @@ mod tests {
     fn send(lengths: &[usize], others_call: bool) -> Vec<(u64, u64, Duration)> {
         let mut uploads = Uploads::default();
         for (call, length) in (0..).zip(lengths) {
-            uploads.begin(CallId(call), vec![0; *length].into());
+            uploads.begin(CallId(call), vec![0; *length].into(), Instant(u64::MAX));
         }
         let (mut ended, mut last, mut step) = (Vec::new(), LocalSeq(0), 0);
         while uploads.leaving() > 0 {
@@ -260,6 +268,16 @@ mod tests {
             }
         }
         ended
+    }
+
+    #[test]
+    fn an_upload_that_is_late_lets_others_pass() {
+        let mut uploads = Uploads::default();
+        for (call, late_at) in [(0, 5), (1, 20), (2, 20)] {
+            uploads.begin(CallId(call), vec![0; 100].into(), Instant(late_at));
+        }
+        let calls = uploads.pack(Instant(10), LocalSeq(1), LARGEST, &mut Vec::new());
+        assert_eq!(calls.into_iter().flatten().collect::<Vec<_>>(), [1, 2, 0].map(CallId));
     }
 
     #[test]
