@@ -1,6 +1,5 @@
 //! A replica under attack: its memory, and a caller that means no harm.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::time::Duration;
 
