@@ -18,6 +18,8 @@ pub(crate) enum Denial {
     TokenUnknown { hash: String },
     /// The caller's certificate is refused.
     CertificateInvalid { why: &'static str },
+    /// There is no time to verify the caller's certificate now.
+    Busy,
     /// The caller is known, but may not do this.
     RightMissing { caller: String, missing: Missing },
 }
@@ -30,6 +32,7 @@ impl Denial {
             Self::CredentialsMissing { .. } => "CREDENTIALS_MISSING",
             Self::TokenMalformed | Self::TokenUnknown { .. } => "TOKEN_INVALID",
             Self::CertificateInvalid { .. } => "CERTIFICATE_INVALID",
+            Self::Busy => "OVERLOADED",
             Self::RightMissing { .. } => "RIGHT_MISSING",
         }
     }
@@ -61,6 +64,7 @@ impl fmt::Display for Denial {
             Self::CertificateInvalid { why } => {
                 write!(f, "the caller's certificate is refused: {why}")
             }
+            Self::Busy => f.write_str("this replica gets too many bad certificates: try again"),
             Self::RightMissing { caller, missing: Missing { right, queue } } => {
                 let (name, queue) = (right.name(), shown(queue));
                 match right {

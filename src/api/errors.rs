@@ -206,12 +206,16 @@ fn row(failure: Failure) -> Row {
 fn denied(denial: Denial) -> Row {
     let (reason, message) = (denial.reason(), denial.to_string());
     let mut metadata = vec![outcome(false)];
-    let Denial::RightMissing { caller, missing } = denial else {
-        return Row { code: Code::Unauthenticated, reason, message, metadata };
+    let code = match denial {
+        Denial::RightMissing { caller, missing } => {
+            let right = missing.right.name().to_owned();
+            metadata.extend([("caller", caller), ("right", right), ("queue", missing.queue)]);
+            Code::PermissionDenied
+        }
+        Denial::Busy => Code::ResourceExhausted,
+        _ => Code::Unauthenticated,
     };
-    let right = missing.right.name().to_owned();
-    metadata.extend([("caller", caller), ("right", right), ("queue", missing.queue)]);
-    Row { code: Code::PermissionDenied, reason, message, metadata }
+    Row { code, reason, message, metadata }
 }
 
 fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
@@ -351,6 +355,11 @@ mod tests {
             })
         };
         vec![
+            (
+                Failure::Denied(Denial::Busy),
+                (Code::ResourceExhausted, "OVERLOADED", "outcome=not_executed"),
+                "this replica gets too many bad certificates: try again",
+            ),
             (
                 Failure::Denied(Denial::TlsRequired { had_token: false }),
                 (Code::Unauthenticated, "TLS_REQUIRED", "outcome=not_executed"),

@@ -110,8 +110,8 @@ impl Gate {
         }
         let invalid = |why| Denial::CertificateInvalid { why };
         let certified = self.client_ca.as_ref().zip(origin.chain.as_ref());
-        let names = certified.map(|(ca, chain)| ca.get().verify(chain));
-        let names = names.transpose().map_err(invalid)?;
+        let names = certified.map(|(ca, chain)| ca.get().verify(chain).ok_or(Denial::Busy));
+        let names = names.transpose()?.transpose().map_err(invalid)?;
         let Some(roster) = self.callers.as_ref().map(Watched::get) else {
             if self.client_ca.is_some() && names.is_none() {
                 let advice = "send a client certificate (--tls-cert, --tls-key)";

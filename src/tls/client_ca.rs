@@ -18,6 +18,11 @@ use crate::watched::File;
 const KEPT_FOR: Duration = Duration::from_secs(60);
 /// How many verdicts are kept: twice as many as there can be connections.
 const MAX_KEPT: usize = 8_192;
+/// The most certificates in a chain. The number of paths through them grows with its factorial.
+const MAX_CHAIN: usize = 5;
+/// How long refusing certificates may take in each [`PERIOD`]. Anybody can make bad ones, and the ring shares the thread.
+const MAX_WASTED: Duration = Duration::from_millis(20);
+const PERIOD: Duration = Duration::from_millis(200);
 
 /// The certificates that a caller sent, its own first. They are private, so only a verdict gives their names.
 pub(crate) struct Chain {
@@ -45,8 +50,16 @@ pub(crate) struct ClientCa {
     /// One for each revocation list, and at least one. A single verifier would read only the first list of each CA, and miss
     /// a newer list that was appended to the file.
     verifiers: Vec<Arc<dyn ClientCertVerifier>>,
-    /// By chain and not by connection: a thousand workers with one certificate cost one verification.
-    verdicts: Mutex<BTreeMap<[u8; 32], (Instant, Verdict)>>,
+    kept: Mutex<Kept>,
+}
+
+#[derive(Default)]
+struct Kept {
+    /// With their ends. By chain and not by connection: a thousand workers with one certificate cost one verification.
+    verdicts: BTreeMap<[u8; 32], (Instant, Verdict)>,
+    /// How long refusals took in this period.
+    wasted: Duration,
+    period_ends: Option<Instant>,
 }
 
 impl ClientCa {
@@ -69,21 +82,24 @@ impl ClientCa {
         for list in lists {
             verifiers.push(verifier(Some(list))?);
         }
-        Ok(Self { verifiers, verdicts: Mutex::default() })
+        Ok(Self { verifiers, kept: Mutex::default() })
     }
 
-    /// The names in a caller's certificate.
-    ///
-    /// # Errors
-    /// Why the certificate is refused, for its owner.
-    pub(crate) fn verify(&self, chain: &Chain) -> Verdict {
+    /// The verdict on a caller's certificate. None if it is new here, and too many bad ones have just come.
+    pub(crate) fn verify(&self, chain: &Chain) -> Option<Verdict> {
         self.verify_at(chain, Instant::now(), UnixTime::now)
     }
 
-    fn verify_at(&self, chain: &Chain, now: Instant, date: fn() -> UnixTime) -> Verdict {
-        let mut verdicts = self.verdicts.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, verdict)) = verdicts.get(&chain.hash).filter(|(ends, _)| now < *ends) {
-            return verdict.clone();
+    fn verify_at(&self, chain: &Chain, now: Instant, date: fn() -> UnixTime) -> Option<Verdict> {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let Kept { verdicts, wasted, period_ends } = &mut *kept;
+        if period_ends.is_none_or(|ends| ends <= now) {
+            (*wasted, *period_ends) = (Duration::ZERO, Some(now + PERIOD));
+        }
+        match verdicts.get(&chain.hash) {
+            Some((ends, verdict)) if now < *ends => return Some(verdict.clone()),
+            None | Some((_, Err(_))) if *wasted >= MAX_WASTED => return None,
+            _ => {}
         }
         if verdicts.len() >= MAX_KEPT {
             // Anybody can make bad certificates. They must not push out the good ones.
@@ -92,12 +108,19 @@ impl ClientCa {
                 verdicts.pop_last();
             }
         }
+        let begun = Instant::now();
         let verdict = self.judge(chain, date());
+        if verdict.is_err() {
+            *wasted += begun.elapsed();
+        }
         verdicts.insert(chain.hash, (now + KEPT_FOR, verdict.clone()));
-        verdict
+        Some(verdict)
     }
 
     fn judge(&self, chain: &Chain, date: UnixTime) -> Verdict {
+        if chain.certificates.len() > MAX_CHAIN {
+            return Err("its chain has more than 5 certificates");
+        }
         let (own, intermediates) = chain.certificates.split_first().ok_or(UNUSABLE)?;
         for verifier in &self.verifiers {
             verifier.verify_client_cert(own, intermediates, date).map_err(|error| why(&error))?;
@@ -152,8 +175,23 @@ mod tests {
         assert_eq!(ca.verify_at(&chain, now + Duration::from_secs(59), late), first);
         assert_eq!(
             ca.verify_at(&chain, now + Duration::from_secs(60), late),
-            Err("it has expired")
+            Some(Err("it has expired"))
         );
+    }
+
+    #[test]
+    fn bad_certificates_get_only_a_share_of_the_time() {
+        let (ca, now) = (ClientCa::parse(&authority()).unwrap(), Instant::now());
+        let slow_clock = || {
+            std::thread::sleep(MAX_WASTED);
+            UnixTime::now()
+        };
+        let [short, long] =
+            [1, MAX_CHAIN + 1].map(|count| Chain::new(&vec![vec![0].into(); count]));
+        assert_eq!(ca.verify_at(&short, now, slow_clock), Some(Err(UNUSABLE)));
+        assert_eq!(ca.verify_at(&long, now, UnixTime::now), None);
+        let why = ca.verify_at(&long, now + PERIOD, UnixTime::now).unwrap().unwrap_err();
+        assert_eq!(why, format!("its chain has more than {MAX_CHAIN} certificates"));
     }
 
     #[test]
@@ -161,10 +199,12 @@ mod tests {
         let (good, mut random) = (authority(), Random::new(1));
         let ca = ClientCa::parse(&good).unwrap();
         let der = pem::certificates(&good).unwrap().remove(0);
+        let mut now = Instant::now();
         for _ in 0..=MAX_KEPT {
+            now += PERIOD;
             let chain = Chain::new(&[random.mutated(&der).into(), random.bytes(8).into()]);
-            assert!(ca.verify(&chain).is_err());
-            assert!(ca.verdicts.lock().unwrap().len() <= MAX_KEPT);
+            assert!(ca.verify_at(&chain, now, UnixTime::now).unwrap().is_err());
+            assert!(ca.kept.lock().unwrap().verdicts.len() <= MAX_KEPT);
         }
         let parsed = (0..1_000).map(|_| ClientCa::parse(&file(random.mutated(&good.bytes))));
         let errors: Vec<_> = parsed.filter_map(Result::err).collect();
