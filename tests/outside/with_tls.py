@@ -17,6 +17,7 @@ EXAMPLE = re.compile(r"^<!-- run: secured -->\n```(\w+)\n(.*?)^```$", re.MULTILI
 SECONDS = 30
 # Where Debian's golang-google-grpc-dev puts its sources.
 GO_LIBRARIES = Path("/usr/share/gocode")
+GO_PACKAGES = "golang-go golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev protoc-gen-go protoc-gen-go-grpc"
 
 
 class Terminal:
@@ -89,8 +90,10 @@ def example(checks: Checks, terminal: Terminal, language: str, program: list[str
 def build_go(work: Path) -> Path | None:
     """Builds the example from installed libraries, so that it needs no network."""
     has_tools = all(map(shutil.which, ["go", "protoc-gen-go", "protoc-gen-go-grpc"]))
-    if not has_tools or not (GO_LIBRARIES / "src/google.golang.org/grpc").is_dir():
-        print("SKIPPED: Go needs the packages golang-go golang-google-grpc-dev protoc-gen-go protoc-gen-go-grpc")
+    # Debian's default for the second is version 1.3, which lacks this file and cannot read what protoc-gen-go makes.
+    libraries = ["google.golang.org/grpc", "github.com/golang/protobuf/proto/registry.go"]
+    if not has_tools or not all((GO_LIBRARIES / "src" / library).exists() for library in libraries):
+        print(f"SKIPPED: the Go example needs the Debian packages {GO_PACKAGES}")
         return None
     source = work / "src/example"
     shutil.copytree(ROOT / "examples/go", source, dirs_exist_ok=True)
