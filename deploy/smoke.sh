@@ -28,7 +28,7 @@ failed=0
 
 # Each of them has to reach the replicas.
 settings=(
-    FTQUEUE_DURABILITY=fsync FTQUEUE_LOG=info,ftqueue=debug FTQUEUE_MAX_DATAGRAM=1300 FTQUEUE_SEGMENT_LENGTH=1000000
+    FTQUEUE_DURABILITY=fsync "FTQUEUE_LOG=info,ftqueue=debug" FTQUEUE_MAX_DATAGRAM=1300 FTQUEUE_SEGMENT_LENGTH=1000000
 )
 
 main() {
@@ -108,7 +108,7 @@ look_at_containers() {
     for id in 0 1 2; do
         ports=$(docker port "$(container "$id")" | sort)
         check "replica $id publishes gRPC and metrics, on loopback: $(tr '\n' ' ' <<<"$ports")" \
-            test "$(sed 's/:[0-9]*$//' <<<"$ports" | tr '\n' ' ')" = "7000/tcp -> 127.0.0.1 7200/tcp -> 127.0.0.1 "
+            test "$(cut -d: -f1 <<<"$ports" | tr '\n' ' ')" = "7000/tcp -> 127.0.0.1 7200/tcp -> 127.0.0.1 "
         check "replica $id warns that it is open" grep -q "beyond loopback without TLS" <(call "$id" status --json)
         check "replica $id serves metrics" grep -q '^ftqueue_' <(metrics "$id")
         for setting in "${settings[@]}"; do

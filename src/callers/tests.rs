@@ -164,7 +164,10 @@ fn pages_are_cut_from_the_queues_that_the_caller_may_know() {
             let names: Vec<_> = page.iter().map(|queue| queue.name.to_string()).collect();
             assert_eq!(names, expected.drain(..expected.len().min(4)).collect::<Vec<_>>());
             after = next.map(|name| name.to_string().into());
-            assert_eq!(after.as_deref(), expected.first().and(names.last()).map(String::as_str));
+            assert_eq!(
+                after.as_deref(),
+                names.last().filter(|_| !expected.is_empty()).map(String::as_str)
+            );
             if after.is_none() {
                 break;
             }

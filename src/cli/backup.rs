@@ -304,7 +304,7 @@ mod tests {
     async fn pass_on_from(sent: Vec<Piece>, out: File) -> Result<Summary, NotMade> {
         let (endpoint, served) = replica_with(sent).await;
         let pieces = call(
-            &ReplicaArguments { endpoint: endpoint, credentials: Default::default() },
+            &ReplicaArguments { endpoint, credentials: Default::default() },
             Duration::from_secs(30),
         )
         .await
