@@ -13,6 +13,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::errors::{Failure, Unread};
+use super::push_fields::PushFields;
 
 /// A request of up to so many bytes needs no room.
 const SHORT: usize = 4 << 10;
@@ -56,6 +57,7 @@ impl LongRequests {
             limit,
             prefix: [0; PREFIX],
             read: 0,
+            fields: PushFields::default(),
             taken: Taken::default(),
         }
     }
@@ -67,12 +69,14 @@ struct Reading {
     limit: usize,
     prefix: [u8; PREFIX],
     read: usize,
+    fields: PushFields,
     taken: Taken,
 }
 
 impl Reading {
     fn read(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         self.prefix.iter_mut().skip(self.read).zip(bytes).for_each(|(place, byte)| *place = *byte);
+        let of_message = bytes.get(PREFIX.saturating_sub(self.read)..).unwrap_or_default();
         self.read += bytes.len();
         if self.read < PREFIX {
             return Ok(());
@@ -93,7 +97,8 @@ impl Reading {
             let taken = taken.map_err(|_| Failure::TooManyBytes { limit: ROOM })?;
             self.taken.get_or_init(|| taken);
         }
-        Ok(())
+        // Only a push can be so long.
+        if length > MEDIUM { self.fields.read(of_message) } else { Ok(()) }
     }
 }
 
@@ -106,6 +111,13 @@ mod tests {
 
     fn prefix(length: usize) -> Vec<u8> {
         [&[0][..], &u32::try_from(length).unwrap().to_be_bytes()].concat()
+    }
+
+    #[test]
+    fn a_long_push_of_empty_items_is_refused_before_it_is_whole() {
+        let begun = [prefix(LIMIT), [0x12, 0].repeat(SHORT)].concat();
+        let read = LongRequests::new().reading(LIMIT).read(&begun);
+        assert!(matches!(read, Err(Failure::Invalid(_))));
     }
 
     #[test]

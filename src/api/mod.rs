@@ -21,6 +21,7 @@ mod identify;
 mod long_answers;
 mod long_requests;
 mod origin;
+mod push_fields;
 mod queues;
 mod reflection;
 mod request;
