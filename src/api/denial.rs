@@ -64,7 +64,9 @@ impl fmt::Display for Denial {
             Self::CertificateInvalid { why } => {
                 write!(f, "the caller's certificate is refused: {why}")
             }
-            Self::Busy => f.write_str("this replica gets too many bad certificates: try again"),
+            Self::Busy => {
+                f.write_str("this replica has too many certificates to verify: try again")
+            }
             Self::RightMissing { caller, missing: Missing { right, queue } } => {
                 let (name, queue) = (right.name(), shown(queue));
                 match right {

@@ -358,7 +358,7 @@ mod tests {
             (
                 Failure::Denied(Denial::Busy),
                 (Code::ResourceExhausted, "OVERLOADED", "outcome=not_executed"),
-                "this replica gets too many bad certificates: try again",
+                "this replica has too many certificates to verify: try again",
             ),
             (
                 Failure::Denied(Denial::TlsRequired { had_token: false }),

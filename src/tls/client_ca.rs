@@ -20,8 +20,10 @@ const KEPT_FOR: Duration = Duration::from_secs(60);
 const MAX_KEPT: usize = 8_192;
 /// The most certificates in a chain. The number of paths through them grows with its factorial.
 const MAX_CHAIN: usize = 5;
-/// How long refusing certificates may take in each [`PERIOD`]. Anybody can make bad ones, and the ring shares the thread.
-const MAX_WASTED: Duration = Duration::from_millis(20);
+/// How long verifying may take in each [`PERIOD`], because the ring shares the thread.
+const MAX_SPENT: Duration = Duration::from_millis(100);
+/// The time of a refusal counts so many times: anybody can make bad certificates.
+const BAD_COUNTS: u32 = 5;
 const PERIOD: Duration = Duration::from_millis(200);
 
 /// The certificates that a caller sent, its own first. They are private, so only a verdict gives their names.
@@ -57,8 +59,8 @@ pub(crate) struct ClientCa {
 struct Kept {
     /// With their ends. By chain and not by connection: a thousand workers with one certificate cost one verification.
     verdicts: BTreeMap<[u8; 32], (Instant, Verdict)>,
-    /// How long refusals took in this period.
-    wasted: Duration,
+    /// What counts towards [`MAX_SPENT`] in this period.
+    spent: Duration,
     period_ends: Option<Instant>,
 }
 
@@ -85,20 +87,20 @@ impl ClientCa {
         Ok(Self { verifiers, kept: Mutex::default() })
     }
 
-    /// The verdict on a caller's certificate. None if it is new here, and too many bad ones have just come.
+    /// The verdict on a caller's certificate. None if it is new here, and too many others have just come.
     pub(crate) fn verify(&self, chain: &Chain) -> Option<Verdict> {
         self.verify_at(chain, Instant::now(), UnixTime::now)
     }
 
     fn verify_at(&self, chain: &Chain, now: Instant, date: fn() -> UnixTime) -> Option<Verdict> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let Kept { verdicts, wasted, period_ends } = &mut *kept;
+        let Kept { verdicts, spent, period_ends } = &mut *kept;
         if period_ends.is_none_or(|ends| ends <= now) {
-            (*wasted, *period_ends) = (Duration::ZERO, Some(now + PERIOD));
+            (*spent, *period_ends) = (Duration::ZERO, Some(now + PERIOD));
         }
         match verdicts.get(&chain.hash) {
             Some((ends, verdict)) if now < *ends => return Some(verdict.clone()),
-            None | Some((_, Err(_))) if *wasted >= MAX_WASTED => return None,
+            None | Some((_, Err(_))) if *spent >= MAX_SPENT => return None,
             _ => {}
         }
         if verdicts.len() >= MAX_KEPT {
@@ -110,9 +112,7 @@ impl ClientCa {
         }
         let begun = Instant::now();
         let verdict = self.judge(chain, date());
-        if verdict.is_err() {
-            *wasted += begun.elapsed();
-        }
+        *spent += begun.elapsed() * if verdict.is_ok() { 1 } else { BAD_COUNTS };
         verdicts.insert(chain.hash, (now + KEPT_FOR, verdict.clone()));
         Some(verdict)
     }
@@ -183,7 +183,7 @@ mod tests {
     fn bad_certificates_get_only_a_share_of_the_time() {
         let (ca, now) = (ClientCa::parse(&authority()).unwrap(), Instant::now());
         let slow_clock = || {
-            std::thread::sleep(MAX_WASTED);
+            std::thread::sleep(MAX_SPENT / BAD_COUNTS);
             UnixTime::now()
         };
         let [short, long] =
