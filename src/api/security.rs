@@ -13,7 +13,7 @@ pub(crate) struct Security {
     pub gate: Arc<Gate>,
     /// None if no file is watched.
     pub files: Option<Watching>,
-    /// The fingerprints of the cluster keys; none for the well-known key.
+    /// The fingerprints of the cluster keys; none if no key is given.
     pub keys: Option<Watched<Vec<String>>>,
     /// Whether gRPC or the metrics are served beyond loopback.
     pub ports_exposed: bool,
@@ -25,11 +25,20 @@ impl Security {
     /// The warning about the well-known key.
     pub(crate) const NO_KEY: &str = "no cluster key is set: anyone who can reach this replica's UDP port can forge datagrams; see --cluster-key-file";
 
-    /// What is open to callers, for people.
+    /// The fingerprint of the well-known key, if it is given as a key.
+    pub(crate) const WELL_KNOWN: &str = "well-known";
+
+    /// What is open to strangers, for people.
     pub(crate) fn open_doors(&self) -> impl Iterator<Item = &'static str> {
         let gate = &self.gate;
         let anonymous = gate.callers.as_ref().and_then(|roster| roster.get().anonymous.clone());
         let doors = [
+            (
+                self.keys
+                    .as_ref()
+                    .is_some_and(|keys| keys.get().iter().any(|key| key == Self::WELL_KNOWN)),
+                "the well-known cluster key is still accepted: anyone who can reach the UDP port can forge datagrams",
+            ),
             (
                 self.ports_exposed && gate.tls.is_none(),
                 "listening beyond loopback without TLS: calls can be read and changed on their way; see --tls-cert",

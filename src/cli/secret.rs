@@ -5,6 +5,7 @@ use std::io;
 use ring::hmac;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
+use crate::api::Security;
 use crate::text::{hex, unhex};
 use crate::wire::{ClusterId, ClusterKey};
 
@@ -52,6 +53,9 @@ impl Secrets {
     /// 8 digits for each secret, by which an operator sees whether all replicas have it.
     pub(super) fn fingerprints(&self) -> Vec<String> {
         let fingerprint = |secret: [u8; BYTES]| {
+            if secret == Self::WELL_KNOWN.0 {
+                return Security::WELL_KNOWN.to_owned();
+            }
             let key = hmac::Key::new(hmac::HMAC_SHA256, &secret);
             hex(&hmac::sign(&key, b"ftqueue fingerprint").as_ref()[..4])
         };

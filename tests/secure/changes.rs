@@ -139,6 +139,7 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     roll(&mut cluster, &site.settings(&[("FTQUEUE_TLS_OPTIONAL", "1")]), &metrics, &plain).await;
     let status = site.run(&cluster, "admin", &["status"]).out;
     assert!(status.contains("--tls-optional") && status.contains("[anonymous]"), "{status}");
+    assert!(status.contains("well-known cluster key"), "{status}");
 
     let secured = Load::start(client(&cluster, site.options("admin")), 2).await;
     plain.finish().await;
