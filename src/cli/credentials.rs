@@ -1,15 +1,18 @@
 //! The flags by which a command speaks TLS and says who calls.
 
-use std::ffi::OsString;
-use std::path::PathBuf;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::{self, PathBuf};
 
-use clap::Args;
-use clap::builder::{PathBufValueParser, TypedValueParser as _, ValueParser};
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::error::ErrorKind;
+use clap::{Arg, Args, Command, Error};
 
 use super::paste::quoted;
 use super::settings;
 use crate::client::{Credentials, Source};
 use crate::tls::server_name;
+use crate::watched::File;
 
 /// The variable that may hold a token. Not a flag: flags are seen by all users of a machine.
 pub(super) const TOKEN: &str = "FTQUEUE_TOKEN";
@@ -21,7 +24,7 @@ const HEADING: &str = "Secured clusters";
 pub(crate) struct CredentialArguments {
     /// Speak TLS, and trust the CAs in this file (PEM)
     #[arg(long, env = "FTQUEUE_TLS_CA", value_name = "FILE", help_heading = HEADING)]
-    #[arg(value_parser = file(|ca| Credentials { ca: Some(ca), ..Credentials::default() }.check()))]
+    #[arg(value_parser = Checked(|ca| Credentials { ca: Some(ca), ..Credentials::default() }.check()))]
     tls_ca: Option<Source>,
 
     /// The name that the replicas' certificates must have [default: the endpoint's host]
@@ -31,17 +34,17 @@ pub(crate) struct CredentialArguments {
 
     /// The caller's own certificate (PEM)
     #[arg(long, env = "FTQUEUE_CLIENT_CERT", value_name = "FILE", help_heading = HEADING)]
-    #[arg(requires = "tls_ca", requires = "tls_key", value_parser = file(is_readable))]
+    #[arg(requires = "tls_ca", requires = "tls_key", value_parser = Checked(is_readable))]
     tls_cert: Option<Source>,
 
     /// The private key of --tls-cert (PEM)
     #[arg(long, env = "FTQUEUE_CLIENT_KEY", value_name = "FILE", help_heading = HEADING)]
-    #[arg(requires = "tls_cert", value_parser = file(is_readable))]
+    #[arg(requires = "tls_cert", value_parser = Checked(is_readable))]
     tls_key: Option<Source>,
 
     /// The file with the caller's token. Without it, the variable FTQUEUE_TOKEN can hold the token
     #[arg(long, env = "FTQUEUE_TOKEN_FILE", value_name = "FILE", help_heading = HEADING)]
-    #[arg(value_parser = file(|it| Credentials { token: Some(it), ..Credentials::default() }.check()))]
+    #[arg(value_parser = Checked(|it| Credentials { token: Some(it), ..Credentials::default() }.check()))]
     token_file: Option<Source>,
 }
 
@@ -54,9 +57,20 @@ impl CredentialArguments {
         Credentials { ca, name, own: tls_cert.zip(tls_key), token }
     }
 
-    /// The variables that make another `ftqueue` call as this one does.
+    /// The variables that make another `ftqueue` call as this one does, from any directory.
     pub(crate) fn variables(&self) -> Vec<(&'static str, OsString)> {
-        self.given().map(|(_, variable, value)| (variable, value)).collect()
+        let absolute = |(flag, variable, value)| match path::absolute(&value) {
+            Ok(path) if flag != "--tls-name" => (variable, path.into()),
+            _ => (variable, value),
+        };
+        let mut variables: Vec<_> = self.given().map(absolute).collect();
+        if let Some(Ok(token)) = self.token_file.as_ref().map(Source::read)
+            && token.is_once()
+        {
+            variables.push(("FTQUEUE_TOKEN_FILE", OsString::new()));
+            variables.push((TOKEN, OsString::from_vec(token.bytes)));
+        }
+        variables
     }
 
     /// The flags that were typed, for a line to paste. Each begins with a blank.
@@ -84,12 +98,30 @@ impl CredentialArguments {
 }
 
 /// Checks a file at once, so that a mistake in it does not look like a cluster that cannot be reached.
-fn file(check: fn(Source) -> Result<(), String>) -> ValueParser {
-    let parse = move |path: PathBuf| {
-        let source = Source::file(path);
-        check(source.clone()).map(|()| source)
-    };
-    PathBufValueParser::new().try_map(parse).into()
+#[derive(Clone)]
+struct Checked(fn(Source) -> Result<(), String>);
+
+impl TypedValueParser for Checked {
+    type Value = Source;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        flag: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<Source, Error> {
+        // clap's usual error would quote the secret.
+        File::check_path(value.as_ref()).map_err(|why| {
+            let flag = flag.and_then(Arg::get_long).unwrap_or_default();
+            Error::raw(ErrorKind::InvalidValue, format!("--{flag}: {why}\n"))
+        })?;
+        let Self(check) = *self;
+        let parse = move |path: PathBuf| {
+            let source = Source::file(path);
+            check(source.clone()).map(|()| source)
+        };
+        PathBufValueParser::new().try_map(parse).parse_ref(command, flag, value)
+    }
 }
 
 fn is_readable(source: Source) -> Result<(), String> {

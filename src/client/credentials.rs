@@ -50,11 +50,11 @@ impl Source {
     /// Names the file and the cause.
     pub(crate) fn read(&self) -> Result<File, String> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        // A pipe, such as the shell's `<(command)`, can be read only once.
-        if kept.is_none() && self.path.metadata().is_ok_and(|about| !about.is_file()) {
-            *kept = Some(File::read(&self.path)?);
+        let file = kept.clone().map_or_else(|| File::read(&self.path), Ok)?;
+        if kept.is_none() && file.is_once() {
+            *kept = Some(file.clone());
         }
-        kept.clone().map_or_else(|| File::read(&self.path), Ok)
+        Ok(file)
     }
 }
 

@@ -20,6 +20,7 @@ impl File {
     /// # Errors
     /// Names the file, and says why it cannot be read or that it has more than 4 MiB.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        Self::check_path(path)?;
         let mut file = Self { path: path.to_owned(), bytes: Vec::new() };
         fs::File::open(path)
             .and_then(|open| open.take(MAX_BYTES + 1).read_to_end(&mut file.bytes))
@@ -28,6 +29,26 @@ impl File {
             return Err(file.error(&format!("it has more than {} MiB", MAX_BYTES >> 20)));
         }
         Ok(file)
+    }
+
+    /// Finds a token or key that was given in place of its file, before an error shows it as a path.
+    ///
+    /// # Errors
+    /// Says so, without the path.
+    pub(crate) fn check_path(path: &Path) -> Result<(), String> {
+        let text = path.to_string_lossy();
+        let digits = text.trim_start_matches("ftq_").bytes().take_while(u8::is_ascii_hexdigit);
+        if (text.contains("-----BEGIN") || digits.count() >= 40) && !path.exists() {
+            return Err(
+                "a token, key or certificate was given in place of its file's path".to_owned()
+            );
+        }
+        Ok(())
+    }
+
+    /// Whether it is a pipe or the like, which cannot be read again.
+    pub(crate) fn is_once(&self) -> bool {
+        self.path.metadata().is_ok_and(|about| !about.is_file())
     }
 
     pub(super) fn read_all(paths: &[&Path]) -> Result<Vec<Self>, String> {

@@ -69,8 +69,7 @@ impl Watcher {
         let watched = Watched::fixed(parse(&files)?);
         let shared = watched.clone();
         let apply = move |files: &[File]| parse(files).map(|value| drop(shared.replace(value)));
-        // A pipe, such as the shell's `<(command)`, can be read only once.
-        if paths.iter().all(|path| path.is_file()) {
+        if !files.iter().all(File::is_once) {
             self.groups.push(Group::new(files, Box::new(apply)));
         }
         Ok(watched)

@@ -40,6 +40,7 @@ async fn serve_names_the_file_that_it_cannot_use() {
     site.write("encrypted", &site.read("replica.key").replace("PRIVATE", "ENCRYPTED PRIVATE"));
     site.write("pasted", &format!("[callers.a]\ntokens = ['{}']", site.token("admin")));
     site.write("empty", "");
+    site.write("wrong.token", &site.read("cluster.key"));
     let mut cluster = Cluster::start_some(1, &[]);
     let replica = &mut cluster.replicas[0];
     for (variable, name, words) in [
@@ -61,7 +62,7 @@ async fn serve_names_the_file_that_it_cannot_use() {
     assert_eq!(replica.exit_code().await, Some(2));
     assert!(replica.log().contains("exclude each other") && !replica.log().contains("ftq_"));
     assert_eq!(run(&["callers", &site.path("pasted")]).exit, 2);
-    assert_eq!(run(&["id", "7", "--token-file", &site.path("cluster.key")]).exit, 2);
+    assert_eq!(site.run(&cluster, "wrong", &["id", "7"]).exit, 2);
 }
 
 #[tokio::test]
@@ -113,4 +114,24 @@ async fn commands_call_with_their_credentials() {
     assert!(site.run(&cluster, "admin", &["peek", "out"]).out.contains("the item"), "{worked:?}");
     let refused = site.run(&cluster, "worker", &["work", "out", "--", "true"]);
     assert!(refused.exit == 1 && refused.err.contains("lacks the right work on queue out"));
+}
+
+#[tokio::test]
+async fn a_secret_in_place_of_its_path_is_not_shown() {
+    let site = Site::new();
+    let mut cluster = Cluster::start_some(1, &[]);
+    let replica = &mut cluster.replicas[0];
+    for secret in ["admin.token", "cluster.key", "replica.key"].map(|name| site.read(name)) {
+        replica.start_with(&site.settings(&[("FTQUEUE_TLS_KEY", &secret)]));
+        assert_eq!(replica.exit_code().await, Some(2));
+        let called = run(&[
+            "health",
+            "--endpoint",
+            &replica.grpc.to_string(),
+            &format!("--token-file={secret}"),
+        ]);
+        for said in [replica.log(), called.err] {
+            assert!(said.contains("in place of") && !said.contains(&secret[30..50]), "{said}");
+        }
+    }
 }

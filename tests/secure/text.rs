@@ -44,6 +44,9 @@ async fn names_headers_errors_and_bodies_stay_text() {
         }
         is_text(&run(&[&["callers", &site.path("callers.toml")], format].concat()).out);
     }
+    is_text(
+        client(&cluster, site.options("other")).delete_queue(HOSTILE).await.unwrap_err().message(),
+    );
     let page = scrape(&metrics, &tls(&site), Some(site.token("admin"))).await;
     is_text(page.split_once("\r\n\r\n").unwrap().1);
     until("the refusal is logged", || cluster.replicas[0].log().contains("RIGHT_MISSING")).await;
