@@ -1,19 +1,19 @@
 //! The task that owns the replica: waits for something to happen, hands over all that happened in one bounded batch,
 //! lets the replica send once, and carries out what it asks for.
 
-use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tracing::{debug, info, trace, warn};
 
+use super::calls::Calls;
 use super::clock::Clock;
 use super::copies::{CopyThread, Done, Job};
 use super::counters::Counters;
 use super::disk_thread::DiskThread;
-use super::handle::{Query, Stopped, Submission, Wait, WaitsSince};
+use super::handle::{Query, Stopped, Submission, Wait};
 use super::links::{Links, NotSent};
 use super::peers::Peers;
 use super::service_log::ServiceLog;
@@ -21,7 +21,7 @@ use super::socket::{Received, RingSocket};
 use super::timer::Timer;
 use crate::entry::Record;
 use crate::queue::Executed;
-use crate::replica::{CallId, Effect, Event, Readiness, Reason, Replica, Unreadable};
+use crate::replica::{Effect, Event, Readiness, Reason, Replica, Unreadable};
 use crate::types::{Incarnation, Instant, ReplicaId};
 
 /// How many datagrams are taken in one turn at most. Enough for one turn to answer many, few enough that callers'
@@ -35,9 +35,6 @@ const GATHER_TIME: Duration = Duration::from_millis(3);
 pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
 /// How much of that is for leaving.
 const LEAVE_TIME: Duration = Duration::from_secs(2);
-
-/// Where a call's answer goes.
-type Answered = oneshot::Sender<Result<Executed, Stopped>>;
 
 /// All that the task owns.
 pub(crate) struct EventLoop {
@@ -112,19 +109,6 @@ impl std::fmt::Display for Failure {
         }
     }
 }
-
-/// The calls that wait for their answers.
-#[derive(Default)]
-pub(super) struct Calls {
-    last: u64,
-    waiting: HashMap<CallId, Answered>,
-    /// Those among them that may wait for items, and when it is looked next whether their callers are there.
-    may_wait: BTreeMap<CallId, WaitsSince>,
-    next_look: Instant,
-}
-
-/// How often it is looked whether those who wait for items are there.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl EventLoop {
     /// The address at which the ring listens.
@@ -504,44 +488,4 @@ impl EventLoop {
 async fn stopped(stop: &mut watch::Receiver<bool>) {
     // An error means that nobody is left who could ask for it.
     stop.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
-}
-
-impl Calls {
-    /// Gives a call its name, never used again.
-    fn enter(&mut self, answer: Answered) -> CallId {
-        self.last += 1;
-        let call = CallId(self.last);
-        self.waiting.insert(call, answer);
-        call
-    }
-
-    /// Answers a call; gives the answer back where its caller is gone.
-    fn answer(
-        &mut self,
-        call: CallId,
-        result: Result<Executed, Stopped>,
-    ) -> Result<(), Result<Executed, Stopped>> {
-        self.may_wait.remove(&call);
-        // Whoever was seen to be gone is here no more; the replica may have answered before it was told.
-        match self.waiting.remove(&call) {
-            Some(answer) => answer.send(result),
-            None => Err(result),
-        }
-    }
-
-    /// Takes out those who waited for items and are gone.
-    fn take_gone(&mut self, now: Instant) -> Vec<CallId> {
-        if now < self.next_look || self.may_wait.is_empty() {
-            return Vec::new();
-        }
-        self.next_look = now + LOOK_INTERVAL;
-        let is_gone =
-            |call: &&CallId| self.waiting.get(call).is_none_or(|answer| answer.is_closed());
-        let gone: Vec<CallId> = self.may_wait.keys().filter(is_gone).copied().collect();
-        for call in &gone {
-            self.may_wait.remove(call);
-            self.waiting.remove(call);
-        }
-        gone
-    }
 }

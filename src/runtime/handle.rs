@@ -1,5 +1,6 @@
 //! What the API holds of a running replica.
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -93,12 +94,33 @@ pub(crate) enum Query {
     GiveBack(Vec<u64>),
 }
 
+/// Whether a caller has gone before its answer. Until one does, workers that wait cost the event loop nothing.
+#[derive(Clone, Default)]
+pub(super) struct Departures(Arc<AtomicBool>);
+
+impl Departures {
+    /// Whether one has gone since this was asked last.
+    pub(super) fn take(&self) -> bool {
+        self.0.swap(false, Relaxed)
+    }
+}
+
+/// Notes a departure when it is dropped.
+struct Departure<'a>(&'a Departures);
+
+impl Drop for Departure<'_> {
+    fn drop(&mut self) {
+        self.0.0.store(true, Relaxed);
+    }
+}
+
 /// A running replica, as the API sees it. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Handle {
     submissions: mpsc::Sender<Submission>,
     queries: mpsc::Sender<Query>,
     readiness: watch::Receiver<Readiness>,
+    pub(super) departures: Departures,
 }
 
 impl Handle {
@@ -108,7 +130,7 @@ impl Handle {
         queries: mpsc::Sender<Query>,
         readiness: watch::Receiver<Readiness>,
     ) -> Self {
-        Self { submissions, queries, readiness }
+        Self { submissions, queries, readiness, departures: Departures::default() }
     }
 
     /// How the replica is. Asked beside the calls, so it is answered however many of those wait.
@@ -203,7 +225,10 @@ impl Handle {
             }
             mpsc::error::TrySendError::Closed(_) => shutting_down(false),
         })?;
-        answered.await.unwrap_or_else(|_| Err(shutting_down(true).into()))
+        let departure = Departure(&self.departures);
+        let answer = answered.await;
+        std::mem::forget(departure);
+        answer.unwrap_or_else(|_| Err(shutting_down(true).into()))
     }
 
     /// Whether the replica can answer calls, and every change of that.

@@ -7,6 +7,7 @@
 mod address;
 mod backups;
 mod begin;
+mod calls;
 mod clock;
 mod copies;
 mod counters;
@@ -165,6 +166,7 @@ pub(crate) async fn start(
         .map_err(|error| format!("no thread for the disk: {error}"))?;
     let (readiness, watched) =
         watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
+    let handle = Handle::new(submit, ask, watched);
     let event_loop = EventLoop {
         peers: Peers::new(own, &addresses, socket.family(), clock.now()),
         links: Links::new(socket.local().ip()),
@@ -184,11 +186,11 @@ pub(crate) async fn start(
         readiness,
         stop,
         service_log: ServiceLog::default(),
-        calls: event_loop::Calls::default(),
+        calls: calls::Calls::new(handle.departures.clone()),
         effects: Vec::new(),
         counters: Counters::default(),
         stopped_by: None,
         leaving: false,
     };
-    Ok((Handle::new(submit, ask, watched), event_loop))
+    Ok((handle, event_loop))
 }
