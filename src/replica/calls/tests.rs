@@ -81,7 +81,7 @@ fn long_pushes_that_wait_refuse_only_pushes() {
         replica.on_call(START, CallId(id), operation, (deadline, None), &mut effects);
         if id == 1 {
             let upload = vec![0; MAX_UPLOAD_BYTES];
-            replica.calls.uploads.begin(CallId(99), upload.into());
+            replica.calls.uploads.begin(CallId(99), upload.into(), Instant(u64::MAX));
         }
         match effects.as_slice() {
             [] => false,
