@@ -222,8 +222,12 @@ impl Workers {
 fn push(random: &mut Random, now: u64) -> Work {
     let queue = random.pick(&QUEUES).into();
     let item = |random: &mut Random| {
-        // Some are longer than a message.
-        let length = if random.per_mille(100) { random.below(6_000) } else { random.below(40) };
+        // Some are longer than a message, and a few take the lane for long uploads.
+        let length = match random.below(1_000) {
+            0..3 => 70_000,
+            3..100 => random.below(6_000),
+            _ => random.below(40),
+        };
         let body: Vec<u8> = (0..length).map(|_| random.below(256) as u8).collect();
         Content::new(now, vec![("k", "v")], &body)
     };
