@@ -55,6 +55,8 @@ pub struct Config {
     pub limits: Limits,
     /// Whether it can read the calls of `Queues`. Every replica of this version can; tests have some that are like earlier ones.
     pub knows_work: bool,
+    /// Whether it seals and opens only the datagrams of the release before. Tests of rolling upgrades set this.
+    pub old_datagrams: bool,
     /// A bug to see caught; of no effect without the feature `planted-bugs`.
     pub planted: Option<PlantedBug>,
 }
@@ -98,6 +100,7 @@ impl Config {
             resends_per_ms: 64,
             limits: Limits::DEFAULT,
             knows_work: true,
+            old_datagrams: false,
             planted: None,
         })
     }

@@ -139,13 +139,17 @@ pub enum PlantedBug {
     WakeOne,
     /// What was handed to a caller that is gone stays leased.
     KeepForGone,
+    /// Calls of `Queues` are accepted while a replica of the release before is heard.
+    WorkBeforeUpgrade,
+    /// A replica that was put back to the release before still counts as upgraded.
+    OverlookDowngrade,
     /// A cluster that goes on after a loss, or from a backup, gives out leases of before again.
     ReuseLeases,
 }
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`], which a test of the state machine does.
-    pub const ALL: [Self; 65] = [
+    pub const ALL: [Self; 67] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -211,6 +215,8 @@ impl PlantedBug {
         Self::WaitUnwatched,
         Self::WakeOne,
         Self::KeepForGone,
+        Self::WorkBeforeUpgrade,
+        Self::OverlookDowngrade,
     ];
 }
 

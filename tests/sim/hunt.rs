@@ -126,6 +126,31 @@ impl Total {
     }
 }
 
+/// Runs `FTQ_RUNS` seeds of some kind, or else `runs`. None must fail; `run` gives nothing for a seed that does not fit.
+fn run_all(runs: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> Total {
+    let runs = from_environment("FTQ_RUNS").unwrap_or(runs);
+    let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);
+    let total = Mutex::new(Total::default());
+    each_on_all_cores(runs, |number| {
+        let seed = first + number;
+        let result = panic_of(|| run(seed));
+        let mut total = total.lock().expect("no check runs under the lock");
+        match result {
+            Ok(Some(report)) => total.add(seed, &report),
+            Ok(None) => {}
+            Err(said) => total.failed.push((seed, said)),
+        }
+        total.failed.len() < MOST_FAILED
+    });
+    let total = total.into_inner().expect("no check runs under the lock");
+    total.tell();
+    for (seed, said) in &total.failed {
+        println!("seed {seed}: {said}\n");
+    }
+    assert!(total.failed.is_empty(), "{} seeds failed", total.failed.len());
+    total
+}
+
 /// Seeds that once failed.
 #[test]
 fn seeds_that_once_failed() {
@@ -165,29 +190,10 @@ fn large_clusters() {
 /// that make a majority then counts, and calls are answered again.
 #[test]
 fn losses_that_are_accepted() {
-    let runs = from_environment("FTQ_RUNS").unwrap_or(200);
-    let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);
-    let total = Mutex::new(Total::default());
-    each_on_all_cores(runs, |number| {
-        let seed = first + number;
+    let total = run_all(200, |seed| {
         let options = Options::of_seed(seed);
-        if options.replicas == 1 {
-            return true;
-        }
-        let result = panic_of(|| World::new(options.with_lost_majority(), None).run());
-        let mut total = total.lock().expect("no check runs under the lock");
-        match result {
-            Ok(report) => total.add(seed, &report),
-            Err(said) => total.failed.push((seed, said)),
-        }
-        total.failed.len() < MOST_FAILED
+        (options.replicas > 1).then(|| World::new(options.with_lost_majority(), None).run())
     });
-    let total = total.into_inner().expect("no check runs under the lock");
-    total.tell();
-    for (seed, said) in &total.failed {
-        println!("seed {seed}: {said}\n");
-    }
-    assert!(total.failed.is_empty(), "{} seeds failed", total.failed.len());
     for path in ["majority_of_disks_lost_again", "loss_accepted", "loss_accepted_in_part"] {
         assert!(total.taken.of(path) > 0, "no seed took this path: {path}");
     }
@@ -197,26 +203,13 @@ fn losses_that_are_accepted() {
 /// every answer is the one of the order.
 #[test]
 fn workers() {
-    let runs = from_environment("FTQ_RUNS").unwrap_or(150);
-    let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);
-    let total = Mutex::new(Total::default());
-    each_on_all_cores(runs, |number| {
-        let seed = first + number;
-        let options = Options::of_seed(seed).with_workers();
-        let result = panic_of(|| World::new(options, None).run());
-        let mut total = total.lock().expect("no check runs under the lock");
-        match result {
-            Ok(report) => total.add(seed, &report),
-            Err(said) => total.failed.push((seed, said)),
-        }
-        total.failed.len() < MOST_FAILED
-    });
-    let total = total.into_inner().expect("no check runs under the lock");
-    total.tell();
-    for (seed, said) in &total.failed {
-        println!("seed {seed}: {said}\n");
-    }
-    assert!(total.failed.is_empty(), "{} seeds failed", total.failed.len());
+    run_all(150, |seed| Some(World::new(Options::of_seed(seed).with_workers(), None).run()));
+}
+
+/// Calls go on while replicas are upgraded one by one. Calls of `Queues` are refused until the last one is.
+#[test]
+fn rolling_upgrades() {
+    run_all(20, |seed| Some(World::new(Options::before_upgrade(seed), None).run_upgrade()));
 }
 
 /// Many seeds, none of which fails; each rare path is taken by one of them at least.

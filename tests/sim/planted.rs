@@ -1,15 +1,43 @@
 //! Each planted bug is caught by a story or within a stated number of seeds. A bug that is not caught means that the
 //! checks have a hole, and "no failures" means little.
+//!
+//! `planted.txt` names the run that caught each bug last, which is tried first. `UPDATE=1` writes that file again.
 
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Mutex;
 
 use ftqueue::testing::PlantedBug;
 
-use crate::hunt::{each_on_all_cores, from_environment, run};
-use crate::story::caught_by_story;
+use crate::hunt::{each_on_all_cores, from_environment, panic_of};
+use crate::options::Options;
+use crate::story::{play_with, quick_stories};
+use crate::world::World;
 
-/// Within how many seeds each bug is caught at the latest.
-const SEEDS: u64 = 1_000;
+/// Within how many seeds each bug is caught at the latest. The tests without bugs run all of these, too.
+const SEEDS: u64 = 2_000;
+/// The same for rolling upgrades.
+const UPGRADES: u64 = 10;
+
+#[derive(Debug)]
+enum Run {
+    Story(String),
+    Upgrade(u64),
+    Seed(u64),
+}
+
+impl Run {
+    /// What a check says, if one catches the bug in this run.
+    fn catches(&self, bug: PlantedBug) -> Option<String> {
+        let world = |options| World::new(options, Some(bug));
+        let run = || match self {
+            Self::Story(name) => play_with(name, bug),
+            Self::Upgrade(seed) => drop(world(Options::before_upgrade(*seed)).run_upgrade()),
+            Self::Seed(seed) => drop(world(Options::of_seed(*seed)).run()),
+        };
+        panic_of(run).err()
+    }
+}
 
 #[test]
 fn every_planted_bug_is_caught() {
@@ -17,25 +45,35 @@ fn every_planted_bug_is_caught() {
     let only = std::env::var("FTQ_BUGS").ok();
     // And `FTQ_RUNS=20000` looks further.
     let seeds = from_environment("FTQ_RUNS").unwrap_or(SEEDS);
-    let missed = Mutex::new(Vec::new());
+    let mut runs: Vec<_> = quick_stories().into_iter().map(Run::Story).collect();
+    runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=seeds).map(Run::Seed)));
+
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sim/planted.txt");
+    let known = std::fs::read_to_string(&path).expect("the runs that caught bugs");
+    let known: BTreeMap<_, _> = known.lines().filter_map(|line| line.split_once(' ')).collect();
+    let caught = Mutex::new(BTreeMap::new());
     each_on_all_cores(PlantedBug::ALL.len() as u64, |number| {
         let bug = PlantedBug::ALL[number as usize];
-        if only.as_ref().is_some_and(|only| !only.contains(&format!("{bug:?}"))) {
+        let name = format!("{bug:?}");
+        if only.as_ref().is_some_and(|only| !only.contains(&name)) {
             return true;
         }
-        let by_seed = || {
-            let said = |seed| Some((format!("seed {seed}"), run(seed, Some(bug)).err()?));
-            (1..=seeds).find_map(said)
-        };
-        match caught_by_story(bug).or_else(by_seed) {
-            Some((by, said)) => {
-                let said: String = said.chars().take(100).collect();
-                println!("{bug:?}: caught by {by}: {said}");
-            }
-            None => missed.lock().expect("nobody panics").push(bug),
-        }
+        let last = runs.iter().find(|run| known.get(&*name) == Some(&&*format!("{run:?}")));
+        let by = last.into_iter().chain(&runs).find_map(|run| {
+            println!("{name}: caught by {run:?}: {:.100}", run.catches(bug)?);
+            Some(format!("{run:?}"))
+        });
+        caught.lock().expect("nobody panics").insert(name, by);
         true
     });
-    let missed = missed.into_inner().expect("nobody panics");
+
+    let caught = caught.into_inner().expect("nobody panics");
+    if std::env::var_os("UPDATE").is_some() {
+        let mut all = known;
+        all.extend(caught.iter().filter_map(|(bug, by)| Some((bug.as_str(), by.as_deref()?))));
+        let lines: Vec<_> = all.iter().map(|(bug, by)| format!("{bug} {by}\n")).collect();
+        std::fs::write(&path, lines.concat()).expect("a file to update");
+    }
+    let missed: Vec<_> = caught.iter().filter(|(_, by)| by.is_none()).map(|(bug, _)| bug).collect();
     assert!(missed.is_empty(), "not caught within {seeds} seeds: {missed:?}");
 }

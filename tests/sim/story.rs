@@ -312,22 +312,22 @@ fn load_of(text: &str) -> u64 {
     loads.filter_map(|line| line.split(' ').next_back()?.parse::<u64>().ok()).sum()
 }
 
-/// The story in which a check catches a planted bug, and what it said; that the story merely goes otherwise counts for
-/// nothing.
+/// The names of the stories in which planted bugs are looked for, the quickest first.
 #[cfg(feature = "planted-bugs")]
-pub(crate) fn caught_by_story(bug: PlantedBug) -> Option<(String, String)> {
-    let mut stories: Vec<_> = paths()
-        .into_iter()
-        .map(|path| (std::fs::read_to_string(&path).expect("a story"), path))
-        .map(|(text, path)| (load_of(&text), path, text))
-        .filter(|(load, ..)| *load <= MOST_LOAD)
-        .collect();
-    stories.sort();
-    stories.into_iter().find_map(|(_, path, text)| {
-        let (script, _) = text.split_once("---\n").expect("a script and its trace");
-        let said = crate::hunt::panic_of(|| play(script, Some(bug))).err()?;
-        Some((path.file_stem()?.to_string_lossy().into_owned(), said))
-    })
+pub(crate) fn quick_stories() -> Vec<String> {
+    let load = |path: &PathBuf| load_of(&std::fs::read_to_string(path).expect("a story"));
+    let mut paths = paths();
+    paths.retain(|path| load(path) <= MOST_LOAD);
+    paths.sort_by_cached_key(load);
+    paths.iter().filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())).collect()
+}
+
+/// Plays a story with a planted bug. Panics when a check fails; another trace alone does not count.
+#[cfg(feature = "planted-bugs")]
+pub(crate) fn play_with(name: &str, bug: PlantedBug) {
+    let path = paths().into_iter().find(|path| path.ends_with(format!("{name}.txt")));
+    let text = std::fs::read_to_string(path.expect("a story of that name")).expect("a story");
+    play(text.split_once("---\n").expect("a script and its trace").0, Some(bug));
 }
 
 #[test]
@@ -336,9 +336,13 @@ fn stories() {
     for path in paths() {
         let text = std::fs::read_to_string(&path).expect("a story");
         let (script, golden) = text.split_once("---\n").expect("a script and its trace");
-        // Shown when a check fails in it.
-        println!("{}", path.display());
-        let trace = play(script, None);
+        let trace = match crate::hunt::panic_of(|| play(script, None)) {
+            Ok(trace) => trace,
+            Err(said) => {
+                changed.push(format!("{} fails a check: {said}", path.display()));
+                continue;
+            }
+        };
         if trace != golden {
             if std::env::var_os("UPDATE").is_some() {
                 std::fs::write(&path, format!("{script}---\n{trace}")).expect("a story to update");

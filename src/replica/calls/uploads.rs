@@ -222,7 +222,7 @@ impl Uploads {
     }
 
     /// Takes back an operation that has not left whole: it will never be executed.
-    pub(crate) fn withdraw(&mut self, call: CallId) {
+    pub(super) fn withdraw(&mut self, call: CallId) {
         for lane in [&mut self.short, &mut self.long] {
             if let Some(place) = lane.leaving.iter().position(|upload| upload.call == call)
                 && let Some(upload) = lane.leaving.remove(place)
@@ -233,7 +233,7 @@ impl Uploads {
     }
 
     /// Takes back all operations that have not left whole; gives their calls.
-    pub(crate) fn take_leaving(&mut self) -> Vec<CallId> {
+    pub(super) fn take_leaving(&mut self) -> Vec<CallId> {
         let uploads = self.short.leaving.drain(..).chain(self.long.leaving.drain(..));
         let uploads = uploads.inspect(|upload| self.bytes -= upload.operation.len());
         uploads.map(|upload| upload.call).collect()

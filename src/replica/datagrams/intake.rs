@@ -23,6 +23,9 @@ impl Replica {
         bytes: &Bytes,
         effects: &mut Vec<Effect>,
     ) {
+        if self.is_too_new(bytes) {
+            return self.count_dropped(now, Dropped::UnknownVersion);
+        }
         if wire::is_notice(bytes) {
             return self.on_notice(now, from, bytes, effects);
         }

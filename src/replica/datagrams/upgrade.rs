@@ -2,6 +2,7 @@
 //! replica has shown that it speaks the new version of datagrams: now and then a heartbeat leaves in that one. Once such an
 //! operation was executed nothing else is spoken, so no replica of the release before takes part any more.
 
+use crate::planted::planted;
 use crate::queue::{Command, Operation};
 use crate::replica::Replica;
 use crate::replica::event::Unavailable;
@@ -9,6 +10,9 @@ use crate::types::{Incarnation, MAX_REPLICAS, Member, ReplicaId};
 
 /// Every so many heartbeats one leaves in the new version. Replicas of the release before miss it, and do not need it.
 const ANNOUNCED: u64 = 8;
+
+/// The first byte of every datagram that the release before opens.
+const VERSION_BEFORE: u8 = 6;
 
 /// What is known of the others' versions.
 #[derive(Debug, Default)]
@@ -19,12 +23,17 @@ pub(super) struct Upgrade {
 }
 
 impl Replica {
+    /// Whether this replica acts as one of the release before, which would not open this datagram.
+    pub(super) fn is_too_new(&self, datagram: &[u8]) -> bool {
+        self.config.old_datagrams && datagram.first() != Some(&VERSION_BEFORE)
+    }
+
     /// Notes in which version a replica spoke.
     pub(super) fn note_version(&mut self, sender: Member, is_new: bool) {
         let known = &mut self.datagrams.upgrade.speak_new[sender.id.index()];
-        if is_new {
+        if is_new || planted!(self, WorkBeforeUpgrade) {
             *known = Some(sender.incarnation);
-        } else if *known != Some(sender.incarnation) {
+        } else if *known != Some(sender.incarnation) && !planted!(self, OverlookDowngrade) {
             *known = None;
         }
     }
@@ -51,7 +60,8 @@ impl Replica {
 
     /// Chooses the version in which the next heartbeat leaves.
     pub(in crate::replica) fn announce_version(&mut self) {
-        let announced = self.datagrams.upgrade.heartbeats.is_multiple_of(ANNOUNCED);
+        let announced = self.datagrams.upgrade.heartbeats.is_multiple_of(ANNOUNCED)
+            && !self.config.old_datagrams;
         self.datagrams.upgrade.heartbeats += 1;
         self.datagrams.sealer.speak_new(announced || self.queues.has_worked());
     }

@@ -102,6 +102,8 @@ pub(crate) struct Options {
     pub(crate) pushes: usize,
     /// Which replicas are like those of an earlier version: they cannot read what is asked of queues of work.
     pub(crate) earlier: Vec<usize>,
+    /// Which replicas run the release before: they also know only its datagrams, and do not offer `Queues`.
+    pub(crate) not_upgraded: Vec<usize>,
 }
 
 impl Options {
@@ -188,6 +190,7 @@ impl Options {
             },
             pushes: 0,
             earlier: Vec::new(),
+            not_upgraded: Vec::new(),
         };
         stalls.into_options(drawn).with_faults_under_load()
     }
@@ -299,6 +302,7 @@ impl Options {
             limits: Limits::DEFAULT,
             pushes: 0,
             earlier: Vec::new(),
+            not_upgraded: Vec::new(),
         }
     }
 
@@ -310,6 +314,26 @@ impl Options {
         let noticed = 200 * MILLISECOND;
         self.faults.retain(|(_, _, fault)| !matches!(fault, Fault::Jump { by } if *by < noticed));
         self
+    }
+
+    /// A cluster of the release before under a load that does not end, with workers that wait for the upgrade.
+    pub(crate) fn before_upgrade(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ 0x7570_6772_6164_6500);
+        let replicas = random.pick(&[3, 3, 5]);
+        Self {
+            seed,
+            clients: 4,
+            operations: 1_000_000,
+            think: 20 * MILLISECOND,
+            names: Names::Short,
+            retries: true,
+            pushes: 150,
+            sync: vec![(0, random.pick(&[0, 5 * MILLISECOND])); replicas],
+            log_memory: log_memory(seed, replicas),
+            refusals: random.pick(&[0, 1_000]),
+            not_upgraded: (0..replicas).collect(),
+            ..Self::lossy(replicas, random.pick(&[0, 10, 50]))
+        }
     }
 
     /// A local network under load, that loses datagrams.

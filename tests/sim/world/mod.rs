@@ -13,6 +13,7 @@ mod report;
 mod snapshots;
 mod telling;
 mod turn;
+mod upgrade;
 mod work;
 
 use std::collections::BTreeMap;
@@ -155,6 +156,8 @@ pub(crate) struct World {
     views: BTreeMap<ViewNumber, View>,
     /// Whether nothing happens that may change the view.
     calm: bool,
+    /// Whether replicas stop only to be upgraded.
+    upgrading: bool,
     /// How many views there were when all replicas were in one for the first time.
     views_at_first: Option<usize>,
     views_at_watch: usize,
@@ -190,6 +193,7 @@ impl World {
             planted,
             views: BTreeMap::new(),
             calm: options.is_calm(),
+            upgrading: false,
             views_at_first: None,
             views_at_watch: 0,
             level_at: None,
@@ -450,8 +454,8 @@ impl World {
             Happening::Invoke { caller } => self.invoke(caller),
             Happening::Again { call, again } => self.ask_again(call, again),
             Happening::Work { actor } => self.work(actor),
-            // A story has its own end.
-            Happening::Heal if self.story.is_some() => {}
+            // A story has its own end, and so has an upgrade.
+            Happening::Heal if self.story.is_some() || self.upgrading => {}
             Happening::Heal => self.heal(),
             Happening::Restart { node } => self.start(node),
             Happening::Operator { tries, again } => self.operate(tries, again),

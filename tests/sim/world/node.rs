@@ -237,7 +237,8 @@ pub(super) fn new_replica(
     let id = ReplicaId(u8::try_from(index).expect("few replicas"));
     let mut config = Config::new(id, options.replicas).expect("valid options");
     config.planted = planted;
-    config.knows_work = !options.earlier.contains(&index);
+    config.old_datagrams = options.not_upgraded.contains(&index);
+    config.knows_work = !config.old_datagrams && !options.earlier.contains(&index);
     config.limits = options.limits;
     config.log_memory = options.log_memory[index];
     config.max_datagram = options.max_datagram;

@@ -141,7 +141,7 @@ impl World {
     /// After how many operations of the disk a crash cuts short what is put there as a whole, if one does.
     pub(super) fn cut_short(&mut self) -> Option<u64> {
         let faults = !self.calm && self.healed_at.is_none() && !self.options.others_must_remember();
-        let crash = faults && self.random.per_mille(200);
+        let crash = faults && !self.upgrading && self.random.per_mille(200);
         crash.then(|| self.random.below(20))
     }
 

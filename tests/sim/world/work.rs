@@ -30,7 +30,7 @@ impl World {
         let call = workers.calls[index].clone();
         let node = call.node;
         self.story_line(format_args!("r{node}        is asked {}", describe_work(&call.work)));
-        if self.nodes[node].replica.is_none() {
+        if self.nodes[node].replica.is_none() || self.options.not_upgraded.contains(&node) {
             return self.end_work(index, Outcome::NotExecuted);
         }
         let now = self.nodes[node].local(self.now).0;
@@ -65,6 +65,7 @@ impl World {
         if !self.nodes[node].working.remove(&index) {
             return;
         }
+        self.check_work_awaits_upgrade(&result);
         let outcome = match result {
             Ok(executed) => Outcome::Executed(executed),
             Err(Refusal::Overloaded { .. } | Refusal::StorageFull) => Outcome::NotExecuted,

@@ -1,0 +1,105 @@
+//! A rolling upgrade under load: each replica is replaced in turn, and one is put back before the last is upgraded.
+//!
+//! The release before is a setting of the core. Its files have the present format.
+
+use ftqueue::testing::{Executed, Refusal, Unavailable};
+
+use super::node::Node;
+use super::{Happening, RECOVERY, Report, World};
+use crate::options::{Fault, MILLISECOND, SECOND};
+use crate::workload::{Call, Outcome};
+
+/// The longest time in which no call is answered.
+const LONGEST_PAUSE: u64 = SECOND;
+
+impl World {
+    /// Upgrades all replicas, then runs until all jobs are done. Panics when a check fails.
+    pub(crate) fn run_upgrade(mut self) -> Report {
+        (self.calm, self.upgrading) = (false, true);
+        let count = self.nodes.len();
+        let first = self.random.below(count as u64) as usize;
+        let put_back_after = self.random.below(count as u64 - 1) as usize;
+        self.serve_for_a_while();
+        for turn in 0..count {
+            self.upgrade((first + turn) % count);
+            if turn == put_back_after {
+                self.put_back(first);
+            }
+        }
+        assert!(self.probes.of("work_awaited_upgrade") > 0, "no call was refused for the upgrade");
+        self.upgrade(first);
+        self.step_until("work is accepted", |world| {
+            world.workers.as_ref().is_some_and(|workers| workers.began)
+        });
+        self.check_calls_went_on();
+        self.heal();
+        self.run()
+    }
+
+    /// Stops or kills a replica, and starts it with this release.
+    fn upgrade(&mut self, node: usize) {
+        let down_for = self.random.below(500 * MILLISECOND);
+        let stop =
+            self.random.pick(&[Fault::Leave, Fault::Crash { power: false, down_for, after: 0 }]);
+        self.fault(node, stop);
+        self.step_until("the replica has stopped", |world| world.nodes[node].replica.is_none());
+        self.options.not_upgraded.retain(|other| *other != node);
+        self.serve_for_a_while();
+    }
+
+    /// Starts a replica with the release before, which needs an empty directory.
+    fn put_back(&mut self, node: usize) {
+        self.crash(node, false);
+        self.nodes[node].wipe(self.planted);
+        self.schedule(self.now + 100 * MILLISECOND, Happening::Restart { node });
+        self.options.not_upgraded.push(node);
+        self.serve_for_a_while();
+    }
+
+    /// Waits until all replicas serve, as an operator does, and a little longer. Their versions must not disturb the view.
+    fn serve_for_a_while(&mut self) {
+        let count = self.nodes.len();
+        let serves = |node: &Node| {
+            let view = node.replica.as_ref().and_then(|replica| replica.view());
+            view.is_some_and(|view| view.members.len() == count && view.start.0 <= node.delivered)
+        };
+        self.step_until("all replicas serve", |world| world.nodes.iter().all(serves));
+        let (views, until) =
+            (self.views.len(), self.now + self.random.between(SECOND / 2, 2 * SECOND));
+        self.step_until("time has passed", |world| world.now >= until);
+        assert_eq!(self.views.len(), views, "the view changes though nothing calls for it");
+    }
+
+    fn step_until(&mut self, what: &str, done: impl Fn(&Self) -> bool) {
+        let limit = self.now + RECOVERY;
+        while !done(self) {
+            assert!(self.now < limit, "it takes too long until {what}; {}", self.describe());
+            self.step();
+        }
+    }
+
+    fn check_calls_went_on(&self) {
+        let executed = |call: &&Call| matches!(call.outcome, Outcome::Executed(_));
+        let calls = self.workload.calls.iter().filter(executed);
+        let mut times: Vec<u64> = calls.map(|call| call.returned).chain([self.now]).collect();
+        times.sort_unstable();
+        let pause = times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answered calls");
+        assert!(pause <= LONGEST_PAUSE, "no call was answered for {} ms", pause / MILLISECOND);
+    }
+
+    /// While a replica runs the release before, every call of `Queues` must be refused before it is sent.
+    pub(super) fn check_work_awaits_upgrade(&mut self, result: &Result<Executed, Refusal>) {
+        let old = &self.options.not_upgraded;
+        match result {
+            _ if old.is_empty() => {}
+            Err(Refusal::Unavailable { reason, sent: false, .. }) => {
+                if let Unavailable::UpgradeUnderWay { waiting_for } = reason {
+                    let named = waiting_for.iter().any(|id| old.contains(&id.index()));
+                    assert!(named, "a call waits for {waiting_for:?}, not for {old:?}");
+                    self.probes.hit("work_awaited_upgrade");
+                }
+            }
+            other => panic!("{other:?} while {old:?} run the release before"),
+        }
+    }
+}
