@@ -21,8 +21,8 @@ pub enum DiskState {
 }
 
 impl DiskState {
-    /// The state after a further record. A log that begins with another record than [`Record::New`] and [`Record::Lost`]
-    /// is of before there were new disks.
+    /// The state after a further record. Every log begins with [`Record::New`] or [`Record::Lost`]: one that does not
+    /// cannot be trusted.
     pub(crate) fn after(self, record: &Record) -> Self {
         match record {
             Record::New(_) => Self::New,
@@ -30,7 +30,7 @@ impl DiskState {
             Record::Formatted(_) | Record::Recovered => Self::Sound,
             Record::Accepted => Self::Accepted,
             Record::Promise(_) if self == Self::Accepted => Self::Sound,
-            _ if self == Self::Empty => Self::Sound,
+            _ if self == Self::Empty => Self::Lost,
             _ => self,
         }
     }
@@ -67,5 +67,17 @@ impl DiskState {
             4 => Ok(Self::New),
             _ => Err(Malformed("a disk's state is unknown")),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::{ReplicaId, ViewNumber};
+
+    #[test]
+    fn a_log_without_its_first_record_is_lost() {
+        let promise = Record::Promise(ViewNumber { round: 1, proposer: ReplicaId(0) });
+        assert_eq!(DiskState::Empty.after(&promise), DiskState::Lost);
     }
 }

@@ -57,8 +57,7 @@ impl Rules {
             let view = decode_view_number(reader)?;
             views.push(Boundary { view, first: Seq(reader.varint()?) });
         }
-        // Those of before there were lost disks do not say.
-        let disk = if reader.is_empty() { DiskState::Sound } else { DiskState::decode(reader)? };
+        let disk = DiskState::decode(reader)?;
         let rising = views.is_sorted_by(|one, next| one.view < next.view && one.first < next.first);
         if !rising || delivered > last || !reader.is_empty() {
             return Err(Malformed("its rules contradict themselves"));

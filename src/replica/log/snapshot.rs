@@ -235,13 +235,9 @@ impl Snapshot {
                 if self.promised.round > MAX_NUMBER || self.delivered_through.0 > MAX_NUMBER {
                     return Err(Malformed("a number is too great"));
                 }
-                // Those of before there were lost disks end here.
-                self.disk = DiskState::Sound;
-                if !reader.is_empty() {
-                    self.lives = Lives::decode(reader)?;
-                    self.disk = DiskState::decode(reader)?;
-                    self.first_disks = decode_disks(reader)?;
-                }
+                self.lives = Lives::decode(reader)?;
+                self.disk = DiskState::decode(reader)?;
+                self.first_disks = decode_disks(reader)?;
             }
             VIEWS => {
                 let mut before = Seq(0);
