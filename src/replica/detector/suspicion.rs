@@ -14,8 +14,6 @@ pub(super) struct Stall {
     since: Option<(Held, Instant)>,
     /// The first number that is durable here and not delivered, and since when.
     undelivered: Option<(Seq, Instant)>,
-    /// Some are delivered that not all members hold.
-    lag: Option<Lag>,
     /// How often this replica had a view end lately for what it waited for. Where that comes again and again, it is more
     /// likely that its own messages do not get out.
     accusations: Times,
@@ -24,18 +22,8 @@ pub(super) struct Stall {
 impl Stall {
     /// What waits now is not measured: nobody watched all the while.
     pub(super) fn begin_anew(&mut self) {
-        (self.since, self.undelivered, self.lag) = (None, None, None);
+        (self.since, self.undelivered) = (None, None);
     }
-}
-
-/// Members are behind others with their acks, as disks are that hang or take long.
-#[derive(Clone, Copy, Debug)]
-struct Lag {
-    /// The first number that not all hold.
-    first: Seq,
-    /// Since when, and how far was delivered then.
-    since: Instant,
-    delivered: Seq,
 }
 
 impl Replica {
@@ -80,7 +68,6 @@ impl Replica {
                 .stall
                 .undelivered
                 .map(|(seq, since)| (seq, now.since(since))),
-            about_to_wait: self.is_about_to_wait(now),
             held: self.held_for_too_long(now),
             some_withhold: !withholding.is_empty(),
         };
@@ -99,7 +86,6 @@ impl Replica {
                 absent_for: now.since(if in_view { now } else { peers.absent_since(id) }),
                 promised_later: peers.promised_by(id) > view.number,
                 acked: ring.acks.of(id),
-                delivered: peers.delivered_by(id),
                 has_turn: turn == Some(id),
                 withholds: withholding.contains(id),
             };
@@ -111,26 +97,8 @@ impl Replica {
     /// What a single member has held up for longer than it may.
     fn held_for_too_long(&self, now: Instant) -> Option<Held> {
         let (held, since) = self.detector.stall.since?;
-        self.is_too_long(since, now).then_some(held)
-    }
-
-    /// Whether something has been held up since then for longer than it may.
-    fn is_too_long(&self, since: Instant, now: Instant) -> bool {
         let longer = self.detector.stall.accusations.wait(now, self.config.view_timeout);
-        now.since(since) > self.config.slot_timeout + longer
-    }
-
-    /// The first number that a member has not acked for so long that all will have to wait for it in a moment: at the rate of that
-    /// time the numbers that may be given out past it are used up.
-    fn is_about_to_wait(&self, now: Instant) -> Option<Seq> {
-        let Lag { first, since, delivered } = self.detector.stall.lag?;
-        let given_out = self.highest_seq().next().0.saturating_sub(first.0);
-        let left = self.config.unstable_window.saturating_sub(given_out);
-        let (took, moment) =
-            (now.since(since).as_micros(), self.config.view_timeout.as_micros() / 4);
-        let went_on = u128::from(self.log.delivered_through().0.saturating_sub(delivered.0));
-        (self.is_too_long(since, now) && u128::from(left) * took <= went_on * moment)
-            .then_some(first)
+        (now.since(since) > self.config.slot_timeout + longer).then_some(held)
     }
 
     /// Whether what is durable here waits for others' acks for longer than that.
@@ -140,7 +108,7 @@ impl Replica {
 
     /// This replica proposes a view: it may be for what it waits for.
     pub(in crate::replica) fn note_accusation(&mut self, now: Instant) {
-        if self.held_for_too_long(now).is_some() || self.is_about_to_wait(now).is_some() {
+        if self.held_for_too_long(now).is_some() {
             self.detector.stall.accusations.again(now, self.config.view_timeout);
         }
     }
@@ -157,11 +125,6 @@ impl Replica {
         let waits = self.status.view().is_some() && next <= self.log.durable_through();
         let since = self.detector.stall.undelivered.filter(|(seq, _)| *seq == next);
         self.detector.stall.undelivered = waits.then(|| since.unwrap_or((next, now)));
-        let (first, delivered) =
-            (self.marks().held_by_members.next(), self.log.delivered_through());
-        let lags = self.status.view().is_some() && first <= delivered;
-        let lag = self.detector.stall.lag.filter(|lag| lag.first == first);
-        self.detector.stall.lag = lags.then(|| lag.unwrap_or(Lag { first, since: now, delivered }));
     }
 
     fn held_up(&self) -> Option<Held> {

@@ -73,8 +73,6 @@ pub(super) struct Progress {
     pub(super) promise_time: Duration,
     /// The first entry that is durable here and lacks a majority, and for how long it has.
     pub(super) undelivered: Option<(Seq, Duration)>,
-    /// The entry whose missing acks are about to stop the ring.
-    pub(super) about_to_wait: Option<Seq>,
     /// What has stopped the ring for too long.
     pub(super) held: Option<Held>,
     /// Whether the long datagrams of some member got lost lately.
@@ -97,7 +95,6 @@ pub(super) struct Evidence {
     /// Whether it promised a later view.
     pub(super) promised_later: bool,
     pub(super) acked: Seq,
-    pub(super) delivered: Seq,
     /// Whether the turn that stopped the ring is its turn.
     pub(super) has_turn: bool,
     pub(super) withholds: bool,
@@ -136,11 +133,6 @@ impl Evidence {
             && waited.min(progress.in_view_for) > config.ack_timeout
             && self.acked < seq
             && !planted!(in config.planted, NoAckTimeout)
-        {
-            return Some(Suspicion::HoldsAcks(seq));
-        }
-        if let Some(seq) = progress.about_to_wait
-            && self.acked.max(self.delivered) < seq
         {
             return Some(Suspicion::HoldsAcks(seq));
         }
