@@ -31,8 +31,8 @@ pub(super) struct Change {
     pub(super) proposer_life: Option<Incarnation>,
     /// The write that makes the promise durable.
     pub(super) write: u64,
-    /// How long that took, once it is.
-    pub(super) durable_after: Option<Duration>,
+    /// Whether that write is durable.
+    pub(super) durable: bool,
     /// The proposal, where it is this replica's own.
     pub(super) proposal: Option<Proposal>,
     /// When somebody was first heard who is in that view: NEWVIEW is under way.
@@ -40,20 +40,11 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// Whether the promise is durable.
-    pub(super) fn is_durable(&self) -> bool {
-        self.durable_after.is_some()
-    }
-
-    /// How long it may take before it has come to nothing. Others' promises are synced, too, each perhaps after a sync that
-    /// was under way, and those for an own proposal only once that is durable; most likely their disks are no slower than
-    /// this one. While this one hangs there is no other promise that it could give.
-    pub(super) fn patience(&self, config: &Config) -> Duration {
+    /// How long the change can take before it is abandoned. The others must sync their promises too, each perhaps after a
+    /// sync that was in progress, and only after the proposer. While its own disk hangs, this replica can promise nothing else.
+    pub(super) fn patience(&self, config: &Config, promise_time: Duration) -> Duration {
         let syncs = if self.proposal.is_some() { 3 } else { 2 };
-        match self.durable_after {
-            Some(taken) => config.view_timeout + taken.min(config.ack_timeout) * syncs,
-            None => config.ack_timeout,
-        }
+        if self.durable { config.view_timeout + promise_time * syncs } else { config.ack_timeout }
     }
 }
 

@@ -149,7 +149,7 @@ impl Replica {
         self.note_own_ack();
         self.promise_time.synced(now, writes);
         if let Status::Changing(change) = &self.status
-            && !change.is_durable()
+            && !change.durable
             && change.write <= self.writes.durable
         {
             self.promise_is_durable(now, effects);

@@ -40,7 +40,7 @@ impl Replica {
             Status::Changing(change)
                 if change.number == number
                     && change.proposal.is_none()
-                    && change.is_durable()
+                    && change.durable
                     && named =>
             {
                 self.install(now, told, effects);

@@ -83,7 +83,7 @@ impl Replica {
         let Status::Changing(change) = &mut self.status else {
             return;
         };
-        change.durable_after = Some(now.since(self.status_since));
+        change.durable = true;
         if change.proposal.is_some() {
             self.send_prepare(now, effects);
         } else {
@@ -96,7 +96,7 @@ impl Replica {
         let Status::Changing(change) = &self.status else {
             return;
         };
-        if !change.is_durable() || change.proposal.is_some() {
+        if !change.durable || change.proposal.is_some() {
             return;
         }
         let number = change.number;

@@ -177,7 +177,7 @@ impl Replica {
             return;
         };
         let needed = if planted!(self, MinorityPromises) { 1 } else { self.quorum.size() };
-        if !change.is_durable() && !planted!(self, PrepareBeforeSync) || proposal.count() < needed {
+        if !change.durable && !planted!(self, PrepareBeforeSync) || proposal.count() < needed {
             return;
         }
         let standing = self.judge(now);

@@ -36,8 +36,8 @@ impl Replica {
         let (write, reason) =
             (self.writes.last(), if proposal.is_some() { "own" } else { "asked" });
         let proposer_life = self.peers.incarnation_of(number.proposer);
-        let (durable_after, formed_at) = (None, None);
-        let change = Change { number, proposer_life, write, durable_after, proposal, formed_at };
+        let (durable, formed_at) = (false, None);
+        let change = Change { number, proposer_life, write, durable, proposal, formed_at };
         self.leave_ring(now, Status::Changing(change), reason);
     }
 
@@ -66,7 +66,6 @@ impl Replica {
         let last = Seq(told.view.start.0 - 1);
         let fetch = Fetch::new(chosen, last, told.source, now);
         let ready = self.waits_for_majority(&told).then_some(ReplicaSet::EMPTY);
-        self.promise_time.agreed(now.since(self.status_since));
         self.leave_ring(now, Status::Installing(Install { told, fetch, unlike, ready }), "told");
     }
 

@@ -149,7 +149,7 @@ impl Replica {
         let is_told = |change: &Change| {
             change.formed_at.is_some_and(|at| now.since(at) <= self.config.view_timeout)
         };
-        let in_vain = matches!(&self.status, Status::Changing(change) if lasts > change.patience(&self.config)
+        let in_vain = matches!(&self.status, Status::Changing(change) if lasts > change.patience(&self.config, self.promise_time.last())
             && !is_told(change) && (works || !self.is_under_way(change, now, standing)));
         if in_vain && works {
             // Those in a view that works do not heed who is not in it. They take in who has learnt what they delivered.
@@ -219,10 +219,10 @@ impl Replica {
         now.since(progress.max(self.status_since)) > self.config.view_timeout
     }
 
-    /// Whether others may be taken into a view. Each is to bring all forward before the next one; but where its beginning is
-    /// not delivered for longer than it took to agree on it, one of them may be just who is lacking.
+    /// Whether replicas can be added to a view. It should first deliver its beginning; but if that takes longer than a few
+    /// syncs, it may need just those replicas.
     pub(super) fn may_grow(&self, view: &View, now: Instant) -> bool {
-        let patience = self.config.view_timeout + self.promise_time.of_all() * 3;
+        let patience = self.config.view_timeout + self.promise_time.last() * 3;
         self.log.delivered_through() >= view.start || now.since(self.status_since) > patience
     }
 
