@@ -132,7 +132,7 @@ impl Replica {
 
     /// How long others are waited for at least: where they are far the settings, which are for replicas near each other, are
     /// too short.
-    pub(in crate::replica) fn distance(&self) -> Duration {
+    pub(super) fn distance(&self) -> Duration {
         (self.peers.round_trip() * 2).min(self.config.view_timeout / 2)
     }
 
