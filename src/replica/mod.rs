@@ -366,7 +366,7 @@ impl Replica {
     pub fn has_left(&self, now: Instant) -> bool {
         let staying = self.connected(now) - self.peers.leaving() - ReplicaSet::of(self.me.id);
         let alone =
-            (staying & self.of_use(now)).len() < self.quorum.size() && !planted!(self, LeaveInVain);
+            (staying & self.of_use()).len() < self.quorum.size() && !planted!(self, LeaveInVain);
         let installed = |view: ViewNumber| self.peers.hears_from(view, now, self.config.silence);
         let dispensable = match &self.status {
             Status::Outside(learner) => learner.left_out_of.is_none_or(installed),

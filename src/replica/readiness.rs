@@ -53,7 +53,7 @@ impl Replica {
 
     /// Whether those that are connected make a majority without the ones that members teach yet.
     fn has_majority_of_use(&self, now: Instant) -> bool {
-        let present = self.connected(now) & self.of_use(now);
+        let present = self.connected(now) & self.of_use();
         present.len() >= self.quorum.size()
     }
 

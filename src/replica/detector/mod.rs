@@ -45,7 +45,7 @@ impl Detector {
             heartbeat_due: now,
             quiet: Quiet::default(),
             stall: Stall::default(),
-            steadiness: Steadiness::new(replicas, now),
+            steadiness: Steadiness::new(replicas),
             readmission: vec![Readmission::default(); replicas],
         }
     }

@@ -14,10 +14,8 @@ const MOMENT: u32 = 10;
 /// When a replica may be taken in again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Readmission {
-    /// When it was left out though it was there.
-    refused: Times,
-    /// When it was a member for but a moment: one that stalls or dies again and again would else stop the others each time.
-    left_soon: Times,
+    /// Its failed attempts to join: it was there and was not added, or was removed again soon.
+    failed: Times,
     /// When what it was to send did not come ([`super::withholding`]).
     pub(super) withheld: Times,
     member_since: Option<Instant>,
@@ -74,25 +72,20 @@ impl Readmission {
             return;
         }
         let moment = |since| now.since(since) < unit * MOMENT;
-        // One that was taken in and could not become a member in time is both.
-        let mut waits = [Duration::ZERO; 2];
         let was_member = self.member_since.take();
-        if was_member.is_some_and(moment) {
-            waits[0] = self.left_soon.again(now, unit);
-        }
+        let left_soon = was_member.is_some_and(moment);
         if there && was_member.is_some() && self.withheld.lately(now, unit) > 0 {
             // Another member saw to it that it was left out, though it is there.
             self.keep_out(now, unit);
         }
-        if there {
-            // One that is kept out meanwhile is not refused; but all who may take it in go on waiting together.
-            waits[1] = if self.not_before <= now {
-                self.refused.again(now, unit)
-            } else {
-                self.refused.wait(now, unit)
-            };
+        // A view without a replica that must still wait is no further failure. It starts the wait again, though, so that all
+        // members end theirs together.
+        if left_soon || there && self.not_before <= now {
+            self.failed.again(now, unit);
         }
-        self.not_before = self.not_before.max(now + waits[0].max(waits[1]));
+        if left_soon || there {
+            self.not_before = self.not_before.max(now + self.failed.wait(now, unit));
+        }
     }
 }
 
@@ -103,9 +96,8 @@ impl Replica {
         let bound = self.config.view_timeout / 2;
         let view = self.status.view();
         self.detector.readmission[id.index()].not_before <= now
-            && self.can_be_brought_up(id, now)
+            && self.is_near(id)
             && self.shows_that_it_learns(id, now)
-            && !self.may_stutter(id, now)
             && !view.is_some_and(|view| self.is_unsteady(id, view, now, bound))
     }
 
@@ -120,36 +112,32 @@ impl Replica {
             return true;
         };
         let before = self.detector.readmission[id.index()].left_with;
-        let (promised, refused) = (self.own_disk.promised_by(id), self.refused(id, now));
-        before.filter(|_| refused > 0).is_none_or(|before| {
+        let (promised, failed) = (self.own_disk.promised_by(id), self.failed_joins(id, now));
+        before.filter(|_| failed > 0).is_none_or(|before| {
             self.peers.delivered_by(id) > before
-                || refused == 1 && promised.proposer == id && promised > view.number
+                || failed == 1 && promised.proposer == id && promised > view.number
         })
     }
 
-    /// Whether a replica outside lacks no more than it can fetch while a view waits for it: few entries, and none that
-    /// nobody holds in memory any more. One that lost what it had acked may lack such, and would stop every view.
-    ///
-    /// One that was left out lately must come nearer: it may fetch so slowly that the view gives it up before it has all.
-    pub(super) fn can_be_brought_up(&self, id: ReplicaId, now: Instant) -> bool {
+    /// Whether a replica can fetch what it lacks while a view waits: few entries, all of them still in memory.
+    fn is_near(&self, id: ReplicaId) -> bool {
         let delivered = self.peers.delivered_by(id);
-        let bound = self.config.join_bound >> self.refused(id, now).min(2);
-        delivered.0 + bound >= self.log.delivered_through().0
+        delivered.0 + self.config.join_bound >= self.log.delivered_through().0
             && delivered >= self.log.trimmed_through()
     }
 
     /// Whether a replica can be a member of the next view without a long wait: it is one now, or near enough.
-    pub(super) fn is_at_hand(&self, id: ReplicaId, now: Instant) -> bool {
+    pub(super) fn is_at_hand(&self, id: ReplicaId) -> bool {
         let member = self.status.view().is_some_and(|view| view.incarnation_of(id).is_some());
-        member || self.can_be_brought_up(id, now)
+        member || self.is_near(id)
     }
 
     /// The replicas that a majority may need now. Those that members teach or give a copy are of no use to a view before
     /// they are done, and it would wait for them. Where no view works nobody teaches them: then all may be needed.
-    pub(in crate::replica) fn of_use(&self, now: Instant) -> ReplicaSet {
+    pub(in crate::replica) fn of_use(&self) -> ReplicaSet {
         let works =
             self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start);
-        let of_use = |id: &ReplicaId| *id == self.me.id || !works || self.is_at_hand(*id, now);
+        let of_use = |id: &ReplicaId| *id == self.me.id || !works || self.is_at_hand(*id);
         let ids = self.replicas().filter(of_use);
         ids.collect()
     }
@@ -161,9 +149,9 @@ impl Replica {
         (view.incarnation_of(id).is_none() && !waits.is_zero()).then_some(waits)
     }
 
-    /// How often a replica was left out lately though it was there and near.
-    pub(in crate::replica) fn refused(&self, id: ReplicaId, now: Instant) -> u32 {
-        self.detector.readmission[id.index()].refused.lately(now, self.config.view_timeout)
+    /// How many of a replica's attempts to join failed lately.
+    pub(super) fn failed_joins(&self, id: ReplicaId, now: Instant) -> u32 {
+        self.detector.readmission[id.index()].failed.lately(now, self.config.view_timeout)
     }
 
     /// Takes in who is no member of the new view: again and again means waits that double.
@@ -174,13 +162,13 @@ impl Replica {
         let me = self.me.id;
         for id in self.replicas().filter(|id| *id != me) {
             let is_member = view.incarnation_of(id).is_some();
-            let there = self.unreachable(id, now).is_none() && self.can_be_brought_up(id, now);
+            let there = self.unreachable(id, now).is_none() && self.is_near(id);
             let (unit, delivered) = (self.config.view_timeout, self.peers.delivered_by(id));
             if !is_member && self.detector.readmission[id.index()].member_since.is_some() {
                 self.take_for_unsteady(id, now);
             }
             let readmission = &mut self.detector.readmission[id.index()];
-            if is_member || there && readmission.refused.lately(now, unit) == 0 {
+            if is_member || there && readmission.failed.lately(now, unit) == 0 {
                 readmission.left_with = None;
             }
             if there && !is_member {
@@ -204,7 +192,7 @@ mod tests {
             one.note(now, second, false, true);
             now = now.max(one.not_before);
         }
-        assert_eq!(one.refused.count, 5);
+        assert_eq!(one.failed.count, 5);
         one.note(now, second, false, true);
         let wait = one.not_before.since(now);
         // Others have another view now and then, and leave it out.
@@ -213,7 +201,7 @@ mod tests {
             let before = one.not_before;
             if later < before {
                 one.note(later, second, false, true);
-                assert_eq!(one.refused.count, 6, "it is kept out");
+                assert_eq!(one.failed.count, 6, "it is kept out");
                 assert!(one.not_before >= before && one.not_before <= later + wait);
             }
         }

@@ -41,7 +41,7 @@ impl Replica {
     /// Judges all replicas.
     pub(in crate::replica) fn judge(&self, now: Instant) -> Standing {
         let (links, connected) = (self.links(now), self.connected(now));
-        let (leaving, of_use) = (self.peers.leaving(), self.of_use(now));
+        let (leaving, of_use) = (self.peers.leaving(), self.of_use());
         let (withholding, kept_out) = (self.withholding(now), self.kept_out(now));
         let quorum = self.quorum.size();
         let reachable = connected - leaving;
@@ -64,10 +64,8 @@ impl Replica {
             excluded =
                 (members - larger.unwrap_or(members)) | lasting().map(|(id, _)| *id).collect();
             // A replica that must wait is not added along with another, unless there is no majority without it.
-            let waiting = (outside - welcome).filter(|id| self.refused(id, now) > 0);
-            if (reachable - excluded - waiting).filter(|id| self.is_at_hand(id, now)).len()
-                >= quorum
-            {
+            let waiting = (outside - welcome).filter(|id| self.failed_joins(id, now) > 0);
+            if (reachable - excluded - waiting).filter(|id| self.is_at_hand(id)).len() >= quorum {
                 excluded = excluded | waiting;
             }
         }
@@ -92,7 +90,7 @@ impl Replica {
             excluded,
             unable,
             declined: if declines { withholding } else { ReplicaSet::EMPTY },
-            failed_joins: connected.iter().map(|id| self.refused(id, now)).max().unwrap_or(0),
+            failed_joins: connected.iter().map(|id| self.failed_joins(id, now)).max().unwrap_or(0),
         }
     }
 

@@ -46,8 +46,6 @@ pub(super) struct Steadiness {
     replicas: Vec<Steady>,
     /// What was delivered here at the last heartbeat.
     delivered: Seq,
-    /// When this life began to watch.
-    since: Instant,
 }
 
 /// How one goes on.
@@ -61,8 +59,8 @@ struct Steady {
 }
 
 impl Steadiness {
-    pub(super) fn new(replicas: usize, now: Instant) -> Self {
-        Self { replicas: vec![Steady::default(); replicas], delivered: Seq(0), since: now }
+    pub(super) fn new(replicas: usize) -> Self {
+        Self { replicas: vec![Steady::default(); replicas], delivered: Seq(0) }
     }
 }
 
@@ -142,17 +140,6 @@ impl Replica {
         if now.since(stood_still.at) < unit / 2 && stood_still.level(now) > unit / STEADIER {
             stood_still.raise(now, unit * 3 / 4);
         }
-    }
-
-    /// Whether one that was left out lately may stutter, for all that this replica can tell: it stands still itself, or has
-    /// not watched for long. Others know better.
-    pub(super) fn may_stutter(&self, id: ReplicaId, now: Instant) -> bool {
-        let level =
-            |id: ReplicaId| self.detector.steadiness.replicas[id.index()].stood_still.level(now);
-        let unit = self.config.view_timeout;
-        let can_tell = level(self.me.id) <= unit / STEADIER
-            && now.since(self.detector.steadiness.since) > unit * 5;
-        !can_tell && level(id) > unit / 20 && self.refused(id, now) > 0
     }
 
     /// Whether a replica stood still for more than `bound` lately, while a majority of the members goes on steadily, and gets
