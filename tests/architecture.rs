@@ -66,9 +66,6 @@ const DOORS: &[(&str, &[&str])] = &[
     ("datagrams", &[]),
 ];
 
-/// Imports that close a circle and still have to go.
-const KNOWN_CIRCLES: &[(&str, &str)] = &[];
-
 /// The names after `crate::` in a line of code.
 fn imported(line: &str) -> impl Iterator<Item = &str> {
     let code = line.split("//").next().unwrap_or_default();
@@ -214,10 +211,7 @@ fn in_circles(imports: &Imports) -> Vec<&str> {
 
 #[test]
 fn no_files_import_each_other() {
-    let mut imports = imports_of_the_crate();
-    for (file, imported) in &mut imports {
-        imported.retain(|other| !KNOWN_CIRCLES.contains(&(file, other)));
-    }
+    let imports = imports_of_the_crate();
     assert_eq!(in_circles(&imports), [""; 0], "move what they share to a file below them");
 }
 
