@@ -46,7 +46,7 @@ impl Backoff {
         *self = Self::default();
     }
 
-    /// Begins anew: the first try is due at `due`.
+    /// Begins again: the first try is due at `due`.
     pub(super) fn restart(&mut self, due: Instant) {
         *self = Self { due: Some(due), attempt: 0 };
     }

@@ -12,7 +12,7 @@ use crate::queue::{Executed, Operation};
 use crate::types::{Instant, ReplicaId};
 use crate::wire::{Chunk, CopyPlace};
 
-/// A call that waits for its answer, named by the runtime; never used twice in one life of a replica.
+/// A call that waits for its answer, named by the runtime; never used twice in one incarnation of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct CallId(pub u64);
 
@@ -46,7 +46,7 @@ pub enum Event {
         /// What came.
         bytes: Bytes,
     },
-    /// The first so many of this life's [`Effect::Write`]s are durable here.
+    /// The first so many of this incarnation's [`Effect::Write`]s are durable here.
     Synced {
         /// How many; never fewer than before.
         writes: u64,

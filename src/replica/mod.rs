@@ -3,7 +3,7 @@
 //! First [`Replica::replay`] takes in what storage holds. Then events go in by [`Replica::handle`], as many as are there;
 //! [`Replica::settle`] does what follows from them; then [`Replica::send`], once, packs all that is to be said into
 //! datagrams. Where something becomes durable at once, its `Event::Synced` goes in before `send`, after another
-//! `settle`, and the ack shares a datagram with the rest. The effects are to be carried out in their order. None of
+//! `settle`, and the ack shares a datagram with the rest. The effects must be carried out in their order. None of
 //! these can fail: what comes from outside and makes no sense is counted and dropped; a broken invariant panics. Time is
 //! an argument, jitter is seeded by one: the same events at the same times give the same effects, to the byte.
 //!
@@ -192,7 +192,7 @@ impl Replica {
         replica
     }
 
-    /// Takes in a record that storage held, and holds durably, when this life began: all of them, in their order, after the
+    /// Takes in a record that storage held, and holds durably, when this incarnation began: all of them, in their order, after the
     /// snapshot and before any event.
     ///
     /// # Panics
@@ -354,7 +354,7 @@ impl Replica {
         others.into_iter().flatten().fold(self.detector.heartbeat_due(), Instant::min)
     }
 
-    /// It is to stop: the others hear of it at once, and go on without it.
+    /// It was told to stop: the others hear of it at once, and go on without it.
     fn on_leave(&mut self, now: Instant) {
         self.leaving = true;
         self.detector.hurry_heartbeat(now);

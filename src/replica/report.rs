@@ -43,7 +43,7 @@ pub struct Report {
     pub rejects: Option<&'static str>,
     /// How many calls are not answered yet.
     pub open_calls: usize,
-    /// What the own disk is good for.
+    /// What its disk is good for.
     pub disk: DiskState,
     /// How much has come of a copy of what a member holds, in bytes; none where nothing is copied.
     pub copied: Option<u64>,
@@ -70,7 +70,7 @@ pub struct Marks {
     pub highest: Seq,
     /// Durable at every member of the view.
     pub held_by_members: Seq,
-    /// Let go of in memory.
+    /// Trimmed from memory.
     pub trimmed: Seq,
 }
 

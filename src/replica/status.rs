@@ -27,7 +27,7 @@ pub(super) enum Status {
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) number: ViewNumber,
-    /// The life of the replica that proposes it, where that is another: the next one knows nothing of the proposal.
+    /// The incarnation of the replica that proposes it, where that is another: the next one knows nothing of the proposal.
     pub(super) proposer_life: Option<Incarnation>,
     /// The write that makes the promise durable.
     pub(super) write: u64,
@@ -35,7 +35,7 @@ pub(super) struct Change {
     pub(super) durable: bool,
     /// The proposal, where it is this replica's own.
     pub(super) proposal: Option<Proposal>,
-    /// When somebody was first heard who is in that view: NEWVIEW is under way.
+    /// When somebody was first heard who is in that view: NEWVIEW is in flight.
     pub(super) formed_at: Option<Instant>,
 }
 
@@ -53,7 +53,7 @@ impl Change {
 pub(super) struct Install {
     pub(super) told: Told,
     pub(super) fetch: Fetch,
-    /// Whether the own log cannot be compared with the chosen one: what the source holds takes its place.
+    /// Whether its log cannot be compared with the chosen one: what the source holds takes its place.
     pub(super) unlike: bool,
     /// Who is ready to be a member; none where that is not waited for.
     pub(super) ready: Option<ReplicaSet>,

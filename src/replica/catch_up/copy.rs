@@ -1,6 +1,6 @@
 //! Copying what a member's storage holds: for a replica outside that lacks entries which no member has in memory any
-//! more. It asks for one window of pieces after the other; what came stays while the giver is the same and its snapshot
-//! too. What the copy comes to, as far as it was delivered, takes the place of the own log.
+//! more. It asks for one window of pieces after the other; what came stays while the source is the same and its snapshot
+//! too. What the copy comes to, as far as it was delivered, takes the place of its log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +19,9 @@ use crate::types::{Instant, ReplicaId, Seq};
 use crate::wire::{Chunk, CopyPlace};
 
 impl Replica {
-    /// Begins to copy what a member holds, unless that is under way.
+    /// Begins to copy what a member holds, unless that is in progress.
     pub(in crate::replica) fn begin_copying(&mut self, now: Instant, giver: ReplicaId) {
-        // One that is being read needs its giver no more.
+        // One that is being read needs its source no more.
         let gone =
             |copying: &Copying| !copying.complete && self.unreachable(copying.giver, now).is_some();
         if self.copies.copying.as_ref().is_none_or(gone) {
@@ -82,7 +82,7 @@ impl Replica {
         bytes: Bytes,
         effects: &mut Vec<Effect>,
     ) {
-        // The giver sends some in each of its budgets.
+        // The source sends some in each of its budgets.
         let due = now + self.peers.round_trip_to(from).bound() + BUDGET_EACH;
         let Some(copying) = &mut self.copies.copying else {
             return;
@@ -93,7 +93,7 @@ impl Replica {
         if copying.take(now, at, length, last_segment, bytes) {
             self.counters.copy_pieces_taken += 1;
         }
-        // While some come, the rest may be under way.
+        // While some come, the rest may be in flight.
         copying.again.restart(if copying.came >= PIECES { now } else { due });
         if copying.complete {
             copying.again.stop();
@@ -109,7 +109,7 @@ impl Replica {
         self.copies.copying.take_if(|copying| !copying.complete);
     }
 
-    /// What was copied could not be read, or does not come: it is asked for anew, of others first.
+    /// What was copied could not be read, or does not come: it is asked for again, of others first.
     pub(in crate::replica) fn give_copy_up(&mut self) {
         let Some(copying) = self.copies.copying.take() else {
             return;
@@ -118,14 +118,14 @@ impl Replica {
         tracing::info!(replica = %self.me.id, peer = %giver, "copying failed; retrying from another replica");
         self.copies.givers.gave_nothing(giver);
         if let Status::Outside(learner) = &mut self.status {
-            // A fetch beside it was not quicker: the members are asked anew, in their new order.
+            // A fetch beside it was not quicker: the members are asked again, in their new order.
             learner.fetch = None;
         }
     }
 
-    /// Puts what a member delivered, by what was copied of it, in the place of the own log.
+    /// Puts what a member delivered, by what was copied of it, in the place of its log.
     ///
-    /// The own log's undelivered entries go with it: they are below what is put there, and either the same or of a log that
+    /// Its log's undelivered entries go with it: they are below what is put there, and either the same or of a log that
     /// was never chosen.
     pub fn take_over(&mut self, now: Instant, copy: Snapshot, effects: &mut Vec<Effect>) {
         self.copies.copied = Some(copy);
@@ -167,7 +167,7 @@ impl Replica {
             }
         }
         let through = copy.delivered_through();
-        // Where the own log has that entry and it is the delivered one, what was lacking came otherwise.
+        // Where its log has that entry and it is the delivered one, what was lacking came otherwise.
         let own = self.log.boundaries().view_at(through);
         if through <= self.log.ordered_through() && (own.is_none() || own == copy.last_view()) {
             return;
@@ -176,7 +176,7 @@ impl Replica {
         self.copies.givers.forgive();
         tracing::debug!(replica = %self.me.id, %through, "installing the copy");
         if !planted!(self, LearnWithoutPromise) {
-            // Before any of it counts: no view below the giver's is taken part in any more.
+            // Before any of it counts: no view below the source's is taken part in any more.
             copy.raise_promise(self.promised);
         }
         copy.keep(self.own_disk.state(), self.log.lives(), self.own_disk.first_disks());

@@ -9,7 +9,7 @@ use crate::replica::backoff::Backoff;
 use crate::types::{Instant, ReplicaId, in_words};
 use crate::wire::CopyPlace;
 
-/// How many pieces are asked for at a time: what a giver sends in some 8 ms, so that round trips of as much cost little.
+/// How many pieces are asked for at a time: what a source sends in some 8 ms, so that round trips of as much cost little.
 pub(super) const PIECES: u64 = 64;
 
 /// The most that is copied of a member, in bytes: more than full queues and a log take.
@@ -68,7 +68,7 @@ impl Copying {
         self.giver
     }
 
-    /// When something is to be asked next.
+    /// When something must be asked next.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.again.due()
     }
@@ -120,7 +120,7 @@ impl Copying {
             if (at.segment, at.offset) != (0, 0) || at.snapshot < self.next.snapshot {
                 return false;
             }
-            // The first piece at all, or the giver has a newer snapshot. The whole segments after that stay what they are.
+            // The first piece at all, or the source has a newer snapshot. The whole segments after that stay what they are.
             let whole = at.snapshot.max(1)..self.next.segment;
             self.files.retain(|segment, _| whole.contains(segment));
             self.ahead.clear();
@@ -165,7 +165,7 @@ impl Copying {
             while self.files.contains_key(&segment) {
                 segment += 1;
             }
-            // The giver's log grows meanwhile. What came since is copied, too, as long as that is less each time; the rest is
+            // The source's log grows meanwhile. What came since is copied, too, as long as that is less each time; the rest is
             // fetched from the members' memory.
             let more = last.saturating_sub(self.next.segment);
             let goes_on = 0 < more && more < more_before;

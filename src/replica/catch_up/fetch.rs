@@ -32,7 +32,7 @@ impl Replica {
         };
         let entries = fetch.take(now, ordered, entry);
         if fetch.progress == now {
-            // While some come, the rest may be under way; when no more do, it is asked for without further delay.
+            // While some come, the rest may be in flight; when no more do, it is asked for without further delay.
             fetch.again.restart(due);
         }
         for entry in entries {
@@ -84,7 +84,7 @@ impl Replica {
     }
 
     /// Who may have entries: all that are heard, the source first. The one that is copied from has said that it has none in
-    /// memory. Those whose copies came to nothing are last: what they say may begin the next copy.
+    /// memory. Those whose copies failed are last: what they say may begin the next copy.
     fn holders(&self, source: ReplicaId, now: Instant) -> Vec<ReplicaId> {
         let giver =
             self.copies.copying.as_ref().map(Copying::giver).filter(|giver| *giver != source);
@@ -123,7 +123,7 @@ impl Replica {
         fetch_of(&mut self.status)
     }
 
-    /// When is to be asked for entries again.
+    /// When to ask for entries again.
     pub(in crate::replica) fn fetch_due(&self) -> Option<Instant> {
         match &self.status {
             Status::Installing(install) => install.fetch.due(),

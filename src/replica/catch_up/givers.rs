@@ -1,8 +1,8 @@
-//! Whom a replica outside asks first for what it lacks: not those whose copies came to nothing.
+//! Whom a replica outside asks first for what it lacks: not those whose copies failed.
 
 use crate::types::ReplicaId;
 
-/// Whose copies came to nothing since one was of use.
+/// Whose copies failed since one was of use.
 #[derive(Debug, Default)]
 pub(super) struct Givers {
     /// In the order in which they last did.
@@ -16,7 +16,7 @@ impl Givers {
         self.gave_nothing.push(giver);
     }
 
-    /// Whether a copy of this one came to nothing, so that others are asked first.
+    /// Whether a copy of this one failed, so that others are asked first.
     pub(super) fn is_last(&self, giver: ReplicaId) -> bool {
         self.gave_nothing.contains(&giver)
     }

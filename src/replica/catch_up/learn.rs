@@ -1,5 +1,5 @@
 //! Catching up from outside: a replica in no view learns what the members delivered, and nothing else, until it is near
-//! enough to be taken in (docs/protocol.md, V7).
+//! enough to be added (docs/protocol.md, V7).
 
 use super::learner::{Fetch, Learner};
 use crate::planted::planted;
@@ -90,7 +90,7 @@ impl Replica {
             // What is learnt would hide that the disk is lost: first who teaches says what must be on it.
             Status::Outside(_) if self.has_new_disk() || !heard_out => return,
             // Another one than the source was asked for entries in passing, and has none in memory. It is copied from beside the
-            // fetch: which of the two is slow, or comes to nothing, nobody knows.
+            // fetch: which of the two is slow, or fails, nobody knows.
             Status::Outside(Learner { fetch: Some(fetch), .. })
                 if fetch.source != from && ordered < fetch.last =>
             {
@@ -119,7 +119,7 @@ impl Replica {
             return self.copy_instead(now, from);
         }
         if view == ViewNumber::NONE || through < next || !comparable {
-            // Not a member's word, nothing new, or an answer to what was asked in a life that had delivered more.
+            // Not a member's word, nothing new, or an answer to what was asked in an incarnation that had delivered more.
             return;
         }
         if told.last_view() > view {

@@ -35,7 +35,7 @@ impl Learner {
         self.reached < self.target
     }
 
-    /// When something is to be asked next.
+    /// When something must be asked next.
     pub(crate) fn due(&self) -> Option<Instant> {
         let fetch = self.fetch.as_ref().and_then(Fetch::due);
         self.inquiry.due().into_iter().chain(fetch).min()
@@ -65,7 +65,7 @@ pub(crate) struct Fetch {
     pub(crate) last: Seq,
     /// Who surely had it.
     pub(crate) source: ReplicaId,
-    /// Entries past the own log's end, by their distance from it.
+    /// Entries past its log's end, by their distance from it.
     ahead: Vec<Option<Entry>>,
     /// What was asked for last, and when again.
     pub(super) asked_through: Seq,
@@ -85,7 +85,7 @@ impl Fetch {
         self.progress
     }
 
-    /// When is to be asked again.
+    /// When to ask again.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.again.due()
     }

@@ -33,14 +33,14 @@ struct Owed {
 }
 
 impl Lending {
-    /// When more is to be read.
+    /// When more must be read.
     pub(super) fn due(&self) -> Option<Instant> {
         (!self.owed.is_empty()).then_some(self.due)
     }
 }
 
 impl Replica {
-    /// A replica copies what storage holds here. Whoever has it lends: what was delivered anywhere is the cluster's.
+    /// A replica copies what storage holds here. A replica that has it lends: what was delivered anywhere is the cluster's.
     pub(in crate::replica) fn on_copy_request(
         &mut self,
         now: Instant,
@@ -91,7 +91,7 @@ impl Replica {
     pub(in crate::replica) fn on_lent(&mut self, to: ReplicaId, pieces: Vec<Chunk>) {
         for piece in pieces {
             if let Chunk::Copy { at, length, bytes, .. } = &piece {
-                // Whoever copies asks anew where the file ends here, or went with a newer snapshot.
+                // A replica that copies asks again where the file ends here, or went with a newer snapshot.
                 let ends = at.offset + bytes.len() as u64 >= *length;
                 let goes_on = |owed: &Owed| {
                     owed.at.snapshot == at.snapshot && !(ends && owed.at.segment == at.segment)

@@ -115,7 +115,7 @@ impl Replica {
     }
 
     /// Whether the datagram's chunks of the ring are for this replica: sender and receiver are in the same view, the
-    /// sender in the life that the view names.
+    /// sender in the incarnation that the view names.
     fn is_in_view(&self, header: &Header) -> bool {
         self.status.view().is_some_and(|view| {
             view.number == header.view && view.contains(header.sender, header.incarnation)

@@ -16,7 +16,7 @@ const REFUSALS: u32 = 2;
 /// Who was not heard for this long does not answer.
 const RECENT: Duration = Duration::from_secs(1);
 
-/// No datagram is under way for longer.
+/// No datagram is in flight for longer.
 const LONGEST_WAY: Duration = Duration::from_secs(60);
 
 /// Another replica that may not be reached where it is looked for.
@@ -52,7 +52,7 @@ impl Replica {
 
     /// What this replica says of itself now.
     pub(in crate::replica) fn heartbeat(&self, now: Instant) -> Chunk {
-        // What is delivered and not durable here would be learnt anew by the next life.
+        // What is delivered and not durable here would be learnt again by the next incarnation.
         let delivered = self.log.delivered_through().min(self.log.durable_through());
         let able = self.takes_part() && !self.own_disk.is_full() && !self.disk_hangs();
         let leaving = self.leaving || !able;
@@ -112,7 +112,7 @@ struct Peer {
     last_heard: Instant,
     /// How many datagrams to it came back refused since it was heard.
     refusals: u32,
-    /// The replicas that it says it hears; this one among them only if it hears this life.
+    /// The replicas that it says it hears; this one among them only if it hears this incarnation.
     hears: ReplicaSet,
     /// How far it says it has delivered.
     delivered: Seq,
@@ -158,7 +158,7 @@ impl Peers {
     }
 
     /// A datagram of the replica in the header came. Its incarnation is at least the one known: the opener of
-    /// datagrams drops older ones. Says whether it was started anew, or is in another view than before.
+    /// datagrams drops older ones. Says whether it was started again, or is in another view than before.
     pub(crate) fn on_datagram(&mut self, now: Instant, header: &Header) -> bool {
         self.highest_view = self.highest_view.max(header.promised).max(header.view);
         let peer = &mut self.all[header.sender.index()];
@@ -348,7 +348,7 @@ impl Peers {
         self.all[replica.index()].refusals >= REFUSALS
     }
 
-    /// Whether another replica said that it hears this replica, in this life of both.
+    /// Whether another replica said that it hears this replica, in this incarnation of both.
     pub(super) fn hears_me(&self, replica: ReplicaId) -> bool {
         self.all[replica.index()].hears.contains(self.me)
     }

@@ -1,4 +1,4 @@
-//! When a replica that is outside is taken in: near enough, and not again and again where that comes to nothing.
+//! When a replica that is outside is added: near enough, and not again and again where that fails.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use crate::replica::ids::ReplicaSet;
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, Seq};
 
-/// A replica is a member for a moment where it is left out again this soon, in view timeouts.
+/// A replica is a member for a moment where it is removed again this soon, in view timeouts.
 const MOMENT: u32 = 10;
 
-/// When a replica may be taken in again.
+/// When a replica may be added again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Readmission {
     /// Its failed attempts to join: it was there and was not added, or was removed again soon.
@@ -20,7 +20,7 @@ pub(super) struct Readmission {
     pub(super) withheld: Times,
     member_since: Option<Instant>,
     pub(super) not_before: Instant,
-    /// How far it had delivered when it was left out though it was there, the first of several times.
+    /// How far it had delivered when it was removed though it was there, the first of several times.
     left_with: Option<Seq>,
 }
 
@@ -37,7 +37,7 @@ impl Times {
         if now.since(self.last) > unit * 30 { 0 } else { self.count }
     }
 
-    /// It happened once more. Gives how long to wait before the next time: not at all after the first two, then for twice as
+    /// It happened again. Gives how long to wait before the next time: not at all after the first two, then for twice as
     /// long each time.
     pub(super) fn again(&mut self, now: Instant, unit: Duration) -> Duration {
         *self = Self { count: self.lately(now, unit) + 1, last: now };
@@ -75,7 +75,7 @@ impl Readmission {
         let was_member = self.member_since.take();
         let left_soon = was_member.is_some_and(moment);
         if there && was_member.is_some() && self.withheld.lately(now, unit) > 0 {
-            // Another member saw to it that it was left out, though it is there.
+            // Another member saw to it that it was removed, though it is there.
             self.keep_out(now, unit);
         }
         // A view without a replica that must still wait is no further failure. It starts the wait again, though, so that all
@@ -90,8 +90,7 @@ impl Readmission {
 }
 
 impl Replica {
-    /// Whether it is time to take in a replica that is outside: it can be brought up, and has waited as long as it is to
-    /// after those times when it came to nothing.
+    /// Whether a replica outside can be added: it is near, steady, and has waited after its failed attempts.
     pub(super) fn is_welcome(&self, id: ReplicaId, now: Instant) -> bool {
         let bound = self.config.view_timeout / 2;
         let view = self.status.view();
@@ -101,10 +100,9 @@ impl Replica {
             && !view.is_some_and(|view| self.is_unsteady(id, view, now, bound))
     }
 
-    /// Whether a replica that was left out lately, though it was there, has delivered anything since: from outside it learns at least
-    /// how the present view begins. One whose disk hangs, or to which no long datagram gets, would be tried again and again else,
-    /// and all would wait each time. One that has proposed a view past the present one learns nothing before that is given up: it
-    /// need show nothing, once.
+    /// Whether a replica that failed to join has delivered anything since. Otherwise, a replica whose disk hangs, or that
+    /// receives no long datagrams, would stop all members again and again. One that proposed a later view cannot learn
+    /// meanwhile, so it is tried once without this.
     fn shows_that_it_learns(&self, id: ReplicaId, now: Instant) -> bool {
         let Some(view) =
             self.status.view().filter(|view| view.start <= self.log.delivered_through())
@@ -132,8 +130,8 @@ impl Replica {
         member || self.is_near(id)
     }
 
-    /// The replicas that a majority may need now. Those that members teach or give a copy are of no use to a view before
-    /// they are done, and it would wait for them. Where no view works nobody teaches them: then all may be needed.
+    /// The replicas that can count towards a majority now. While a view works, those that are far behind do not: a new view
+    /// would wait for them.
     pub(in crate::replica) fn of_use(&self) -> ReplicaSet {
         let works =
             self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start);
@@ -142,7 +140,7 @@ impl Replica {
         ids.collect()
     }
 
-    /// For how long a replica that is here, and no member, is not taken in yet, since that came to nothing lately.
+    /// For how long a replica that is here, and no member, is not added yet, since that failed lately.
     pub(super) fn kept_out_for(&self, id: ReplicaId, now: Instant) -> Option<Duration> {
         let view = self.status.view()?;
         let waits = self.detector.readmission[id.index()].not_before.since(now);
@@ -195,7 +193,7 @@ mod tests {
         assert_eq!(one.failed.count, 5);
         one.note(now, second, false, true);
         let wait = one.not_before.since(now);
-        // Others have another view now and then, and leave it out.
+        // Others have another view now and then, and remove it.
         for moment in 1..40 {
             let later = now + moment * second;
             let before = one.not_before;

@@ -1,8 +1,8 @@
 //! Replicas that stand still again and again: a process that gets too little of a processor, a machine that swaps. All wait
 //! for each of their turns, so the ring is as slow as they are, and they are never silent for long.
 //!
-//! The rule: a member that stands still for more than a fifth of the time is left out, once that comes to a second in all, if
-//! there is a majority of members that are four times as steady; and it is taken in again once it has gone on steadily.
+//! The rule: a member that stands still for more than a fifth of the time is removed, once that comes to a second in all, if
+//! there is a majority of members that are four times as steady; and it is added again once it has gone on steadily.
 
 use std::time::Duration;
 
@@ -123,7 +123,7 @@ impl Replica {
         self.detector.steadiness.delivered = self.log.delivered_through();
     }
 
-    /// Whether a member is to be left out because it stands still again and again, now as before.
+    /// Whether a member is to be removed because it stands still again and again, now as before.
     pub(super) fn stutters(&self, id: ReplicaId, view: &View, now: Instant) -> bool {
         // Where syncs take long a change of view costs more than it gains.
         let bound = self.config.view_timeout.max(self.sync_time.bound() * 10);
@@ -131,8 +131,8 @@ impl Replica {
         now.since(last) < self.config.view_timeout / 2 && self.is_unsteady(id, view, now, bound)
     }
 
-    /// A member is left out. If it stood still just now, as far as this replica has seen, it counts as more unsteady than one that may
-    /// be taken in, though less than one that has to be left out: others may have watched it for longer, and would leave it out again
+    /// A member is removed. If it stood still just now, as far as this replica has seen, it counts as more unsteady than one that may
+    /// be added, though less than one that has to be removed: others may have watched it for longer, and would remove it again
     /// at once.
     pub(super) fn take_for_unsteady(&mut self, id: ReplicaId, now: Instant) {
         let unit = self.config.view_timeout;

@@ -18,7 +18,7 @@ pub(crate) enum Suspicion {
     Silent(Duration),
     /// It says that it does not hear this replica.
     Deaf,
-    /// It was started anew.
+    /// It was started again.
     Restarted,
     /// This replica is connected to a majority that it is not connected to.
     CutOff,

@@ -1,6 +1,6 @@
 //! Replicas whose messages and entries do not get out, though all that is short does: a tunnel or a wrong MTU on the way
 //! drops long datagrams. Such a one seems whole. Its log may be the greatest, since nobody else can get its last entries, and
-//! each view that is to begin after that log comes to nothing (docs/protocol.md, V8).
+//! each view that is to begin after that log fails (docs/protocol.md, V8).
 
 use crate::replica::Replica;
 use crate::replica::ids::ReplicaSet;
@@ -20,7 +20,7 @@ impl Replica {
         }
     }
 
-    /// A view cannot be installed here: where entries are lacking, whoever surely had them may be the reason.
+    /// A view cannot be installed here: where entries are lacking, a replica that surely had them may be the reason.
     pub(in crate::replica) fn judge_source(&mut self, now: Instant) {
         if let Status::Installing(install) = &self.status
             && self.log.ordered_through() < install.fetch.last
@@ -30,7 +30,7 @@ impl Replica {
         }
     }
 
-    /// Whoever lacks nothing of the chosen log itself, or is no member, learns only by own proposals that come to nothing that
+    /// A replica that lacks nothing of the chosen log itself, or is no member, learns only by own proposals that fail that
     /// others cannot get it.
     pub(in crate::replica) fn judge_last_proposal(&mut self, now: Instant) {
         if let Some((source, number, start)) = self.wish.take_vain() {
@@ -38,7 +38,7 @@ impl Replica {
         }
     }
 
-    /// A view that was to begin at `start`, after the log of `source`, came to nothing: unless others have that log, or its
+    /// A view that was to begin at `start`, after the log of `source`, failed: unless others have that log, or its
     /// holder is not there any more, it cannot be had. One that has promised less than that view has lost its disk since.
     fn blame(&mut self, now: Instant, source: ReplicaId, number: ViewNumber, start: Seq) {
         let delivered = self.peers.delivered_by_members().max(self.log.delivered_through());

@@ -53,7 +53,7 @@ impl Replica {
         self.replicas().map(of).collect()
     }
 
-    /// Says which new disks there are, as long as the own one is.
+    /// Says which new disks there are, as long as its one is.
     pub(in crate::replica) fn tell_new_disks(&mut self) {
         if self.own_disk.state == DiskState::New
             && self.own_disk.id.is_some()

@@ -1,5 +1,5 @@
 //! A lost disk (docs/protocol.md, D3). A replica that may lack what it once said it has takes no part until it
-//! has asked the others. Who answers lets nothing of the asker's earlier lives count any more, durably, before it does.
+//! has asked the others. Who answers lets nothing of the asker's earlier incarnations count any more, durably, before it does.
 //! So many are asked that each majority of which the asker was a part has one that answers: what the asker can have
 //! promised, one of them has promised, and the greatest log among theirs has all that the asker's acks can have
 //! committed.
@@ -21,12 +21,12 @@ use crate::wire::{Chunk, MAX_NUMBER};
 pub(crate) struct Recovering {
     answers: [Option<Answer>; MAX_REPLICAS],
     again: Backoff,
-    /// When the answers are asked for anew.
+    /// When the answers are asked for again.
     stale: Option<Instant>,
 }
 
 impl Recovering {
-    /// When is to be asked next.
+    /// When to ask next.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.again.due()
     }
@@ -46,7 +46,7 @@ impl Recovering {
 /// What one other replica answered.
 #[derive(Clone, Debug)]
 struct Answer {
-    /// Who answered, in which life.
+    /// Who answered, in which incarnation.
     from: Member,
     promised: ViewNumber,
     /// Its last entry's view and number.
@@ -84,7 +84,7 @@ impl Replica {
     }
 
     /// Another replica lost its disk. It is answered by a member whose view's beginning is delivered, and of whose view no
-    /// life of it is a member: then its earlier ones can be part of nothing any more.
+    /// incarnation of it is a member: then its earlier ones can be part of nothing any more.
     pub(in crate::replica) fn on_recover(&mut self, from: Member, effects: &mut Vec<Effect>) {
         if let Status::Changing(Change { proposal: Some(proposal), .. }) = &mut self.status {
             // It promised before it knew what its disk lacks.
@@ -121,9 +121,9 @@ impl Replica {
         fences: Vec<Member>,
     ) {
         let fence = fences.iter().find(|fence| fence.id == self.me.id);
-        // An answer to an earlier life says nothing of what was promised and acked between.
+        // An answer to an earlier incarnation says nothing of what was promised and acked between.
         let of_this_life = fence.is_some_and(|fence| fence.incarnation == self.me.incarnation);
-        // A life that leaves none to come after it is a lie.
+        // An incarnation that leaves none to come after it is a lie.
         let plausible = fences.iter().all(|fence| fence.incarnation.0 < MAX_NUMBER / 2);
         if self.own_disk.state == DiskState::Lost && of_this_life && plausible {
             let answer = Answer { from, promised, end, fences };
@@ -206,7 +206,7 @@ mod tests {
     use crate::types::{Incarnation, Instant, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};
 
-    /// Else an earlier life could still be part of something. No simulated run has come to where that shows.
+    /// Else an earlier incarnation could still be part of something. No simulated run has come to where that shows.
     #[test]
     fn who_lost_its_disk_is_answered_from_a_view_that_works_without_any_life_of_it() {
         let (me, lost) = (ReplicaId(0), ReplicaId(1));

@@ -25,7 +25,7 @@ use crate::wire::{Chunk, Header};
 #[derive(Debug, Default)]
 pub(crate) struct OwnDisk {
     state: DiskState,
-    /// The write that makes the state durable; 0 where this life began with it.
+    /// The write that makes the state durable; 0 where this incarnation began with it.
     since: u64,
     /// The id of a new disk, once it has one.
     id: Option<DiskId>,
@@ -35,13 +35,13 @@ pub(crate) struct OwnDisk {
     others_new: NewDisks,
     /// What others say while it is lost.
     recovering: Recovering,
-    /// What it held when this life began.
+    /// What it held when this incarnation began.
     began: Option<Began>,
-    /// Whether what others know of earlier lives counts no more: enough of them answered for it, or an operator did.
+    /// Whether what others know of earlier incarnations counts no more: enough of them answered for it, or an operator did.
     settled: bool,
-    /// Whose word of what it must hold came in this life.
+    /// Whose word of what it must hold came in this incarnation.
     told_by: ReplicaSet,
-    /// A life of this replica that is not before this one, but is known to others.
+    /// An incarnation of this replica that is not before this one, but is known to others.
     outlived_by: Option<Incarnation>,
     /// Random bits for its id, should it be new.
     seed: u64,

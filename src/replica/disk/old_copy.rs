@@ -13,16 +13,16 @@ use crate::replica::event::Effect;
 use crate::types::{Incarnation, Instant, MAX_REPLICAS, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, Header, Known, MAX_NUMBER};
 
-/// What each replica was heard to say in this life of ours that it holds durably.
+/// What each replica was heard to say in this incarnation of ours that it holds durably.
 #[derive(Debug)]
 pub(crate) struct Heard([Said; MAX_REPLICAS]);
 
 /// What one said.
 #[derive(Clone, Copy, Debug)]
 struct Said {
-    /// The highest view that it was in, how far it acked in that, and in which life.
+    /// The highest view that it was in, how far it acked in that, and in which incarnation.
     acked: (ViewNumber, Seq, Incarnation),
-    /// The highest view that it promised in its last life that said that it promised any: whoever lost its disk may promise
+    /// The highest view that it promised in its last incarnation that said that it promised any: a replica that lost its disk may promise
     /// less than before once it has recovered.
     promised: (Incarnation, ViewNumber),
 }
@@ -56,7 +56,7 @@ impl Heard {
 }
 
 impl Heard {
-    /// The highest view that a replica promised durably, as far as was heard, in its last life that promised any.
+    /// The highest view that a replica promised durably, as far as was heard, in its last incarnation that promised any.
     pub(crate) fn promised_by(&self, id: ReplicaId) -> ViewNumber {
         self.0[id.index()].promised.1
     }
@@ -65,7 +65,7 @@ impl Heard {
     fn learn(&mut self, known: &Known) {
         let said = &mut self.0[known.life.id.index()];
         said.acked = said.acked.max((known.view, known.acked, known.in_life));
-        // A later life that promised less may have had an old copy of the disk: that is no news to one who knows of more.
+        // A later incarnation that promised less may have had an old copy of the disk: that is no news to one who knows of more.
         let (life, promised) = said.promised;
         if known.promised_in >= life && known.promised >= promised {
             said.promised = (known.promised_in, known.promised);
@@ -75,7 +75,7 @@ impl Heard {
 
 impl Replica {
     /// Tells those who are not in this replica's view what is known of them all; and those who may be in it no more, since
-    /// they are not heard: they may hear this one nonetheless, in another life.
+    /// they are not heard: they may hear this one nonetheless, in another incarnation.
     pub(in crate::replica) fn tell_known(&mut self, now: Instant) {
         // Before they take this one for silent.
         let long = self.config.silence / 2;
@@ -94,7 +94,7 @@ impl Replica {
         let Said { acked, promised } = self.own_disk.heard.0[id.index()];
         let (view, acked, in_life) = acked.max((life.view, Seq(0), life.named));
         let (promised_in, promised) = promised;
-        // What is of an earlier life than was heard is not heeded.
+        // What is of an earlier incarnation than was heard is not heeded.
         let incarnation = life.fence.max(self.peers.incarnation_of(id).unwrap_or(life.fence));
         let known = incarnation.0 > 0 || view != ViewNumber::NONE;
         let life = Member { id, incarnation };
@@ -114,12 +114,12 @@ impl Replica {
             return;
         };
         if known.life.incarnation == self.me.incarnation {
-            // Else it may have been said to an earlier life, and come late: before what this one must have.
+            // Else it may have been said to an earlier incarnation, and come late: before what this one must have.
             self.own_disk.told_by.insert(from);
         }
         if known.life.incarnation > self.me.incarnation && known.life.incarnation.0 < MAX_NUMBER / 2
         {
-            // A number that leaves none for further lives is a lie.
+            // A number that leaves none for further incarnations is a lie.
             self.own_disk.outlived_by = self.own_disk.outlived_by.max(Some(known.life.incarnation));
         }
         let Some(Began { promised, end, .. }) = self.own_disk.began else {
@@ -131,7 +131,7 @@ impl Replica {
         if accepted || self.own_disk.settled || trusted {
             return;
         }
-        // What this life said says nothing of the lives before.
+        // What this incarnation said says nothing of the incarnations before.
         let earlier = |life| life < self.me.incarnation;
         let lacks_promise = earlier(known.promised_in) && promised < known.promised;
         let lacks_view = earlier(known.in_life) && promised < known.view;
@@ -148,7 +148,7 @@ impl Replica {
         }
     }
 
-    /// Whether another replica that has heard this life has had its say of what must be on this disk. Nothing is promised to one that has
+    /// Whether another replica that has heard this incarnation has had its say of what must be on this disk. Nothing is promised to one that has
     /// not, and no promise of such a one counts: among those who form a view together nobody keeps back what another lacks.
     pub(in crate::replica) fn has_told(&self, id: ReplicaId) -> bool {
         self.own_disk.told_by.contains(id) || planted!(self, TrustOldCopy)
@@ -174,7 +174,7 @@ mod tests {
         ViewNumber { round, proposer: ReplicaId(1) }
     }
 
-    /// A datagram of replica 1, in this life and view.
+    /// A datagram of replica 1, in this incarnation and view.
     fn header(life: u64, of_view: ViewNumber) -> Header {
         Header {
             sender: ReplicaId(1),
@@ -206,7 +206,7 @@ mod tests {
         let said = listen(header(7, ViewNumber::NONE), &[Chunk::Prepare { number: view(5) }]);
         assert_eq!(said.promised, (Incarnation(7), view(5)));
         assert_eq!(said.acked.1, Seq(12));
-        // A later life that says less had lost its disk: what the earlier one promised does not count any more. That it
+        // A later incarnation that says less had lost its disk: what the earlier one promised does not count any more. That it
         // proposes does not hide what the earlier one acked.
         let said = listen(header(8, ViewNumber::NONE), &[Chunk::Prepare { number: view(4) }]);
         assert_eq!(said.promised, (Incarnation(8), view(4)));
@@ -228,7 +228,7 @@ mod tests {
             replica.on_known(Instant(2), other, &[known], &mut Vec::new());
             replica.has_told(other)
         };
-        // To an earlier life; to another replica, before it heard of this one at all; to this life.
+        // To an earlier incarnation; to another replica, before it heard of this one at all; to this incarnation.
         assert!(!told(me, 6));
         assert!(!told(ReplicaId(2), 7));
         assert!(told(me, 7));

@@ -1,4 +1,4 @@
-//! What the own disk is good for. One that is new, or that may lack what its replica said it had, takes no part: its
+//! What its disk is good for. One that is new, or that may lack what its replica said it had, takes no part: its
 //! replica neither promises, numbers, acks nor proposes.
 
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::replica::event::{Effect, Reason};
 use crate::replica::status::Status;
 use crate::types::{DiskId, Incarnation, Instant, Seq, ViewNumber};
 
-/// How often the wait for what others know begins anew at most: one that stands still all the time is to take part, too.
+/// How often the wait for what others know begins again at most: one that stands still all the time is to take part, too.
 const MOST_STALLS: u8 = 8;
 
-/// What the disk held when a life began, as far as others can know of it.
+/// What the disk held when an incarnation began, as far as others can know of it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Began {
     /// When it began to wait for what the others know.
@@ -33,7 +33,7 @@ impl OwnDisk {
         self.first_disks = first_disks;
     }
 
-    /// Takes in a record that it held when this life began.
+    /// Takes in a record that it held when this incarnation began.
     pub(crate) fn replay(&mut self, record: &Record) {
         self.state = self.state.after(record);
         match record {
@@ -57,9 +57,9 @@ impl OwnDisk {
 }
 
 impl Replica {
-    /// A life of this replica that is not before this one, but is known to others: its disk or its clock was put back, and
-    /// nothing that it says is heard. It is to begin a life above that one. None while another replica holds its id:
-    /// the next life would take that one's place.
+    /// An incarnation of this replica that is not before this one, but is known to others: its disk or its clock was put back, and
+    /// nothing that it says is heard. It is to begin an incarnation above that one. None while another replica holds its id:
+    /// the next incarnation would take that one's place.
     pub fn outlived_by(&self) -> Option<Incarnation> {
         self.own_disk.outlived_by.filter(|_| !self.datagrams.id_is_taken())
     }

@@ -25,7 +25,7 @@ pub(crate) struct Log {
     boundaries: Boundaries,
     /// Each origin's last message in the log.
     last_names: LastNames,
-    /// What is known of the replicas' lives: what its entries say, dropped ones too, and more.
+    /// What is known of the replicas' incarnations: what its entries say, dropped ones too, and more.
     lives: Lives,
 }
 
@@ -108,12 +108,12 @@ impl Log {
         &self.last_names
     }
 
-    /// What is known of the replicas' lives.
+    /// What is known of the replicas' incarnations.
     pub(crate) fn lives(&self) -> &Lives {
         &self.lives
     }
 
-    /// A replica's promises before this life do not count any more. Says whether that is new.
+    /// A replica's promises before this incarnation do not count any more. Says whether that is new.
     pub(crate) fn raise_fence(&mut self, life: Member) -> bool {
         self.lives.raise_fence(life)
     }
@@ -161,7 +161,7 @@ impl Log {
         self.entries.get(usize::try_from(place).ok()?)
     }
 
-    /// Takes in that the entries through `through` are durable here.
+    /// Notes that the entries through `through` are durable here.
     pub(crate) fn synced(&mut self, through: Seq) {
         assert!(through <= self.ordered_through(), "only what was appended can be synced");
         self.durable_through = self.durable_through.max(through);
@@ -172,7 +172,7 @@ impl Log {
         self.durable_through = Seq(0);
     }
 
-    /// Lets go of the first entry.
+    /// Discards the first entry.
     pub(crate) fn trim_first(&mut self) {
         let Some(first) = self.entries.pop_front() else {
             return;

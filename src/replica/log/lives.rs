@@ -1,4 +1,4 @@
-//! What is known, durably, of the lives of all replicas: the view that named each last, and the life below which its
+//! What is known, durably, of the incarnations of all replicas: the view that named each last, and the incarnation below which its
 //! promises do not count any more.
 //!
 //! A view names who promised it. So whoever is named in a view that is in anybody's log, and has not promised that much
@@ -15,9 +15,9 @@ use crate::wire::MAX_NUMBER;
 /// What is known of one replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Life {
-    /// Promises of earlier lives do not count: the highest life that a view named, or that asked what was on its disk.
+    /// Promises of earlier incarnations do not count: the highest incarnation that a view named, or that asked what was on its disk.
     pub(crate) fence: Incarnation,
-    /// The last view that named it, and in which life; `NONE` where none did.
+    /// The last view that named it, and in which incarnation; `NONE` where none did.
     pub(crate) view: ViewNumber,
     pub(crate) named: Incarnation,
 }
@@ -39,7 +39,7 @@ impl Lives {
         self.0[id.index()]
     }
 
-    /// Promises of a replica's earlier lives do not count any more. Says whether that is new.
+    /// Promises of a replica's earlier incarnations do not count any more. Says whether that is new.
     pub(crate) fn raise_fence(&mut self, Member { id, incarnation }: Member) -> bool {
         let fence = &mut self.0[id.index()].fence;
         let new = incarnation > *fence;
@@ -93,7 +93,7 @@ impl Lives {
     }
 
     /// Appends its bytes: for each replica of which something is known, its id, fence, view and
-    /// its life in that.
+    /// its incarnation in that.
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
         let known = || self.each().filter(|(_, life)| life.fence > Incarnation(0));
         writer.count(known().count());

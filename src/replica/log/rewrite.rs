@@ -1,4 +1,4 @@
-//! A log that storage cannot read back is written anew. All that it stands for is in memory, too; what was said to be
+//! A log that storage cannot read back is written again. All that it stands for is in memory, too; what was said to be
 //! durable must be that before the next start finds that it is not.
 
 use std::sync::Arc;

@@ -130,7 +130,7 @@ impl Snapshot {
         self.promised.round > MAX_NUMBER || self.lives.exceed(replicas)
     }
 
-    /// Lets go of the entries that were not delivered.
+    /// Discards the entries that were not delivered.
     pub(in crate::replica) fn forget_undelivered(&mut self) {
         self.undelivered = Blocks::default();
         self.boundaries.drop_after(self.delivered_through);
@@ -141,7 +141,7 @@ impl Snapshot {
         self.promised = self.promised.max(promised);
     }
 
-    /// Counts for a disk that is good for as much, in a replica that knows of these lives and first disks, too.
+    /// Counts for a disk that is good for as much, in a replica that knows of these incarnations and first disks, too.
     pub(in crate::replica) fn keep(
         &mut self,
         disk: DiskState,
@@ -312,7 +312,7 @@ impl Salvage for Snapshot {
     }
 
     fn promise_beyond_lost(&mut self, life: Incarnation) {
-        // The life's number is higher, as a rule: it is the time in milliseconds. But no clock need be right.
+        // The incarnation's number is higher, as a rule: it is the time in milliseconds. But no clock need be right.
         let round = self.promised.round.saturating_add(LOST_ROUNDS).max(life.0).min(MAX_NUMBER / 2);
         self.raise_promise(ViewNumber { round, ..self.promised });
     }
@@ -329,7 +329,7 @@ impl Fold for Snapshot {
     }
 }
 
-/// What storage holds, as a replica takes it in when its life begins.
+/// What storage holds, as a replica takes it in when its incarnation begins.
 pub struct Recovery<'a> {
     replica: &'a mut Replica,
     snapshot: Option<Snapshot>,

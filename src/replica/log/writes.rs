@@ -11,7 +11,7 @@ use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::types::{Instant, Seq};
 
-/// The writes of this life, counted from 1.
+/// The writes of this incarnation, counted from 1.
 #[derive(Debug, Default)]
 pub(crate) struct Writes {
     last: u64,
@@ -81,7 +81,7 @@ impl Writes {
         self.appends.retain(|(_, seq)| *seq <= after);
     }
 
-    /// Takes in that storage knows already that so much was delivered.
+    /// Notes that storage knows already that so much was delivered.
     pub(crate) fn knows_delivered(&mut self, through: Seq) {
         self.delivered = through;
     }
@@ -119,7 +119,7 @@ impl Replica {
         effects.push(Effect::Replace(replacement));
     }
 
-    /// All that was written is written anew by the next write.
+    /// All that was written is written again by the next write.
     pub(super) fn note_rewritten(&mut self) {
         self.writes.last += 1;
         self.writes.delivered = self.log.delivered_through();

@@ -14,7 +14,7 @@ use crate::wire::Chunk;
 #[derive(Debug, Default)]
 pub(crate) struct Handover {
     /// An own message that stays unnumbered though nobody else's is numbered: it is resent to the member whose turn it
-    /// is. While numbers go on, the ring moves, and whoever lacks the message asks for it.
+    /// is. While numbers go on, the ring moves, and a replica that lacks the message asks for it.
     unnumbered: Backoff,
     unnumbered_at: Option<(LocalSeq, Seq)>,
     /// The last number that this replica gave out: repeated until a later one is seen or all have acked it.
@@ -35,7 +35,7 @@ impl Handover {
         self.given.restart(due);
     }
 
-    /// When something is to be repeated next.
+    /// When something must be repeated next.
     pub(crate) fn due(&self) -> Option<Instant> {
         [&self.unnumbered, &self.given, &self.undelivered, &self.unstable]
             .into_iter()
@@ -151,7 +151,7 @@ impl Replica {
     }
 }
 
-/// Lets `backoff` wait for `thing`: anew when it is another thing than before, no more when there is none.
+/// Lets `backoff` wait for `thing`: again when it is another thing than before, no more when there is none.
 fn watch<T: PartialEq>(
     backoff: &mut Backoff,
     before: &mut Option<T>,

@@ -28,7 +28,7 @@ pub(crate) struct Gaps {
 }
 
 impl Gaps {
-    /// When something is to be asked for next.
+    /// When something must be asked for next.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.wanted.values().filter_map(Backoff::due).min()
     }

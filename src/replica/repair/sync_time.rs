@@ -7,7 +7,7 @@ use crate::replica::round_trip::RoundTrip;
 use crate::types::{Instant, Seq};
 
 /// The time in which the first entry that is not durable becomes so, estimated as a round trip is. It may have waited for a
-/// sync that was under way before, and then for its own.
+/// sync that was in progress before, and then for its own.
 #[derive(Debug, Default)]
 pub(crate) struct SyncTime {
     /// The first entry that is not durable, and since when it is that.

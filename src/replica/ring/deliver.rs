@@ -9,7 +9,7 @@ use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::types::{Member, Seq};
 
-/// How many entries are let go of in a turn: more than come in one, and none waits for it. Once all replicas are back after a
+/// How many entries are trimmed in a turn: more than come in one, and none waits for it. Once all replicas are back after a
 /// long log there may be millions (measured: 100 ms).
 const TRIMMED_AT_ONCE: usize = 4_096;
 
@@ -128,7 +128,7 @@ impl Replica {
         }
     }
 
-    /// Lets go of what nobody needs any more: messages that all members hold as entries, and entries that all N hold,
+    /// Discards what nobody needs any more: messages that all members hold as entries, and entries that all N hold,
     /// or that take more memory than past ones may.
     pub(in crate::replica) fn trim(&mut self) {
         let mut past = self.log.delivered_through().min(self.log.durable_through());

@@ -106,7 +106,7 @@ impl Messages {
         Arrival::New
     }
 
-    /// Takes in that the origin has sent messages through `local`.
+    /// Notes that the origin has sent messages through `local`.
     pub(crate) fn note_highest(&mut self, origin: ReplicaId, local: LocalSeq) {
         let messages = &mut self.origins[origin.index()];
         messages.highest = messages.highest.max(local);

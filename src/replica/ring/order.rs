@@ -213,7 +213,7 @@ impl Order {
         self.highest_seq
     }
 
-    /// Takes in that `seq` was given out. No member gives out more than `window` past another's log's end, since that
+    /// Notes that `seq` was given out. No member gives out more than `window` past another's log's end, since that
     /// one's own turn would have come: what says otherwise is not believed.
     pub(crate) fn note_highest(&mut self, seq: Seq, window: u64) {
         if seq.0 <= self.ordered_through.0 + window {
@@ -267,7 +267,7 @@ impl Order {
         self.own_numbered_through = own.map(|name| name.local).fold(in_log, LocalSeq::max);
     }
 
-    /// Takes in that the log has a new last entry.
+    /// Notes that the log has a new last entry.
     fn appended(&mut self, seq: Seq, name: MessageName) {
         assert_eq!(name.local, self.next_local(name.origin), "an origin's order holds");
         self.beyond.pop_front();

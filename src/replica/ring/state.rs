@@ -43,7 +43,7 @@ impl Replica {
             let past = if id == self.me.id { own } else { last };
             self.messages.begin(*member, past);
         }
-        // Nothing of this life is in a log that was not sent, unless a member lies: then its numbers are not used again.
+        // Nothing of this incarnation is in a log that was not sent, unless a member lies: then its numbers are not used again.
         self.last_local =
             self.last_local.max(last_local[self.me.id.index()]).max(self.own_delivered());
         let members = view.members.iter().map(|member| member.id);

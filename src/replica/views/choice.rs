@@ -23,7 +23,7 @@ impl Replica {
     ) -> Option<Told> {
         let all =
             || by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
-        // Who lost its disk since it promised does not hold what it promised with.
+        // A replica that lost its disk since it promised does not hold what it promised with.
         let fenced = |id: ReplicaId, promise: &Promised| {
             let fences = all().flat_map(|(_, other)| &other.log.fences);
             let mut its = fences.filter(|fence| fence.id == id);
@@ -51,7 +51,7 @@ impl Replica {
         // What it lacks somebody must be able to send: the source at least.
         let served =
             |promise: &Promised| has(promise).is_some_and(|has| has.next() >= log.held_from);
-        // A promise binds the lives that follow; a member is the one that lives.
+        // A promise binds the incarnations that follow; a member is the one that lives.
         let lives = |id: ReplicaId, promise: &Promised| {
             let present = self.peers.incarnation_of(id).filter(|_| id != self.me.id);
             present.is_none_or(|present| present <= promise.incarnation)
@@ -68,7 +68,7 @@ impl Replica {
             .map(member)
             .collect();
         let mut members = best;
-        // Where that came to nothing again and again one of those may be just who cannot install.
+        // Too few: try with the suspected ones, unless several views have failed, perhaps because of them.
         if members.len() < self.quorum.size() && !self.wish.is_vain() {
             members = promises().filter(|(id, promise)| able(*id, promise)).map(member).collect();
         }
@@ -109,7 +109,7 @@ mod tests {
     use crate::types::{Incarnation, MAX_REPLICAS, Seq};
     use crate::wire::{ClusterId, ClusterKey};
 
-    /// Else a view could be made without what the next life acked. No simulated run has come to where that shows.
+    /// Else a view could be made without what the next incarnation acked. No simulated run has come to where that shows.
     #[test]
     fn a_promise_of_before_the_disk_was_lost_does_not_count() {
         let (me, lost) = (ReplicaId(0), ReplicaId(1));

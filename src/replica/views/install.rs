@@ -36,7 +36,7 @@ impl Replica {
         }
         match &self.status {
             _ if again => self.install(now, told, effects),
-            // Who is named has promised, so its promise was durable.
+            // A replica that is named has promised, so its promise was durable.
             Status::Changing(change)
                 if change.number == number
                     && change.proposal.is_none()
@@ -70,7 +70,7 @@ impl Replica {
         if planted!(self, KeepOwnTail) {
             common = Some(ordered);
         }
-        // The told boundaries may begin past the own log: then nothing is dropped before all of it is replaced.
+        // The told boundaries may begin past its log: then nothing is dropped before all of it is replaced.
         let unlike = common.is_none() && chosen.view_at(self.log.delivered_through()).is_none();
         let common = common.filter(|common| *common >= self.log.delivered_through());
         if common.is_none() && !unlike {
@@ -112,7 +112,7 @@ impl Replica {
         self.enter_member(now, effects);
     }
 
-    /// Whether a view's entry is appended only once a majority is ready to: so many views came to nothing that their
+    /// Whether a view's entry is appended only once a majority is ready to: so many views failed that their
     /// entries would else pile up, one for each attempt, until promises can tell of no older boundary.
     pub(super) fn waits_for_majority(&self, told: &Told) -> bool {
         let undelivered = |boundary: &&Boundary| boundary.first > self.log.delivered_through();

@@ -15,7 +15,7 @@ pub(crate) struct Proposal {
     pub(crate) promises: Vec<Option<Promised>>,
     /// Who is not to be a member, whatever it promises.
     pub(crate) excluded: ReplicaSet,
-    /// Who may promise, and cannot do a member's part all the same: a view with it may come to nothing.
+    /// Who may promise, and cannot do a member's part all the same: a view with it may fail.
     pub(crate) unable: ReplicaSet,
     /// When PREPARE was sent first; `NEVER` before.
     pub(super) prepared: Instant,
@@ -49,7 +49,7 @@ impl Proposal {
         }
     }
 
-    /// When something is to be done for it next.
+    /// When something must be done for it next.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.repeat.due().into_iter().chain([self.grace]).min()
     }

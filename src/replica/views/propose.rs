@@ -14,6 +14,7 @@ use crate::types::{Instant, Member, ReplicaId, ViewNumber};
 use crate::wire::{Chunk, LogEnd, MAX_NUMBER};
 
 impl Replica {
+    /// Proposes the next view. PREPARE leaves once its own promise is durable.
     pub(super) fn propose(&mut self, now: Instant, reason: &str, effects: &mut Vec<Effect>) {
         let seen = self.promised.max(self.peers.highest_view());
         if seen.round >= MAX_NUMBER {
@@ -39,9 +40,8 @@ impl Replica {
         }
     }
 
-    /// How long after PREPARE promises beyond a majority's are waited for, where the disk of the last of that took so long:
-    /// longer for those who came too late before, since each time costs all; and until a disk that is no slower has synced,
-    /// perhaps after a sync that was under way. Who promised bears more ([`Replica::is_under_way`]).
+    /// How long after PREPARE to wait for promises beyond a majority's. It covers two syncs as slow as `sync_took`, and
+    /// doubles with failed attempts to join, since each attempt stops all members.
     fn grace(&self, failed_joins: u32, sync_took: Duration) -> Duration {
         let doublings = failed_joins.min(8);
         let grace = self.config.promise_grace * (1 << doublings);
@@ -50,7 +50,7 @@ impl Replica {
         (grace.min(self.config.view_timeout / 2).max(self.distance()) + disks).min(most)
     }
 
-    /// The own proposal's number is durable: now it may be known.
+    /// Its proposal's number is durable: now it may be known.
     pub(super) fn send_prepare(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let log = self.log_end();
         let (me, due) = (self.me, now + self.peers.round_trip());
@@ -104,9 +104,7 @@ impl Replica {
         self.conclude(now, effects);
     }
 
-    /// Another has promised: once they are a majority, the rest may follow for a while. What counts is how long its disk
-    /// took, not how long it was away. A majority only with those who are unable is most likely as good as none: then for
-    /// longer, but not for as long as a disk may hang.
+    /// Starts that wait once a majority has promised. It is longer if that majority could not form a view that lasts.
     fn begin_grace(&mut self, now: Instant, from: ReplicaId) {
         let Status::Changing(Change { proposal: Some(proposal), .. }) = &self.status else {
             return;

@@ -14,7 +14,7 @@ use crate::replica::status::{Change, Status};
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
 
-/// The longest wait between two own proposals that come to nothing.
+/// The longest wait between two own proposals that fail.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
 /// The wish for another view.
@@ -46,7 +46,7 @@ impl Wish {
         (self.since, self.due) = (None, None);
     }
 
-    /// This replica proposes a view: the wait before the next time doubles with each that comes to nothing.
+    /// This replica proposes a view: the wait before the next time doubles with each that fails.
     pub(super) fn proposed(
         &mut self,
         now: Instant,
@@ -67,12 +67,12 @@ impl Wish {
         self.chosen = chosen;
     }
 
-    /// Takes what is known of the last own proposal's view, where it did not come to work and was not the first.
+    /// Takes the source, number and start of this replica's last view, if that failed and so did the one before it.
     pub(crate) fn take_vain(&mut self) -> Option<(ReplicaId, ViewNumber, Seq)> {
         self.chosen.take().filter(|_| self.in_vain > 1)
     }
 
-    /// Whether several own proposals came to nothing since a view worked, the present one counted.
+    /// Whether several own proposals failed since a view worked, the present one counted.
     pub(super) fn is_vain(&self) -> bool {
         self.in_vain > 3
     }
@@ -118,7 +118,7 @@ impl Replica {
         }
         let since = *self.wish.since.get_or_insert(now);
         let rank = self.rank(&standing);
-        // Who is before this one is to have made itself heard.
+        // Each replica of a lower rank gets the time to propose first.
         let mut due = since + self.config.proposal_delay.max(self.distance()) * rank;
         if self.wish.connected.includes(standing.connected) {
             due = due.max(self.wish.not_before);
@@ -130,8 +130,7 @@ impl Replica {
         self.propose(now, &reason, effects);
     }
 
-    /// How long others are waited for at least: where they are far the settings, which are for replicas near each other, are
-    /// too short.
+    /// The shortest wait for other replicas. The settings are for a local network, and too short for a long distance.
     pub(super) fn distance(&self) -> Duration {
         (self.peers.round_trip() * 2).min(self.config.view_timeout / 2)
     }
@@ -152,7 +151,7 @@ impl Replica {
         let in_vain = matches!(&self.status, Status::Changing(change) if lasts > change.patience(&self.config, self.promise_time.last())
             && !is_told(change) && (works || !self.is_under_way(change, now, standing)));
         if in_vain && works {
-            // Those in a view that works do not heed who is not in it. They take in who has learnt what they delivered.
+            // A view that works declines proposals from outside, but adds a replica that has caught up.
             self.enter_outside(now, "the proposed view failed, and another one works");
             return None;
         }
@@ -201,7 +200,7 @@ impl Replica {
                     return (!self.others_agree(now))
                         .then(|| "it hears no view that works".to_owned());
                 }
-                // A promise that is under way for an own view delays that for a view which would take this replica in.
+                // A promise that is in progress for an own view delays that for a view which would take this replica in.
                 let patience = self.config.view_timeout * 5 + self.promise_time.last() * 8;
                 (learns_nothing_for > patience && self.copies.in_progress().is_none())
                     .then(|| "it was not added to the view for too long".to_owned())
@@ -226,9 +225,8 @@ impl Replica {
         self.log.delivered_through() >= view.start || now.since(self.status_since) > patience
     }
 
-    /// Whether a promised view needs but time. The proposer is there in the life in which it proposed, a majority says that it
-    /// has promised, and it is being synced for no longer than a disk may take; or, for an own proposal, a majority has
-    /// promised, and the rest may still follow.
+    /// Whether a promised view only needs more time: its proposer still runs, a majority has promised it, and their syncs
+    /// are not overdue.
     pub(super) fn is_under_way(&self, change: &Change, now: Instant, standing: &Standing) -> bool {
         if let Some(own) = change.proposal.as_ref().filter(|own| own.count() >= self.quorum.size())
         {
@@ -254,16 +252,15 @@ impl Replica {
     }
 
     /// Whether others are agreeing on a view, for no longer than that may take. Their disks may be slow, and a proposal from
-    /// outside would begin it anew.
+    /// outside would begin it again.
     fn others_agree(&self, now: Instant) -> bool {
         let patience = self.config.view_timeout * 2 + self.promise_time.last() * 2;
         let among = (ReplicaSet::ANY - self.withholding(now), self.quorum.size());
         self.peers.hears_change(now, self.config.silence, now - patience, among)
     }
 
-    /// How many replicas are to propose before this one: the members of the largest fully connected set that holds a
-    /// majority have their order, others come behind. While there is a view only its members propose. Whoever proposed in
-    /// vain lets all others go first: promises may not reach it.
+    /// How many replicas propose before this one. The best connected set goes first, in id order; while there is a view,
+    /// only its members count. A replica whose proposals failed goes last, since promises may not reach it.
     fn rank(&self, standing: &Standing) -> u32 {
         let among = self.status.view().map_or(ReplicaSet::ANY, View::set);
         let order = standing.links.best_set(among) - standing.leaving;

@@ -14,7 +14,7 @@ struct Node {
     replica: Replica,
     address: IpAddr,
     inbox: Vec<Event>,
-    /// What it wrote, and how much of that before this life.
+    /// What it wrote, and how much of that before this incarnation.
     disk: Vec<Record>,
     before: usize,
 }
@@ -119,7 +119,7 @@ impl Town {
         self.nodes[node].replica.status.view_number()
     }
 
-    /// In which life the first replica is known to the other two.
+    /// In which incarnation the first replica is known to the other two.
     fn lives(&self) -> [Option<u64>; 2] {
         [1, 2].map(|node| {
             let life = self.nodes[node].replica.peers.incarnation_of(ReplicaId(0));
@@ -203,7 +203,7 @@ fn the_second_one_waits_until_the_first_is_gone() {
     let outlived = |town: &Town| town.nodes[second].replica.outlived_by();
     town.until(Duration::from_secs(20), |town| outlived(town).is_some());
     assert!(town.now.since(gone) > FREE_AFTER - KNOCK_EACH);
-    // The first one began another life meanwhile, so the second one's process ends, and begins one after that.
+    // The first one began another incarnation meanwhile, so the second one's process ends, and begins one after that.
     assert_eq!(outlived(&town), Some(Incarnation(10)));
     town.restart(second, 11);
     town.until(Duration::from_secs(1), |town| town.lives() == [Some(11); 2]);
