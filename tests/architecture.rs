@@ -256,6 +256,23 @@ fn the_replica_fits_on_a_screen() {
     assert!(entries <= 20, "src/replica has {entries} entries: put new files into a room");
 }
 
+#[test]
+fn the_walks_through_the_code_name_functions_that_exist() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let page = fs::read_to_string(root.join("ARCHITECTURE.md")).expect("the page");
+    let mut steps = 0;
+    for line in page.lines() {
+        if let ["| ", file, " | ", function, ..] = line.split('`').collect::<Vec<_>>()[..]
+            && file.ends_with(".rs")
+        {
+            let code = fs::read_to_string(root.join("src/replica").join(file)).expect(file);
+            assert!(code.contains(&format!("fn {function}(")), "{file} has no {function}");
+            steps += 1;
+        }
+    }
+    assert!(steps > 10, "only {steps} steps were found");
+}
+
 /// Adds the packages that `cargo install --git` finds below a folder: it does not look into hidden folders or `target`.
 fn find_packages(folder: &Path, found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).expect("a folder of the package") {
