@@ -25,7 +25,7 @@ def main(queue: str, endpoints: list[str]) -> None:
         for item in queues.Receive(pb.ReceiveRequest(queues=[queue], wait=Duration(seconds=20))).items:
             try:
                 work(item)
-            except Exception as error:
+            except Exception as error:  # noqa: BLE001 - any failure gives the item back
                 queues.Release(pb.ReleaseRequest(leases=[item.lease], error=repr(error)))
             else:
                 queues.Ack(pb.AckRequest(leases=[item.lease]))

@@ -30,6 +30,6 @@ class Checks:
         passed, failed = self.passed, self.failed
         try:
             run()
-        except Exception:
+        except Exception:  # noqa: BLE001 - any failure is one failed check
             self.true(f"{name} runs to its end", False, traceback.format_exc())
         print(f"{name}: {self.passed - passed} passed, {self.failed - failed} did not", flush=True)

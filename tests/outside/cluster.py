@@ -7,6 +7,7 @@ import socket
 import subprocess
 import time
 from pathlib import Path
+from typing import Self
 
 import grpc
 from grpc_health.v1 import health_pb2, health_pb2_grpc
@@ -29,7 +30,7 @@ class Cluster:
         self._command = [binary, "cluster", "--replicas", str(REPLICAS)]
         self._command += ["--base-port", str(base), "--data", str(data), *flags]
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         with self.output.open("w") as output:
             self._process = subprocess.Popen(
                 self._command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT

@@ -14,7 +14,7 @@ def run(checks: Checks, cluster: Cluster) -> None:
     if not checks.equal("number of lines", len(lines), 2):
         return
     send, work = lines
-    sent = subprocess.run(["bash", "-c", send], capture_output=True, text=True, timeout=30)
+    sent = subprocess.run(["bash", "-c", send], capture_output=True, text=True, timeout=30, check=False)
     # Nobody else used this cluster.
     checks.equal(f"what `{send}` prints", (sent.returncode, sent.stdout), (0, "1\n"))
     with subprocess.Popen(["bash", "-c", f"exec {work}"], stdout=subprocess.PIPE, text=True) as worker:

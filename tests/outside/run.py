@@ -18,7 +18,7 @@ def main(binary: str, work: Path) -> int:
     checks = Checks()
     with Cluster(binary, work) as cluster:
         for part in (lines_to_paste, with_grpcurl, with_client, with_worker):
-            checks.part(part.__doc__, lambda: part.run(checks, cluster))
+            checks.part(part.__doc__, lambda part=part: part.run(checks, cluster))
         checks.part("Ctrl-C ends the cluster", lambda: end(checks, cluster))
     checks.part(with_pages.__doc__, lambda: with_pages.run(checks, binary, work / "pages"))
     checks.part(with_retries.__doc__, lambda: with_retries.run(checks, binary, work / "retries"))

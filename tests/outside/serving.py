@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import time
 from pathlib import Path
+from typing import Self
 
 from cluster import REPLICAS, START_SECONDS, free_base_port, serves
 
@@ -20,7 +21,7 @@ class Serving:
         self._key = secrets.token_hex(32)
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
 
-    def __enter__(self) -> "Serving":
+    def __enter__(self) -> Self:
         shutil.rmtree(self._work, ignore_errors=True)
         self._work.mkdir(parents=True)
         try:

@@ -4,12 +4,11 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import pairwise
 
 import grpc
+from checks import Checks
+from cluster import Cluster
 from ftqueue.v1 import ftqueue_pb2 as pb
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2
-
-from checks import Checks
-from cluster import Cluster
 from replicas import RPCS, Refused, Replicas
 
 LARGEST = 2**63 - 1

@@ -103,4 +103,4 @@ def grpcurl(endpoint: str, *what: str, data: str | None = None) -> subprocess.Co
     command = ["grpcurl", "-plaintext", "-max-time", "10"]
     if data is not None:
         command += ["-d", data]
-    return subprocess.run([*command, endpoint, *what], capture_output=True, text=True, timeout=30)
+    return subprocess.run([*command, endpoint, *what], capture_output=True, text=True, timeout=30, check=False)

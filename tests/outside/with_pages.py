@@ -41,7 +41,7 @@ def console(checks: Checks, cluster: Cluster, text: str, programs: Path) -> None
     for example in text.removeprefix("$ ").split("\n$ "):
         command, _, expected = example.partition("\n")
         ran = subprocess.run(
-            ["sh", "-c", real(cluster, command)], capture_output=True, text=True, timeout=30, env=environment
+            ["sh", "-c", real(cluster, command)], capture_output=True, text=True, timeout=30, env=environment, check=False
         )
         checks.equal(command, documented(cluster, ran.stdout + ran.stderr).strip(), expected.strip())
 
@@ -50,7 +50,7 @@ def python(checks: Checks, cluster: Cluster, text: str, names: dict[str, Any]) -
     expected = "".join(f"{output}\n" for output in re.findall(r"^print.*  # (.*)$", text, re.MULTILINE))
     printed = io.StringIO()
     with contextlib.chdir(ROOT), contextlib.redirect_stdout(printed):
-        exec(compile(real(cluster, text), PAGE.name, "exec"), names)
+        exec(compile(real(cluster, text), PAGE.name, "exec"), names)  # noqa: S102 - the example of a page
     checks.equal(f"what `{text.splitlines()[0]}` and so on prints", printed.getvalue(), expected)
 
 

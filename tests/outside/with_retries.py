@@ -5,19 +5,19 @@ import sys
 import threading
 from concurrent import futures
 from pathlib import Path
+from typing import Self
 
 import grpc
+from checks import Checks
 from ftqueue.v1 import ftqueue_pb2 as pb
 from google.protobuf import any_pb2
 from google.rpc import code_pb2, error_details_pb2, status_pb2
 from grpc_status import rpc_status
-
-from checks import Checks
 from serving import Serving
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "examples" / "python"))
-import once  # noqa: E402 (an example, beside the tests)
-from once import Once  # noqa: E402
+import once
+from once import Once
 
 
 def run(checks: Checks, binary: str, work: Path) -> None:
@@ -33,7 +33,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
 
 def the_example_runs(checks: Checks, replicas: Serving) -> None:
     command = [sys.executable, once.__file__, *replicas.endpoints]
-    example = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    example = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     checks.equal("what the example prints", (example.returncode, example.stdout), (0, "42\n"))
 
 
@@ -52,7 +52,7 @@ class Refusing:
         self._server.add_generic_rpc_handlers((handlers,))
         self.endpoint = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
 
-    def __enter__(self) -> "Refusing":
+    def __enter__(self) -> Self:
         self._server.start()
         return self
 

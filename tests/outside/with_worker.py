@@ -6,11 +6,10 @@ import threading
 from pathlib import Path
 
 import grpc
-from ftqueue.v1 import queues_pb2 as pb
-from ftqueue.v1 import queues_pb2_grpc
-
 from checks import Checks
 from cluster import Cluster
+from ftqueue.v1 import queues_pb2 as pb
+from ftqueue.v1 import queues_pb2_grpc
 
 WORKER = Path(__file__).resolve().parents[2] / "examples" / "python" / "worker.py"
 SECONDS = 30
