@@ -55,7 +55,7 @@ impl fmt::Display for Denial {
             }
             Self::CredentialsMissing { advice } => write!(f, "the caller is unknown: {advice}"),
             Self::TokenMalformed => f.write_str(
-                "the token is cut or mistyped: expected one header `authorization: Bearer TOKEN`, \
+                "the token is truncated or mistyped: expected one header `authorization: Bearer TOKEN`, \
                  with the 52 characters that `ftqueue token` printed",
             ),
             Self::TokenUnknown { hash } => {

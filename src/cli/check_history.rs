@@ -20,7 +20,7 @@ Two checks are made. The witness check replays the calls in the order of their s
 compares every answer, and the order with real time. The pattern check trusts no sequence: it looks \
 for items that nobody pushed, that came twice or in the wrong order, and for queues that cannot have \
 been empty; it needs items that are distinct within their queue. If the file has calls of work \
-queues, a third check follows each item from its push over its leases to its end.
+queues, a third check follows each item from its push through its leases to its end.
 
 Exits with 0 only if nothing is lost, duplicated, unexpected, reordered or stale. docs/histories.md has \
 the form of the file and what each word means.
@@ -29,7 +29,7 @@ Examples:
   ftqueue bench --history history.jsonl && ftqueue check-history history.jsonl
   my-client | ftqueue check-history -")]
 pub(crate) struct CheckHistoryArguments {
-    /// The history, a call a line; `-` for standard input
+    /// The history, one call per line; `-` for standard input
     #[arg(value_name = "FILE")]
     file: PathBuf,
 

@@ -111,7 +111,7 @@ enum Command {
     /// Create the data directory of a replica of a new cluster from a backup
     Restore(restore::RestoreArguments),
 
-    /// Bring back a replica whose disk is lost, with what can still be read
+    /// Recover after most disks were lost, accepting data loss
     Recover(recover::RecoverArguments),
 
     /// Write the certificates, keys and first token of a secured cluster

@@ -93,7 +93,7 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_LISTEN", value_name = "HOST:PORT")]
     listen: Address,
 
-    /// Serve metrics for Prometheus at this address, over HTTP at /metrics; off by default
+    /// Serve metrics for Prometheus at this address, at /metrics (HTTPS with --tls-cert); off by default
     #[arg(long, env = "FTQUEUE_METRICS", value_name = "HOST:PORT")]
     metrics: Option<Address>,
 

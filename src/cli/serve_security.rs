@@ -36,7 +36,7 @@ pub(super) struct SecurityArguments {
     #[arg(long, env = "FTQUEUE_TLS_CLIENT_CA", value_name = "FILE", requires = "tls_cert")]
     tls_client_ca: Option<PathBuf>,
 
-    /// Serve callers without TLS too, while they change over
+    /// Also accept calls without TLS, while clients move to TLS
     #[arg(long, env = "FTQUEUE_TLS_OPTIONAL", requires = "tls_cert")]
     tls_optional: bool,
 

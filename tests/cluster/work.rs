@@ -215,7 +215,7 @@ async fn an_operator_looks_pauses_retries_and_purges() {
     assert_eq!(ok(&cluster, &["retry", "mail"]), "retried 1 item of mail\n");
 
     let (exit, out, err) = run(&cluster, &["purge", "mail"]);
-    assert!(exit == 2 && out.is_empty() && err.contains("say --yes"), "{exit} {out} {err}");
+    assert!(exit == 2 && out.is_empty() && err.contains("pass --yes"), "{exit} {out} {err}");
     assert_eq!(ok(&cluster, &["purge", "mail", "--yes"]), "removed 3 items of mail\n");
     assert_eq!(json(&cluster, &["peek", "mail"]), [] as [Value; 0]);
 }
@@ -236,7 +236,10 @@ async fn a_queue_is_set_and_deleted() {
 
     let (exit, out, err) = run(&cluster, &["delete", "mail"]);
     assert!(exit == 2 && out.is_empty(), "{exit} {out}");
-    assert_eq!(err, "Delete mail and its 1 item for good? Nobody is there to answer: say --yes\n");
+    assert_eq!(
+        err,
+        "Delete mail and its 1 item for good? Cannot ask without a terminal: pass --yes\n"
+    );
     assert_eq!(ok(&cluster, &["delete", "mail", "--yes"]), "deleted mail\n");
     ok(&cluster, &["set", "empty", "--create"]);
     assert_eq!(ok(&cluster, &["delete", "empty"]), "deleted empty\n", "nothing can be lost");

@@ -18,6 +18,7 @@ async fn a_caller_is_told_what_is_wrong_with_its_tls() {
     let (at, token) = (endpoints(&secured), site.path("admin.token"));
     for (ran, words) in [
         (site.run(&plain, "admin", &["health"]), "does not speak TLS: leave out --tls-ca"),
+        (site.run(&plain, "admin", &["size", "1", "--timeout", "2s"]), "try      check --tls-ca"),
         (site.run(&plain, "admin", &["backup", "-"]), "does not speak TLS"),
         (Site::new().run(&secured, "admin", &["health"]), "not signed by a CA in --tls-ca"),
         (site.run(&secured, "admin", &["health", "--tls-name", "q9"]), "does not name q9"),

@@ -22,7 +22,7 @@ async fn a_bad_token_is_never_taken_for_none() {
     for bad in
         ["", "Bearer", &token, &format!("Basic {token}"), &format!("Bearer {}", &token[..51])]
     {
-        line.with(bad).is_refused("TOKEN_INVALID", "cut or mistyped").await;
+        line.with(bad).is_refused("TOKEN_INVALID", "truncated or mistyped").await;
     }
     line.as_caller(&site, "admin").with("Bearer x").is_refused("TOKEN_INVALID", "one header").await;
     line.with(&format!("Bearer {foreign}")).is_refused("TOKEN_INVALID", "does not have").await;

@@ -111,9 +111,18 @@ fn destroyed(queue: QueueId, held: Answered<u64>, answered: &Answered) -> String
     format!("deleted queue {queue} with {about}{size} ready {items}")
 }
 
+/// What to do if a replica runs, but the handshake with it fails.
+const CHECK_TLS: &str = "check --tls-ca, --tls-name and --endpoints";
+
+fn is_about_tls(why: &str) -> bool {
+    why.contains(" TLS") || why.contains(" certificate ")
+}
+
 /// No replica was reached, for this reason, and the call goes on.
 pub(crate) fn still_trying(why: &str, client: &Client) -> String {
-    let hint = if client.endpoints().any(is_dev_cluster) {
+    let hint = if is_about_tls(why) {
+        CHECK_TLS
+    } else if client.endpoints().any(is_dev_cluster) {
         "is the cluster running? `ftqueue cluster` starts one"
     } else {
         "are the replicas running?"
@@ -191,6 +200,9 @@ pub(crate) fn explain(
         Outcome::Unknown => unknown.to_owned(),
     };
     let hint = match cause {
+        FailureCause::NotConnected if is_about_tls(&failure.message) => {
+            format!("\n  try      {CHECK_TLS}")
+        }
         FailureCause::NotConnected => format!("\n  try      {}", how_to_reach(client)),
         _ => String::new(),
     };

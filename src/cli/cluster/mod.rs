@@ -70,7 +70,7 @@ pub(crate) struct ClusterArguments {
     #[arg(long, env = "FTQUEUE_SECURE")]
     secure: bool,
 
-    /// Serve the metrics of replica 0 at this address, over HTTP at /metrics; each other replica uses the next port
+    /// Serve the metrics of replica 0 at this address, at /metrics (HTTPS with --secure); each other replica uses the next port
     #[arg(long, env = "FTQUEUE_METRICS", value_name = "HOST:PORT")]
     metrics: Option<Address>,
 

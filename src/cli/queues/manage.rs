@@ -77,7 +77,7 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Removes items for good, including those that workers hold now. The queue and its settings stay. Asks first; a script must \
-say --yes.
+pass --yes.
 
 Examples:
   ftqueue purge mail
@@ -113,7 +113,7 @@ pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
 /// process.
 fn refused(question: &str, nothing: &str) -> io::Result<Option<Exit>> {
     if !io::stdin().is_terminal() {
-        tell(&format!("{question} Nobody is there to answer: say --yes"));
+        tell(&format!("{question} Cannot ask without a terminal: pass --yes"));
         return Ok(Some(Exit::Usage));
     }
     write!(io::stderr(), "{question} [y/N] ")?;
@@ -170,7 +170,7 @@ async fn incomplete(
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Deletes the queue, its settings and all its items, including those that workers hold now. To keep the queue, use \
-`ftqueue purge`. If it holds items, this asks first; a script must say --yes.
+`ftqueue purge`. If it holds items, this asks first; a script must pass --yes.
 
 Examples:
   ftqueue delete mail

@@ -15,7 +15,7 @@ use crate::client::{Queue, QueueSettings};
 /// The arguments of `set`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Prints the settings as they are then. Without an option, nothing changes. A new lease counts for items that are received \
+Prints the resulting settings. Without an option, nothing changes. A new lease counts for items that are received \
 from now on, a new limit of attempts for all that fail from now on.
 
 Examples:

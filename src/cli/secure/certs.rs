@@ -39,7 +39,7 @@ pub(crate) struct CertsArguments {
     #[arg(value_parser = certificate_name)]
     names: Vec<String>,
 
-    /// Replace replica.pem by one that is valid for a year from now. It keeps its names, and gets those of --names
+    /// Replace replica.pem by one that is valid for a year from now. It keeps its names; --names adds more
     #[arg(long)]
     renew: bool,
 }
