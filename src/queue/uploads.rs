@@ -7,7 +7,8 @@ use super::work::limits::{MAX_ITEMS, MAX_PUSH};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{Incarnation, Member, ReplicaId};
 
-/// The longest operation, in bytes: the longest push, whose items each get a time and lengths.
+/// The longest operation, in bytes: the longest push, whose items each get a time and lengths. Like
+/// [`super::Limits`] it decides what is executed, so a change after a release needs a new format and datagram version.
 const MAX_OPERATION: usize = MAX_PUSH + MAX_ITEMS * 64;
 /// How many uploads of a replica are kept at a time.
 const UPLOADS: usize = 8;

@@ -50,7 +50,7 @@ pub(crate) struct Uploads {
 
 #[derive(Debug, Default)]
 struct Lane {
-    /// The uploads that have not left whole, in the order of their calls. Only the first one leaves.
+    /// The uploads that have not left whole. Only the first one leaves.
     leaving: VecDeque<Upload>,
     /// The messages with its pieces that are not delivered yet.
     messages: VecDeque<LocalSeq>,

@@ -35,7 +35,7 @@ impl Replica {
     pub(in crate::replica) fn ask_for_copy(&mut self, now: Instant) {
         let longest = self.config.longest_repair_wait;
         let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_));
-        let patience = self.copies.copying.as_ref().map(|copying| self.patience_with(copying));
+        let patience = self.copies.copying.as_ref().map(|copying| self.patience_with(copying, now));
         let Some((copying, patience)) = self.copies.copying.as_mut().zip(patience) else {
             return;
         };
@@ -63,14 +63,22 @@ impl Replica {
         }
     }
 
-    /// How long to wait for a source that sends nothing: as long as the copy has taken so far, since starting again costs no
-    /// more. A source that failed before is asked last, and gets the longest time: all disks may be slow.
-    fn patience_with(&self, copying: &Copying) -> Duration {
-        let (shortest, longest) = (self.config.view_timeout, self.config.view_timeout * 5);
-        if self.copies.givers.is_last(copying.giver) {
-            return longest;
-        }
-        copying.progress.since(copying.begun).clamp(shortest, longest)
+    /// How long to wait for a source that sends nothing. If there is another one, that is as long as the copy has taken so far:
+    /// starting again costs no more.
+    fn patience_with(&self, copying: &Copying, now: Instant) -> Duration {
+        let longest = self.config.view_timeout * 5;
+        // Its disk may be slow, as those of all may be: each is given more time once all were tried.
+        let untried = |id: &ReplicaId| *id != copying.giver && !self.copies.givers.is_last(*id);
+        let members = || self.peers.members_heard(now, self.config.silence);
+        let least = match &self.status {
+            // A view waits for this replica, and its source surely has all.
+            Status::Installing(install) if install.told.source != copying.giver => {
+                self.config.silence.max(self.distance())
+            }
+            Status::Outside(_) if members().iter().any(untried) => self.config.view_timeout,
+            _ => return longest,
+        };
+        copying.progress.since(copying.begun).clamp(least, longest)
     }
 
     /// A piece of a copy came.

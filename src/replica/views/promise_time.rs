@@ -10,6 +10,8 @@ pub(crate) struct PromiseTime {
     /// The write of the first promise that is not durable, and when it was given.
     waiting: Option<(u64, Instant)>,
     last: Duration,
+    /// How long it took to agree on the view that was installed last: a majority's disks, and the ways.
+    of_all: Duration,
     /// A disk that takes longer is taken for one that hangs.
     most: Duration,
 }
@@ -17,7 +19,7 @@ pub(crate) struct PromiseTime {
 impl PromiseTime {
     /// Before any promise: no time, and never more than `most`.
     pub(crate) fn new(most: Duration) -> Self {
-        Self { waiting: None, last: Duration::ZERO, most }
+        Self { waiting: None, last: Duration::ZERO, of_all: Duration::ZERO, most }
     }
 
     /// A promise is written.
@@ -35,6 +37,16 @@ impl PromiseTime {
     /// What waits now is not measured: nobody watched all the while.
     pub(crate) fn begin_anew(&mut self) {
         self.waiting = None;
+    }
+
+    /// A view is installed, so long after it was promised here.
+    pub(super) fn agreed(&mut self, after: Duration) {
+        self.of_all = after;
+    }
+
+    /// How long it took to agree on the last view.
+    pub(super) fn of_all(&self) -> Duration {
+        self.of_all
     }
 
     /// How long the last one took.

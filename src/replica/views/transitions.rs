@@ -66,6 +66,7 @@ impl Replica {
         let last = Seq(told.view.start.0 - 1);
         let fetch = Fetch::new(chosen, last, told.source, now);
         let ready = self.waits_for_majority(&told).then_some(ReplicaSet::EMPTY);
+        self.promise_time.agreed(now.since(self.status_since));
         self.leave_ring(now, Status::Installing(Install { told, fetch, unlike, ready }), "told");
     }
 

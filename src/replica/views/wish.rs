@@ -131,7 +131,7 @@ impl Replica {
     }
 
     /// The shortest wait for other replicas. The settings are for a local network, and too short for a long distance.
-    pub(super) fn distance(&self) -> Duration {
+    pub(in crate::replica) fn distance(&self) -> Duration {
         (self.peers.round_trip() * 2).min(self.config.view_timeout / 2)
     }
 
@@ -219,9 +219,9 @@ impl Replica {
     }
 
     /// Whether replicas can be added to a view. It should first deliver its beginning; but if that takes longer than a few
-    /// syncs, it may need just those replicas.
+    /// syncs, it may need just those replicas. The majority's disks count here: this replica's may be far faster.
     pub(super) fn may_grow(&self, view: &View, now: Instant) -> bool {
-        let patience = self.config.view_timeout + self.promise_time.last() * 3;
+        let patience = self.config.view_timeout + self.promise_time.of_all() * 3;
         self.log.delivered_through() >= view.start || now.since(self.status_since) > patience
     }
 
