@@ -120,7 +120,8 @@ fn bearer(file: &File) -> Result<HeaderValue, String> {
     // A wrong path must not send another secret, such as the cluster key.
     let is_token = token.starts_with(b"ftq_") && token.iter().all(u8::is_ascii_graphic);
     let header = HeaderValue::from_bytes(&[b"Bearer ", token].concat()).ok().filter(|_| is_token);
-    // It is not marked as sensitive, so HTTP/2 sends it once for each connection and then refers to it. That is safe because
-    // nobody else can put headers on the connection.
-    header.ok_or_else(|| file.error("expected one token, which begins with ftq_"))
+    let mut header =
+        header.ok_or_else(|| file.error("expected one token, which begins with ftq_"))?;
+    header.set_sensitive(true);
+    Ok(header)
 }
