@@ -33,12 +33,19 @@ mod tests;
 mod transport_errors;
 mod unread;
 
+use std::convert::Infallible;
+use std::future::pending;
+use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tonic::transport::Server;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
+use tonic::transport::{Error, Server};
 use tonic_health::pb::health_server::HealthServer;
-use tower::util::{MapRequestLayer, MapResponseLayer};
+use tower::ServiceBuilder;
+use tower::util::{BoxCloneService, MapRequestLayer, MapResponseLayer};
 
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::proto::ft_queue_server::FtQueueServer;
@@ -88,7 +95,7 @@ pub(crate) async fn serve(
     backups: Backups,
     durability: Durability,
     security: Security,
-    stop: impl Future<Output = ()>,
+    stop: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let health = HealthServer::new(health::Health::new(replica.readiness()));
     let gate = security.gate.clone();
@@ -103,6 +110,33 @@ pub(crate) async fn serve(
         .with(admin.max_decoding_message_size(MAX_REQUEST))
         .with(health.max_decoding_message_size(MAX_REQUEST))
         .with(reflection::service()?.max_decoding_message_size(MAX_REQUEST));
+    let service = ServiceBuilder::new()
+        .layer(calls)
+        .layer(identify::Identify(gate.clone()))
+        .layer(admission::Admission::new(MAX_CALLS, MAX_OPEN_STREAMS))
+        .layer(MapRequestLayer::new(deadline::begin))
+        .layer(MapRequestLayer::new(compression::look_at_messages))
+        .layer(MapRequestLayer::new(reflection::in_one_version))
+        .layer(MapResponseLayer::new(transport_errors::explain))
+        .service(routes);
+    Ok(run(listener, gate, BoxCloneService::new(service), Box::pin(stop)).await?)
+}
+
+/// Serves these routes and nothing else, for ever: what gRPC alone costs.
+///
+/// # Errors
+/// When the server fails as a whole.
+pub(crate) async fn serve_bare(listener: TcpListener, routes: Routes) -> Result<(), Error> {
+    run(listener, Arc::default(), BoxCloneService::new(routes), Box::pin(pending())).await
+}
+
+/// The HTTP/2 server. It is not generic, so it is compiled once.
+async fn run(
+    listener: TcpListener,
+    gate: Arc<Gate>,
+    service: BoxCloneService<Request<Body>, Response<Body>, Infallible>,
+    stop: Pin<Box<dyn Future<Output = ()> + Send + '_>>,
+) -> Result<(), Error> {
     Server::builder()
         .max_concurrent_streams(MAX_STREAMS)
         .initial_stream_window_size(WINDOWS.0)
@@ -112,14 +146,6 @@ pub(crate) async fn serve(
         .http2_max_pending_accept_reset_streams(Some(MAX_RESETS.1))
         .http2_keepalive_interval(Some(KEEPALIVE.0))
         .http2_keepalive_timeout(Some(KEEPALIVE.1))
-        .layer(calls)
-        .layer(identify::Identify(gate.clone()))
-        .layer(admission::Admission::new(MAX_CALLS, MAX_OPEN_STREAMS))
-        .layer(MapRequestLayer::new(deadline::begin))
-        .layer(MapRequestLayer::new(compression::look_at_messages))
-        .layer(MapRequestLayer::new(reflection::in_one_version))
-        .layer(MapResponseLayer::new(transport_errors::explain))
-        .serve_with_incoming_shutdown(routes, connections::accept(listener, gate), stop)
-        .await?;
-    Ok(())
+        .serve_with_incoming_shutdown(service, connections::accept(listener, gate), stop)
+        .await
 }

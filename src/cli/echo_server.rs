@@ -7,14 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::Args;
 use tokio::net::TcpListener;
-use tonic::transport::Server;
-use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
 use super::exit::Exit;
 use super::signals::Signals;
 use super::stdin;
-use crate::api::Routes;
+use crate::api::{Routes, serve_bare};
 use crate::proto::ft_queue_server::{FtQueue, FtQueueServer};
 use crate::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
@@ -45,8 +43,7 @@ pub(crate) async fn run(arguments: EchoServerArguments) -> io::Result<Exit> {
     let (reporter, health) = tonic_health::server::health_reporter();
     reporter.set_serving::<FtQueueServer<Echo>>().await;
     let routes = Routes::default().with(FtQueueServer::new(Echo::default())).with(health);
-    let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
-    let serving = Server::builder().serve_with_incoming(routes, connections);
+    let serving = serve_bare(listener, routes);
     let stop_with_stdin = async {
         if arguments.stop_with_stdin {
             drop(stdin::ended().await);
