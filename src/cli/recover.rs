@@ -26,7 +26,8 @@ another replica has it. Some answered requests may be executed again when client
 
   1. Try everything to get the disks back, of any replica. One that is merely down has lost nothing: start it.
   2. Copy all data directories to a safe place.
-  3. Start all replicas, those whose directory is gone with an empty one. Wait until `ftqueue status -v` shows `recovering` \
+  3. Start all replicas. Give an empty directory to those whose directory is gone. \
+Wait until `ftqueue status -v` shows `recovering` \
 for each lost disk. If no replica has a sound disk, those with an empty directory stay `new`: continue without them.
   4. Stop the replicas that are `recovering`. Leave the others running: they keep their data.
   5. See with --dry-run how far each stopped directory can be read. This changes nothing.

@@ -230,6 +230,7 @@ impl Replica {
     /// Takes one event in. What follows from it comes with the next [`Self::settle`].
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
         self.note_own_pause(now);
+        // A heartbeat this late means that this process was paused: do not blame peers or disks for that time.
         if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {
             self.peers.stood_still(now + self.config.heartbeat_interval * 4);
             self.sync_time.begin_anew();

@@ -15,8 +15,8 @@ use crate::client::{Queue, QueueSettings};
 /// The arguments of `set`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Prints the resulting settings. Without an option, nothing changes. A new lease counts for items that are received \
-from now on, a new limit of attempts for all that fail from now on.
+Prints the resulting settings. Without an option, nothing changes. A new lease applies to items that are received \
+from now on. A new limit of attempts applies to items that fail from now on.
 
 Examples:
   ftqueue set mail

@@ -35,7 +35,7 @@ impl Replica {
         self.unheard(id, now)
     }
 
-    /// Why the same cannot be heard, or does not hear this one.
+    /// Why replica `id` cannot be heard, or does not hear this one.
     pub(super) fn unheard(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
         if self.peers.is_refused(id) {
             return Some(Suspicion::Refused);

@@ -125,7 +125,7 @@ impl Replica {
         self.writes.delivered = self.log.delivered_through();
     }
 
-    /// The first `writes` records are durable: only now may what stands on them be said.
+    /// The first `writes` records are durable: only now can the acks and promises that depend on them be sent.
     pub(in crate::replica) fn on_synced(
         &mut self,
         now: Instant,

@@ -30,8 +30,8 @@ impl Replica {
         self.status.ring_mut().acks.asked[of.index()] = true;
     }
 
-    /// Tells all members how far the log is durable, if they were not told; and single ones, if they asked or are
-    /// asked: once each, however often that was.
+    /// Tells all members how far the log is durable, if that has advanced. Also sends one ack to each member that
+    /// asked for one (`owed`), or whose ack this replica wants in return (`asked`).
     pub(in crate::replica) fn acknowledge(&mut self) {
         let ring = self.status.ring_mut();
         // Before the view's beginning is durable there is nothing to ack in it.

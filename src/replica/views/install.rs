@@ -57,7 +57,7 @@ impl Replica {
         }
     }
 
-    /// Begins to install.
+    /// Begins to install a view: finds the last entry that this log shares with the chosen one (V5).
     pub(super) fn install(&mut self, now: Instant, told: Told, effects: &mut Vec<Effect>) {
         let last = Seq(told.view.start.0 - 1);
         let chosen = Boundaries::told(&told.boundaries);
@@ -70,7 +70,8 @@ impl Replica {
         if planted!(self, KeepOwnTail) {
             common = Some(ordered);
         }
-        // The told boundaries may begin past its log: then nothing is dropped before all of it is replaced.
+        // If the boundaries in NEWVIEW begin past this log, the logs cannot be compared. This one then stays whole
+        // until a copy from the source replaces it.
         let unlike = common.is_none() && chosen.view_at(self.log.delivered_through()).is_none();
         let common = common.filter(|common| *common >= self.log.delivered_through());
         if common.is_none() && !unlike {
@@ -86,7 +87,8 @@ impl Replica {
         self.continue_install(now, effects);
     }
 
-    /// Goes on once there is nothing left to fetch and, where that is waited for, a majority is as far.
+    /// Becomes a member once there is nothing left to fetch. After many failed views, it first waits until a majority
+    /// has the chosen log (`ready`, V5).
     pub(in crate::replica) fn continue_install(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let Status::Installing(install) = &mut self.status else {
             return;

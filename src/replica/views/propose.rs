@@ -188,6 +188,7 @@ impl Replica {
             return;
         };
         let chunk = new_view_chunk(&told);
+        // Remember whether only the source has the whole chosen log, in case it cannot send it (V8).
         let last_view = told.boundaries.last().map_or(ViewNumber::NONE, |last| last.view);
         let has_all = |promised: &&Promised| {
             promised.log.last.next() == told.view.start && promised.log.last_view == last_view

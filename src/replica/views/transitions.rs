@@ -70,8 +70,8 @@ impl Replica {
         self.leave_ring(now, Status::Installing(Install { told, fetch, unlike, ready }), "told");
     }
 
-    /// Becomes a member: the log is the chosen one up to the view's start, where the view's own entry goes; or it was copied
-    /// of a member, with what that one had delivered of the view.
+    /// Becomes a member. Normally the log equals the chosen one, and this appends the entry that begins the view. A log
+    /// that was copied from a member can have that entry already, and later ones that the member had delivered.
     pub(super) fn enter_member(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let Status::Installing(install) = &self.status else {
             unreachable!("a view is installed before");

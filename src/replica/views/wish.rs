@@ -112,7 +112,8 @@ impl Replica {
         }
         let newer = self.peers.highest_view() > self.promised;
         if self.wish.unanswered && newer && self.others_agree(now) {
-            // They say so before their promises are durable, and it would overtake them. Heartbeats tell when that is over.
+            // Others are agreeing on a newer view, and announce it before their promises are durable. A proposal now
+            // would overtake theirs. Heartbeats show when they are done.
             self.wish.due = None;
             return;
         }
