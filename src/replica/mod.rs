@@ -229,17 +229,7 @@ impl Replica {
 
     /// Takes one event in. What follows from it comes with the next [`Self::settle`].
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
-        self.note_own_pause(now);
-        // A heartbeat this late means that this process was paused: do not blame peers or disks for that time.
-        if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {
-            self.peers.stood_still(now + self.config.heartbeat_interval * 4);
-            self.sync_time.begin_anew();
-            self.promise_time.begin_anew();
-            self.writes.begin_anew();
-            self.detector.forget_stall();
-            self.count_second_again(now);
-            self.own_disk.stood_still(now, self.detector.heartbeat_due(), self.config.silence);
-        }
+        self.forgive_own_pause(now);
         match event {
             Event::Call { call, operation, deadline, wait_until } => {
                 self.on_call(now, call, operation, (deadline, wait_until), effects);
@@ -331,6 +321,20 @@ impl Replica {
         self.end_waits(now, effects);
         self.tick(now);
         self.refuse_overdue_calls(now, effects);
+    }
+
+    /// A late heartbeat means that this process was paused: peers and disks are not blamed for that time.
+    fn forgive_own_pause(&mut self, now: Instant) {
+        self.note_own_pause(now);
+        if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {
+            self.peers.stood_still(now + self.config.heartbeat_interval * 4);
+            self.sync_time.begin_anew();
+            self.promise_time.begin_anew();
+            self.writes.begin_anew();
+            self.detector.forget_stall();
+            self.count_second_again(now);
+            self.own_disk.stood_still(now, self.detector.heartbeat_due(), self.config.silence);
+        }
     }
 
     /// When [`Event::Timeout`] is due next.

@@ -32,35 +32,45 @@ impl Replica {
         (deadline, wait_until): (Instant, Option<Instant>),
         effects: &mut Vec<Effect>,
     ) {
-        let refusal = if self.own_disk.is_full() {
+        if let Some(refusal) = self.refusal_of(now, &operation, deadline) {
+            return effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+        }
+        if planted!(self, ReadLocally)
+            && matches!(operation.command, Command::Action(Action::Size { .. }))
+        {
+            return effects.push(self.early_answer(call, Answer::Size(0)));
+        }
+        self.queues.mark(&mut operation);
+        if let Some(until) = wait_until {
+            self.may_wait(call, &operation, until);
+        }
+        self.calls.begin(now, call, operation, deadline, max_payload(self.config.max_datagram));
+    }
+
+    /// Why a call is refused at once, if it is.
+    fn refusal_of(
+        &mut self,
+        now: Instant,
+        operation: &Operation,
+        deadline: Instant,
+    ) -> Option<Refusal> {
+        Some(if self.own_disk.is_full() {
             Refusal::StorageFull
         } else if let Some((reason, detail)) = self.cannot_answer(now) {
             Refusal::Unavailable { reason, sent: false, detail }
-        } else if let Some((reason, detail)) = self.awaits_upgrade(&operation) {
+        } else if let Some((reason, detail)) = self.awaits_upgrade(operation) {
             Refusal::Unavailable { reason, sent: false, detail }
         } else if deadline <= now {
             let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
             Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
         } else if self.calls.waiting() >= self.config.max_waiting
-            || may_be_long(&operation) && self.calls.uploads.bytes() >= MAX_UPLOAD_BYTES
+            || may_be_long(operation) && self.calls.uploads.bytes() >= MAX_UPLOAD_BYTES
         {
             self.counters.calls_refused_overloaded += 1;
             Refusal::Overloaded { limit: self.config.max_waiting }
         } else {
-            let reads = matches!(operation.command, Command::Action(Action::Size { .. }));
-            if planted!(self, ReadLocally) && reads {
-                effects.push(self.early_answer(call, Answer::Size(0)));
-            } else {
-                self.queues.mark(&mut operation);
-                if let Some(until) = wait_until {
-                    self.may_wait(call, &operation, until);
-                }
-                let longest = max_payload(self.config.max_datagram);
-                self.calls.begin(now, call, operation, deadline, longest);
-            }
-            return;
-        };
-        effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+            return None;
+        })
     }
 
     /// For planted bugs: an answer without an execution.

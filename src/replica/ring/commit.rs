@@ -33,18 +33,8 @@ impl Replica {
     /// Tells all members how far the log is durable, if that has advanced. Also sends one ack to each member that
     /// asked for one (`owed`), or whose ack this replica wants in return (`asked`).
     pub(in crate::replica) fn acknowledge(&mut self) {
+        let through = self.own_ack();
         let ring = self.status.ring_mut();
-        // Before the view's beginning is durable there is nothing to ack in it.
-        let mut through = ring.acks.of(self.me.id);
-        if planted!(self, AckBeforeSync) {
-            through = self.log.ordered_through();
-        }
-        if planted!(self, AckBeforeStart) {
-            through = self.log.durable_through().max(ring.told.view.start);
-        }
-        if planted!(self, AckUnheld) {
-            through = ring.order.highest_seq();
-        }
         if ring.acks.announced_through < through {
             ring.acks.announced_through = through;
             self.outbox.for_all(Chunk::Ack { through, reply: false });
@@ -56,6 +46,23 @@ impl Replica {
                 self.outbox.for_one(to, Chunk::Ack { through, reply });
             }
         }
+    }
+
+    /// How far this replica acks.
+    fn own_ack(&self) -> Seq {
+        let ring = self.status.ring();
+        // Before the view's beginning is durable there is nothing to ack in it.
+        let mut through = ring.acks.of(self.me.id);
+        if planted!(self, AckBeforeSync) {
+            through = self.log.ordered_through();
+        }
+        if planted!(self, AckBeforeStart) {
+            through = self.log.durable_through().max(ring.told.view.start);
+        }
+        if planted!(self, AckUnheld) {
+            through = ring.order.highest_seq();
+        }
+        through
     }
 }
 

@@ -13,27 +13,11 @@ impl Replica {
     /// Packs waiting operations into a message and sends it to all members, if the window and the waiting
     /// operations call for one. Says whether it did.
     pub(in crate::replica) fn pack_message(&mut self, now: Instant) -> bool {
-        let ring = self.status.ring();
-        let unnumbered = self.unnumbered();
         let largest = max_payload(self.config.max_datagram);
-        let uploads = &mut self.calls.uploads;
-        uploads.watch_others(now, self.queues.sequence());
-        let numbered = ring.order.own_numbered_through();
-        let held_up = uploads.hold_up_small(unnumbered, numbered);
-        let enough = !held_up || self.calls.waiting_bytes() >= largest;
-        let short = self.calls.has_short() && enough;
-        let with_piece = self.calls.uploads.may_send(now, numbered, short);
-        if !with_piece && !short {
+        let Some(with_piece) = self.message_is_due(now, largest) else {
             return false;
-        }
-        // Counted from what is delivered too: what is numbered past it may turn out not to be.
-        let past_delivered = self.last_local.0.saturating_sub(self.own_delivered().0);
-        let full =
-            unnumbered >= self.config.unnumbered_window && !planted!(self, NoUnnumberedWindow);
-        if full || past_delivered + 1 >= self.message_window() {
-            self.counters.messages_held_by_window += 1;
-            return false;
-        }
+        };
+        let ring = self.status.ring();
         let local = self.last_local.next();
         let name = ring.told.view.name(self.me.id, local);
         let room = if with_piece { largest } else { largest.min(self.calls.waiting_bytes()) };
@@ -47,6 +31,31 @@ impl Replica {
         self.outbox.for_all(Chunk::Data { name, payload });
         self.counters.messages_sent += 1;
         true
+    }
+
+    /// None if no message leaves now; otherwise whether it takes a piece of an upload.
+    fn message_is_due(&mut self, now: Instant, largest: usize) -> Option<bool> {
+        let ring = self.status.ring();
+        let unnumbered = self.unnumbered();
+        let uploads = &mut self.calls.uploads;
+        uploads.watch_others(now, self.queues.sequence());
+        let numbered = ring.order.own_numbered_through();
+        let held_up = uploads.hold_up_small(unnumbered, numbered);
+        let enough = !held_up || self.calls.waiting_bytes() >= largest;
+        let short = self.calls.has_short() && enough;
+        let with_piece = self.calls.uploads.may_send(now, numbered, short);
+        if !with_piece && !short {
+            return None;
+        }
+        // Counted from what is delivered too: what is numbered past it may turn out not to be.
+        let past_delivered = self.last_local.0.saturating_sub(self.own_delivered().0);
+        let full =
+            unnumbered >= self.config.unnumbered_window && !planted!(self, NoUnnumberedWindow);
+        if full || past_delivered + 1 >= self.message_window() {
+            self.counters.messages_held_by_window += 1;
+            return None;
+        }
+        Some(with_piece)
     }
 
     /// This replica's last message that was delivered.

@@ -21,23 +21,32 @@ impl Replica {
         proposal: &Proposal,
         fit: ReplicaSet,
     ) -> Option<Told> {
-        let all =
-            || by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
-        // A replica that lost its disk since it promised does not hold what it promised with.
-        let fenced = |id: ReplicaId, promise: &Promised| {
-            let fences = all().flat_map(|(_, other)| &other.log.fences);
-            let mut its = fences.filter(|fence| fence.id == id);
-            its.any(|fence| promise.incarnation < fence.incarnation)
-        };
-        let promises = || all().filter(|(id, promise)| !fenced(*id, promise));
-        if promises().count() < self.quorum.size() && !planted!(self, MinorityPromises) {
+        let promises = valid_promises(proposal);
+        if promises.len() < self.quorum.size() && !planted!(self, MinorityPromises) {
             return None;
         }
         let by_length = planted!(self, LongestLog);
         let (source, chosen) = self
-            .sources(now, promises().collect())
+            .sources(now, promises.clone())
             .max_by_key(|(id, promise)| preference(*id, &promise.log, by_length))?;
         let log = &chosen.log;
+        let members = self.members_for(log, &promises, fit - proposal.excluded);
+        if members.len() < self.quorum.size() && !planted!(self, MinorityPromises) {
+            return None;
+        }
+        let start = log.last.next();
+        let boundaries = log.boundaries.clone();
+        Some(Told { view: View { number, members, start }, source, boundaries })
+    }
+
+    /// The members of a view with this log: the fit replicas that are near it, and others only if those are too few.
+    fn members_for(
+        &self,
+        log: &LogEnd,
+        promises: &[(ReplicaId, &Promised)],
+        fit: ReplicaSet,
+    ) -> Vec<Member> {
+        let promises = || promises.iter().copied();
         let boundaries = Boundaries::told(&log.boundaries);
         // How much of the chosen log a replica has, where the boundaries tell.
         let has = |Promised { log: its, .. }: &Promised| {
@@ -59,7 +68,7 @@ impl Replica {
         let able = |id: ReplicaId, promise: &Promised| served(promise) && lives(id, promise);
         let welcome = |id: ReplicaId| match id == self.me.id {
             true => !self.leaving,
-            false => (fit - proposal.excluded).contains(id),
+            false => fit.contains(id),
         };
         let member =
             |(id, promise): (ReplicaId, &Promised)| Member { id, incarnation: promise.incarnation };
@@ -76,12 +85,7 @@ impl Replica {
             // Some must copy what the source holds, and all wait for that: else there is no view at all.
             members = promises().filter(|(id, promise)| lives(*id, promise)).map(member).collect();
         }
-        if members.len() < self.quorum.size() && !planted!(self, MinorityPromises) {
-            return None;
-        }
-        let start = log.last.next();
-        let boundaries = log.boundaries.clone();
-        Some(Told { view: View { number, members, start }, source, boundaries })
+        members
     }
 
     /// The log's end as a promise tells it.
@@ -93,6 +97,19 @@ impl Replica {
         let fences = self.log.lives().fences();
         LogEnd { last_view, last, delivered, held_from, boundaries, fences }
     }
+}
+
+/// The promises that count.
+fn valid_promises(proposal: &Proposal) -> Vec<(ReplicaId, &Promised)> {
+    let all =
+        || by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
+    // A replica that lost its disk since it promised does not hold what it promised with.
+    let fenced = |id: ReplicaId, promise: &Promised| {
+        let fences = all().flat_map(|(_, other)| &other.log.fences);
+        let mut its = fences.filter(|fence| fence.id == id);
+        its.any(|fence| promise.incarnation < fence.incarnation)
+    };
+    all().filter(|(id, promise)| !fenced(*id, promise)).collect()
 }
 
 /// Which of several logs is chosen: the greatest by this. Of two the one whose end is of the later view is the greater,

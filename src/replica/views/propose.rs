@@ -9,8 +9,8 @@ use crate::replica::detector::standing::Standing;
 use crate::replica::event::Effect;
 use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::status::{Change, Status};
-use crate::replica::view::{View, new_view_chunk};
-use crate::types::{Instant, Member, ReplicaId, ViewNumber};
+use crate::replica::view::{Told, View, new_view_chunk};
+use crate::types::{Instant, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, LogEnd, MAX_NUMBER};
 
 impl Replica {
@@ -188,14 +188,7 @@ impl Replica {
             return;
         };
         let chunk = new_view_chunk(&told);
-        // Remember whether only the source has the whole chosen log, in case it cannot send it (V8).
-        let last_view = told.boundaries.last().map_or(ViewNumber::NONE, |last| last.view);
-        let has_all = |promised: &&Promised| {
-            promised.log.last.next() == told.view.start && promised.log.last_view == last_view
-        };
-        let alone = proposal.promises.iter().flatten().filter(has_all).count() == 1;
-        let View { number, start, .. } = told.view;
-        self.wish.concluded(alone.then_some((told.source, number, start)));
+        self.wish.concluded(sole_source(proposal, &told));
         if told.view.contains(self.me.id, self.me.incarnation) {
             self.install(now, told, effects);
             if matches!(&self.status, Status::Changing(_)) {
@@ -209,4 +202,15 @@ impl Replica {
         // Once: the proposal is over.
         self.outbox.for_all(chunk);
     }
+}
+
+/// The source, with the view and its start, if only it has the whole chosen log: it may be unable to send it (V8).
+fn sole_source(proposal: &Proposal, told: &Told) -> Option<(ReplicaId, ViewNumber, Seq)> {
+    let last_view = told.boundaries.last().map_or(ViewNumber::NONE, |last| last.view);
+    let has_all = |promised: &&Promised| {
+        promised.log.last.next() == told.view.start && promised.log.last_view == last_view
+    };
+    let alone = proposal.promises.iter().flatten().filter(has_all).count() == 1;
+    let View { number, start, .. } = told.view;
+    alone.then_some((told.source, number, start))
 }

@@ -105,30 +105,32 @@ impl Replica {
             self.wish.forget();
             return;
         };
+        match self.time_to_propose(now, &standing) {
+            Some(due) if due <= now => self.propose(now, &reason, effects),
+            later => self.wish.due = later,
+        }
+    }
+
+    /// When this replica proposes the view that it wants; none if it leaves that to others.
+    fn time_to_propose(&mut self, now: Instant, standing: &Standing) -> Option<Instant> {
         let willing = !self.leaving && !self.own_disk.is_full() && !self.disk_hangs();
         if !willing || !standing.can_form_view {
-            self.wish.due = None;
-            return;
+            return None;
         }
         let newer = self.peers.highest_view() > self.promised;
         if self.wish.unanswered && newer && self.others_agree(now) {
             // Others are agreeing on a newer view, and announce it before their promises are durable. A proposal now
             // would overtake theirs. Heartbeats show when they are done.
-            self.wish.due = None;
-            return;
+            return None;
         }
         let since = *self.wish.since.get_or_insert(now);
-        let rank = self.rank(&standing);
+        let rank = self.rank(standing);
         // Each replica of a lower rank gets the time to propose first.
         let mut due = since + self.config.proposal_delay.max(self.distance()) * rank;
         if self.wish.connected.includes(standing.connected) {
             due = due.max(self.wish.not_before);
         }
-        if now < due {
-            self.wish.due = Some(due);
-            return;
-        }
-        self.propose(now, &reason, effects);
+        Some(due)
     }
 
     /// The shortest wait for other replicas. The settings are for a local network, and too short for a long distance.
@@ -138,75 +140,99 @@ impl Replica {
 
     /// Why another view is wanted, if one is.
     fn wanted_view(&mut self, now: Instant, standing: &Standing) -> Option<String> {
-        let works = standing.hears_working_view;
-        let lasts = now.since(self.status_since);
-        if let Status::Changing(change) = &mut self.status
-            && self.peers.hears_in(change.number, now, self.config.silence)
-        {
+        match self.status {
+            Status::Member(_) => self.reason_of_member(now, standing),
+            Status::Changing(_) => self.reason_while_changing(now, standing),
+            Status::Installing(_) => self.reason_while_installing(now, standing),
+            Status::Outside(_) => self.reason_outside(now, standing),
+        }
+    }
+
+    /// A member wants a view without a suspect, or with more replicas.
+    fn reason_of_member(&mut self, now: Instant, standing: &Standing) -> Option<String> {
+        if let Some(&(id, suspicion)) = standing.suspects.first() {
+            if suspicion == Suspicion::Withholds {
+                self.note_withheld(now, id);
+            }
+            return Some(format!("{id} is suspected: {suspicion}"));
+        }
+        if !self.may_grow(&self.status.ring().told.view, now) {
+            return None;
+        }
+        if let Some(joins) = standing.joins {
+            return Some(format!("{joins} wants to join"));
+        }
+        let larger = standing.larger?;
+        (now.since(self.status_since) > self.config.view_timeout)
+            .then(|| format!("{} replicas hear each other", larger.len()))
+    }
+
+    /// The view that this replica promised has not come in time.
+    fn reason_while_changing(&mut self, now: Instant, standing: &Standing) -> Option<String> {
+        let Status::Changing(change) = &mut self.status else {
+            return None;
+        };
+        if self.peers.hears_in(change.number, now, self.config.silence) {
             change.formed_at.get_or_insert(now);
         }
-        // What others said first in that view may be here before NEWVIEW is.
-        let is_told = |change: &Change| {
-            change.formed_at.is_some_and(|at| now.since(at) <= self.config.view_timeout)
+        let Status::Changing(change) = &self.status else {
+            return None;
         };
-        let in_vain = matches!(&self.status, Status::Changing(change) if lasts > change.patience(&self.config, self.promise_time.last())
-            && !is_told(change) && (works || !self.is_under_way(change, now, standing)));
-        if in_vain && works {
+        // What others said first in that view may be here before NEWVIEW is.
+        let is_told = change.formed_at.is_some_and(|at| now.since(at) <= self.config.view_timeout);
+        let patience = change.patience(&self.config, self.promise_time.last());
+        if is_told || now.since(self.status_since) <= patience {
+            return None;
+        }
+        if standing.hears_working_view {
             // A view that works declines proposals from outside, but adds a replica that has caught up.
             self.enter_outside(now, "the proposed view failed, and another one works");
             return None;
         }
-        let cannot_install = self.cannot_install(now);
-        if cannot_install {
-            self.judge_source(now);
+        (!self.is_under_way(change, now, standing))
+            .then(|| format!("view {} failed", change.number))
+    }
+
+    /// The entries that this replica lacks for its view do not come.
+    fn reason_while_installing(&mut self, now: Instant, standing: &Standing) -> Option<String> {
+        let Status::Installing(install) = &self.status else {
+            return None;
+        };
+        let number = install.told.view.number;
+        if !self.cannot_install(now) {
+            return None;
         }
-        if works && cannot_install {
+        self.judge_source(now);
+        if standing.hears_working_view {
             self.enter_outside(
                 now,
                 "the view went on without this replica, which could not install it",
             );
             return None;
         }
-        match &self.status {
-            Status::Member(ring) => {
-                if let Some(&(id, suspicion)) = standing.suspects.first() {
-                    if suspicion == Suspicion::Withholds {
-                        self.note_withheld(now, id);
-                    }
-                    return Some(format!("{id} is suspected: {suspicion}"));
-                }
-                if !self.may_grow(&ring.told.view, now) {
-                    return None;
-                }
-                if let Some(joins) = standing.joins {
-                    return Some(format!("{joins} wants to join"));
-                }
-                let larger = standing.larger?;
-                (lasts > self.config.view_timeout)
-                    .then(|| format!("{} replicas hear each other", larger.len()))
-            }
-            Status::Changing(change) => in_vain.then(|| format!("view {} failed", change.number)),
-            Status::Installing(install) => cannot_install
-                .then(|| format!("view {} cannot be installed", install.told.view.number)),
-            Status::Outside(learner) => {
-                // At a start the others may be a moment late.
-                let all = standing.connected.len() == self.config.replicas;
-                if !all && lasts < self.config.view_timeout / 5 {
-                    return None;
-                }
-                let progress = learner.fetch.as_ref().map(Fetch::progress);
-                let learns_nothing_for =
-                    now.since(progress.unwrap_or_default().max(self.status_since));
-                if !works {
-                    return (!self.others_agree(now))
-                        .then(|| "it hears no view that works".to_owned());
-                }
-                // A promise that is in progress for an own view delays that for a view which would take this replica in.
-                let patience = self.config.view_timeout * 5 + self.promise_time.last() * 8;
-                (learns_nothing_for > patience && self.copies.in_progress().is_none())
-                    .then(|| "it was not added to the view for too long".to_owned())
-            }
+        Some(format!("view {number} cannot be installed"))
+    }
+
+    /// No view works, or none adds this replica.
+    fn reason_outside(&self, now: Instant, standing: &Standing) -> Option<String> {
+        let Status::Outside(learner) = &self.status else {
+            return None;
+        };
+        let lasts = now.since(self.status_since);
+        // At a start the others may be a moment late.
+        let all = standing.connected.len() == self.config.replicas;
+        if !all && lasts < self.config.view_timeout / 5 {
+            return None;
         }
+        let progress = learner.fetch.as_ref().map(Fetch::progress);
+        let learns_nothing_for = now.since(progress.unwrap_or_default().max(self.status_since));
+        if !standing.hears_working_view {
+            return (!self.others_agree(now)).then(|| "it hears no view that works".to_owned());
+        }
+        // A promise that is in progress for an own view delays that for a view which would take this replica in.
+        let patience = self.config.view_timeout * 5 + self.promise_time.last() * 8;
+        (learns_nothing_for > patience && self.copies.in_progress().is_none())
+            .then(|| "it was not added to the view for too long".to_owned())
     }
 
     /// Whether what is lacking of a view's log has not come for too long.
