@@ -323,7 +323,7 @@ impl Replica {
         self.refuse_overdue_calls(now, effects);
     }
 
-    /// A late heartbeat means that this process was paused: peers and disks are not blamed for that time.
+    /// A very late heartbeat means that this process was paused: peers and disks are not blamed for that time.
     fn forgive_own_pause(&mut self, now: Instant) {
         self.note_own_pause(now);
         if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {

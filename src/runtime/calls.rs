@@ -47,7 +47,7 @@ impl Calls {
         result: Result<Executed, Stopped>,
     ) -> Result<(), Result<Executed, Stopped>> {
         self.may_wait.remove(&call);
-        // Whoever was seen to be gone is here no more; the replica may have answered before it was told.
+        // A caller that has gone was removed; the replica may have answered before it was told.
         match self.waiting.remove(&call) {
             Some(answer) => answer.send(result),
             None => Err(result),

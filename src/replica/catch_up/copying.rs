@@ -9,7 +9,7 @@ use crate::replica::backoff::Backoff;
 use crate::types::{Instant, ReplicaId, in_words};
 use crate::wire::CopyPlace;
 
-/// How many pieces are asked for at a time: what a source sends in some 8 ms, so that round trips of as much cost little.
+/// How many pieces are asked for at a time: what a source sends in about 8 ms, so that round trips of as much cost little.
 pub(super) const PIECES: u64 = 64;
 
 /// The most that is copied of a member, in bytes: more than full queues and a log take.

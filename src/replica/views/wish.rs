@@ -167,7 +167,7 @@ impl Replica {
             .then(|| format!("{} replicas hear each other", larger.len()))
     }
 
-    /// The view that this replica promised has not come in time.
+    /// The view that this replica promised has not come in time. If another one works, the replica goes outside instead.
     fn reason_while_changing(&mut self, now: Instant, standing: &Standing) -> Option<String> {
         let Status::Changing(change) = &mut self.status else {
             return None;
@@ -193,7 +193,7 @@ impl Replica {
             .then(|| format!("view {} failed", change.number))
     }
 
-    /// The entries that this replica lacks for its view do not come.
+    /// The entries that this replica lacks for its view do not come. If the view works, the replica goes outside instead.
     fn reason_while_installing(&mut self, now: Instant, standing: &Standing) -> Option<String> {
         let Status::Installing(install) = &self.status else {
             return None;
