@@ -47,7 +47,7 @@ impl Parked {
     }
 
     /// How many there are.
-    pub(crate) fn len(&self) -> usize {
+    pub(in crate::replica) fn len(&self) -> usize {
         self.receives.len()
     }
 
