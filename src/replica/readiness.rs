@@ -83,9 +83,9 @@ impl Replica {
             Status::Member(_) if !self.has_majority_of_use(now) => {
                 because(Reason::NoMajority, "no majority yet: other replicas are still catching up")
             }
-            Status::Member(ring) if self.log.delivered_through() >= ring.told.view.start => None,
+            Status::Member(ring) if self.log.delivered_through() >= ring.view().start => None,
             Status::Member(ring) => {
-                let why = format!("view {} is beginning", ring.told.view.number);
+                let why = format!("view {} is beginning", ring.view().number);
                 Some((Reason::ChangingView, why))
             }
             Status::Outside(_) if self.counters.impossible_views > 0 => because(
@@ -102,7 +102,7 @@ impl Replica {
                 Some((Reason::ChangingView, why))
             }
             Status::Installing(install) => {
-                let why = format!("installing view {}", install.told.view.number);
+                let why = format!("installing view {}", install.new_view.view.number);
                 Some((Reason::ChangingView, why))
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::catch_up::learner::{Fetch, Learner};
 use super::ids::ReplicaSet;
 use super::ring::state::Ring;
-use super::view::{Told, View};
+use super::view::{NewView, View};
 use super::views::proposal::Proposal;
 use crate::config::Config;
 use crate::types::{Incarnation, Instant, ViewNumber};
@@ -28,7 +28,7 @@ pub(super) enum Status {
 pub(super) struct Change {
     pub(super) number: ViewNumber,
     /// The incarnation of the replica that proposes it, where that is another: the next one knows nothing of the proposal.
-    pub(super) proposer_life: Option<Incarnation>,
+    pub(super) proposer_incarnation: Option<Incarnation>,
     /// The write that makes the promise durable.
     pub(super) write: u64,
     /// Whether that write is durable.
@@ -51,10 +51,10 @@ impl Change {
 /// A view that is being installed.
 #[derive(Debug)]
 pub(super) struct Install {
-    pub(super) told: Told,
+    pub(super) new_view: NewView,
     pub(super) fetch: Fetch,
     /// Whether its log cannot be compared with the chosen one: what the source holds takes its place.
-    pub(super) unlike: bool,
+    pub(super) needs_copy: bool,
     /// Who is ready to be a member; none where that is not waited for.
     pub(super) ready: Option<ReplicaSet>,
 }
@@ -89,7 +89,7 @@ impl Status {
 
     /// The view that this replica is a member of.
     pub(super) fn view(&self) -> Option<&View> {
-        self.membership().map(|ring| &ring.told.view)
+        self.membership().map(Ring::view)
     }
 
     /// Its number; `NONE` for no member.
@@ -98,10 +98,10 @@ impl Status {
     }
 
     /// The view that was installed or is being installed, as it was told.
-    pub(super) fn told(&self) -> Option<&Told> {
+    pub(super) fn new_view(&self) -> Option<&NewView> {
         match self {
-            Self::Member(ring) => Some(&ring.told),
-            Self::Installing(install) => Some(&install.told),
+            Self::Member(ring) => Some(&ring.new_view),
+            Self::Installing(install) => Some(&install.new_view),
             _ => None,
         }
     }

@@ -15,7 +15,7 @@ pub struct View {
     pub number: ViewNumber,
     /// Its members, in id order, at least one.
     pub members: Vec<Member>,
-    /// The first entry number that is given out in it.
+    /// The number of its first entry, which holds its members. The chosen log ends just before it.
     pub start: Seq,
 }
 
@@ -60,18 +60,18 @@ impl fmt::Display for View {
     }
 }
 
-/// A view as NEWVIEW told it: passed on unchanged.
+/// The content of NEWVIEW: a view, and the log that it continues.
 #[derive(Clone, Debug)]
-pub(super) struct Told {
+pub(super) struct NewView {
     pub(super) view: View,
     /// Whose log was chosen, and its boundaries.
     pub(super) source: ReplicaId,
     pub(super) boundaries: Vec<Boundary>,
 }
 
-/// A view as it is told.
-pub(super) fn new_view_chunk(told: &Told) -> Chunk {
-    let Told { view, source, boundaries } = told.clone();
+/// The chunk that announces a view.
+pub(super) fn new_view_chunk(new_view: &NewView) -> Chunk {
+    let NewView { view, source, boundaries } = new_view.clone();
     let View { number, members, start } = view;
     Chunk::NewView { number, members, start, source, boundaries }
 }

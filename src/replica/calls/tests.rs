@@ -6,7 +6,7 @@ use super::open::MAX_UPLOAD_BYTES;
 use crate::queue::work::limits::MAX_IDS;
 use crate::queue::work::{Content, Work};
 use crate::queue::{Action, Command, Operation, Upkeep, decode_operations};
-use crate::replica::view::Told;
+use crate::replica::view::NewView;
 use crate::replica::*;
 use crate::types::ReplicaId;
 use crate::wire::ClusterId;
@@ -20,7 +20,7 @@ fn member() -> Replica {
     let mut replica = Replica::new(Config::new(me, 1).unwrap(), Incarnation(7), &key, 1, START);
     let number = ViewNumber { round: 1, proposer: me };
     let view = View { number, members: vec![replica.me], start: Seq(1) };
-    let ring = replica.begin_ring(Told { view, source: me, boundaries: Vec::new() });
+    let ring = replica.begin_ring(NewView { view, source: me, boundaries: Vec::new() });
     replica.status = Status::Member(ring);
     replica
 }

@@ -46,10 +46,10 @@ impl Replica {
         if overdue {
             self.give_copy_up();
             if let Status::Installing(install) = &self.status
-                && install.unlike
+                && install.needs_copy
             {
                 // Nothing is fetched before, which would tell whether there is something to copy.
-                self.begin_copying(now, install.told.source);
+                self.begin_copying(now, install.new_view.source);
             }
             return;
         }
@@ -72,7 +72,7 @@ impl Replica {
         let members = || self.peers.members_heard(now, self.config.silence);
         let least = match &self.status {
             // A view waits for this replica, and its source surely has all.
-            Status::Installing(install) if install.told.source != copying.giver => {
+            Status::Installing(install) if install.new_view.source != copying.giver => {
                 self.config.silence.max(self.distance())
             }
             Status::Outside(_) if members().iter().any(untried) => self.config.view_timeout,
@@ -162,7 +162,7 @@ impl Replica {
             Status::Member(_) | Status::Changing(_) => return,
             Status::Outside(_) => {}
             Status::Installing(install) => {
-                let view = &install.told.view;
+                let view = &install.new_view.view;
                 let begun = copy.delivered_through() >= view.start;
                 let is_of_view = !begun || copy.last_view() == Some(view.number);
                 if copy.promised() > self.promised || !is_of_view {
@@ -211,8 +211,8 @@ impl Replica {
                 let Fetch { log, last, source, .. } = &install.fetch;
                 install.fetch = Fetch::new(log.clone(), *last, *source, now);
                 // What was delivered of the view itself follows the whole chosen log.
-                let begun = through >= install.told.view.start;
-                install.unlike = !begun && install.fetch.log.view_at(through).is_none();
+                let begun = through >= install.new_view.view.start;
+                install.needs_copy = !begun && install.fetch.log.view_at(through).is_none();
             }
             Status::Outside(learner) => learner.fetch = None,
             Status::Changing(_) | Status::Member(_) => unreachable!("none of them takes over"),

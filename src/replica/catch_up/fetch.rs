@@ -24,7 +24,7 @@ impl Replica {
     ) {
         let ordered = self.log.ordered_through();
         let due = now + self.peers.round_trip_to(from).bound();
-        if matches!(&self.status, Status::Installing(install) if install.unlike) {
+        if matches!(&self.status, Status::Installing(install) if install.needs_copy) {
             return;
         }
         let Some(fetch) = self.fetch_mut() else {

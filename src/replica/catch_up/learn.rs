@@ -85,7 +85,7 @@ impl Replica {
         boundaries: &[Boundary],
         effects: &mut Vec<Effect>,
     ) {
-        let (heard_out, ordered) = (self.has_told(from), self.log.ordered_through());
+        let (heard_out, ordered) = (self.disk_checked_by(from), self.log.ordered_through());
         match &self.status {
             // What is learnt would hide that the disk is lost: first who teaches says what must be on it.
             Status::Outside(_) if self.has_new_disk() || !heard_out => return,
@@ -108,7 +108,7 @@ impl Replica {
             }
             _ => return,
         }
-        let told = Boundaries::told(boundaries);
+        let told = Boundaries::of(boundaries);
         let next = self.log.delivered_through().next();
         let behind = view != ViewNumber::NONE && next <= through && next < held_from;
         // Logs are compared from what was delivered last on.

@@ -10,7 +10,7 @@ use crate::replica::detector::peers::Heartbeat;
 use crate::replica::event::Effect;
 use crate::replica::ring::messages::Arrival;
 use crate::replica::status::Status;
-use crate::replica::view::{Told, View};
+use crate::replica::view::{NewView, View};
 use crate::types::{Instant, Member, MessageName, ReplicaId, ViewNumber};
 use crate::wire::{self, Chunk, Dropped, Header};
 
@@ -108,8 +108,8 @@ impl Replica {
     /// Tells the sender of the view that it lacks. By its heartbeats alone: two that install a view would tell each other
     /// without end.
     fn tell_who_lacks_view(&mut self, header: &Header) {
-        let told = self.status.told().map(|told| told.view.number);
-        if told.is_some_and(|told| header.view != told && header.promised == told) {
+        let new_view = self.status.new_view().map(|new_view| new_view.view.number);
+        if new_view.is_some_and(|new_view| header.view != new_view && header.promised == new_view) {
             self.outbox.new_view_for(header.sender);
         }
     }
@@ -136,7 +136,7 @@ impl Replica {
             Chunk::Promise { number, log } => self.on_promise(now, sender, number, *log, effects),
             Chunk::NewView { number, members, start, source, boundaries } => {
                 let view = View { number, members, start };
-                self.on_new_view(now, Told { view, source, boundaries }, effects);
+                self.on_new_view(now, NewView { view, source, boundaries }, effects);
             }
             Chunk::Fetch { from: first, to } => self.on_fetch(now, from, first, to),
             Chunk::Entry(entry) => self.on_entry(now, from, entry, effects),
@@ -166,7 +166,7 @@ impl Replica {
 
     /// A message arrived, from its origin or from another who holds it.
     fn on_data(&mut self, name: MessageName, payload: Bytes) {
-        let view = &self.status.ring().told.view;
+        let view = self.status.ring().view();
         if !view.contains(name.origin, name.incarnation) || self.is_me(name.origin) {
             self.counters.foreign_names += 1;
             return;

@@ -90,12 +90,12 @@ impl Replica {
 
     /// Puts the present view in front of what is said to those that are to be told of it.
     fn tell_of_view(&mut self) {
-        let Some(told) = self.status.told() else {
+        let Some(new_view) = self.status.new_view() else {
             return;
         };
         for (tell, chunks) in self.outbox.new_view.iter_mut().zip(&mut self.outbox.one) {
             if std::mem::take(tell) {
-                chunks.insert(0, new_view_chunk(told));
+                chunks.insert(0, new_view_chunk(new_view));
             }
         }
     }

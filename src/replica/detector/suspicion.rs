@@ -57,7 +57,7 @@ impl Replica {
         let Some(ring) = self.status.membership() else {
             return Vec::new();
         };
-        let (view, peers) = (&ring.told.view, &self.peers);
+        let (view, peers) = (ring.view(), &self.peers);
         let best = links.best_set(view.set());
         let withholding = self.withholding(now) & view.set();
         let progress = Progress {

@@ -25,15 +25,15 @@ impl Replica {
         if let Status::Installing(install) = &self.status
             && self.log.ordered_through() < install.fetch.last
         {
-            let View { number, start, .. } = install.told.view;
-            self.blame(now, install.told.source, number, start);
+            let View { number, start, .. } = install.new_view.view;
+            self.blame(now, install.new_view.source, number, start);
         }
     }
 
     /// A replica that lacks nothing of the chosen log itself, or is no member, learns only by own proposals that fail that
     /// others cannot get it.
     pub(in crate::replica) fn judge_last_proposal(&mut self, now: Instant) {
-        if let Some((source, number, start)) = self.wish.take_vain() {
+        if let Some((source, number, start)) = self.wish.take_failed() {
             self.blame(now, source, number, start);
         }
     }

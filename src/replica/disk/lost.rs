@@ -202,7 +202,7 @@ mod tests {
     use super::*;
     use crate::config::Config;
     use crate::entry::{Body, Entry};
-    use crate::replica::view::{Told, View};
+    use crate::replica::view::{NewView, View};
     use crate::types::{Incarnation, Instant, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};
 
@@ -220,7 +220,7 @@ mod tests {
             let members = [replica.me].into_iter().chain(earlier).collect();
             let number = ViewNumber { round: 1, proposer: me };
             let view = View { number, members, start: Seq(1) };
-            let ring = replica.begin_ring(Told { view, source: me, boundaries: Vec::new() });
+            let ring = replica.begin_ring(NewView { view, source: me, boundaries: Vec::new() });
             replica.status = Status::Member(ring);
             replica.own_disk.state = disk;
             replica.log.append(Entry { seq: Seq(1), view: number, body: Body::View(Vec::new()) });

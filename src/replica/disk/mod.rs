@@ -40,7 +40,7 @@ pub(crate) struct OwnDisk {
     /// Whether what others know of earlier incarnations counts no more: enough of them answered for it, or an operator did.
     settled: bool,
     /// Whose word of what it must hold came in this incarnation.
-    told_by: ReplicaSet,
+    checked_by: ReplicaSet,
     /// An incarnation of this replica that is not before this one, but is known to others.
     outlived_by: Option<Incarnation>,
     /// Random bits for its id, should it be new.

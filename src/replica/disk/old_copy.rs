@@ -115,7 +115,7 @@ impl Replica {
         };
         if known.life.incarnation == self.me.incarnation {
             // Else it may have been said to an earlier incarnation, and come late: before what this one must have.
-            self.own_disk.told_by.insert(from);
+            self.own_disk.checked_by.insert(from);
         }
         if known.life.incarnation > self.me.incarnation && known.life.incarnation.0 < MAX_NUMBER / 2
         {
@@ -148,16 +148,15 @@ impl Replica {
         }
     }
 
-    /// Whether another replica that has heard this incarnation has had its say of what must be on this disk. Nothing is promised to one that has
-    /// not, and no promise of such a one counts: among those who form a view together nobody keeps back what another lacks.
-    pub(in crate::replica) fn has_told(&self, id: ReplicaId) -> bool {
-        self.own_disk.told_by.contains(id) || planted!(self, TrustOldCopy)
+    /// Whether replica `id` has told this incarnation what must be on its disk. Until then no promise goes to that
+    /// replica, and none from it counts: it may be the only one that knows that this disk is outdated.
+    pub(in crate::replica) fn disk_checked_by(&self, id: ReplicaId) -> bool {
+        self.own_disk.checked_by.contains(id) || planted!(self, TrustOldCopy)
     }
 
-    /// Whether the others have had their say of what must be on this disk: all of them, or as long as it takes to tell that
-    /// one is silent.
-    pub(in crate::replica) fn has_asked_around(&self, now: Instant) -> bool {
-        let all = self.replicas().all(|id| id == self.me.id || self.has_told(id));
+    /// Whether all others have done so, or have had the time for it.
+    pub(in crate::replica) fn disk_is_checked(&self, now: Instant) -> bool {
+        let all = self.replicas().all(|id| id == self.me.id || self.disk_checked_by(id));
         let waited = |began: &Began| now.since(began.at) > self.config.silence;
         all || self.own_disk.began.as_ref().is_some_and(waited)
     }
@@ -226,7 +225,7 @@ mod tests {
             let (view, promised, promised_in) = (ViewNumber::NONE, ViewNumber::NONE, in_life);
             let known = Known { life, view, in_life, acked, promised, promised_in };
             replica.on_known(Instant(2), other, &[known], &mut Vec::new());
-            replica.has_told(other)
+            replica.disk_checked_by(other)
         };
         // To an earlier incarnation; to another replica, before it heard of this one at all; to this incarnation.
         assert!(!told(me, 6));

@@ -14,7 +14,7 @@ pub(crate) struct Boundaries(VecDeque<Boundary>);
 
 impl Boundaries {
     /// As another replica told them.
-    pub(crate) fn told(boundaries: &[Boundary]) -> Self {
+    pub(crate) fn of(boundaries: &[Boundary]) -> Self {
         Self(boundaries.iter().copied().collect())
     }
 
@@ -118,7 +118,7 @@ mod tests {
             assert_eq!(boundaries.view_at(Seq(seq)), Some(view(round)));
         }
         assert_eq!(boundaries.view_at(Seq(0)), Some(ViewNumber::NONE));
-        let told = Boundaries::told(&boundaries.last(2));
+        let told = Boundaries::of(&boundaries.last(2));
         assert_eq!(told.view_at(Seq(3)), Some(view(2)));
         assert_eq!(told.view_at(Seq(2)), None);
     }

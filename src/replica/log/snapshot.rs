@@ -83,7 +83,7 @@ impl Snapshot {
     /// a replica without it lacks an entry, and has to copy it.
     pub(crate) fn beginning(queues: Queues, view: ViewNumber) -> Self {
         let first = Seq(1);
-        let boundaries = Boundaries::told(&[Boundary { view, first }]);
+        let boundaries = Boundaries::of(&[Boundary { view, first }]);
         Self {
             promised: view,
             delivered_through: first,

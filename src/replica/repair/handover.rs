@@ -107,7 +107,7 @@ impl Replica {
         let Some(local) = self.oldest_unnumbered() else {
             return;
         };
-        let view = &self.status.ring().told.view;
+        let view = self.status.ring().view();
         let sequencer = view.sequencer_of(self.highest_seq().next());
         if sequencer == self.me.id {
             return;

@@ -67,7 +67,7 @@ impl Replica {
 
     /// What exists and is not held, numberings first, at most `MOST_WANTED`.
     fn missing(&self) -> Vec<Want> {
-        let view = &self.status.ring().told.view;
+        let view = self.status.ring().view();
         let mut missing = Vec::new();
         let window = usize::try_from(self.known_window()).unwrap_or(usize::MAX);
         for (seq, name) in self.status.ring().order.beyond_log().take(window) {
@@ -120,14 +120,14 @@ impl Replica {
     /// Who surely had it.
     fn source(&self, want: Want) -> ReplicaId {
         match want {
-            Want::Numbering(seq) => self.status.ring().told.view.sequencer_of(seq),
+            Want::Numbering(seq) => self.status.ring().view().sequencer_of(seq),
             Want::Message(name) => name.origin,
         }
     }
 
     /// Whom to ask at the `attempt`-th try: all members but this one in turn, from the one who surely had it.
     fn holder(&self, want: Want, attempt: u32) -> Option<ReplicaId> {
-        let view = &self.status.ring().told.view;
+        let view = self.status.ring().view();
         let source = self.source(want);
         let others = view.members.iter().map(|member| member.id).filter(|id| *id != self.me.id);
         let (after, before): (Vec<_>, Vec<_>) = others.partition(|id| *id >= source);

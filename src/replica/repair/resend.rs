@@ -84,7 +84,7 @@ impl Replica {
     /// Sends the numberings of a range again, as far as they are held.
     fn resend_numberings(&mut self, now: Instant, to: ReplicaId, range: SeqRange) {
         // The range comes from outside: walk what is held, not what is asked for.
-        let start = self.status.ring().told.view.start;
+        let start = self.status.ring().view().start;
         let first = range.from.max(self.log.trimmed_through().max(start).next());
         let last = range.to.min(self.highest_seq());
         let last = last.min(Seq(self.log.ordered_through().0 + self.known_window()));
@@ -96,7 +96,7 @@ impl Replica {
             if let Some(name) = self.numbering(seq)
                 && self.may_resend(now, to, Want::Numbering(seq))
             {
-                if self.status.ring().told.view.sequencer_of(seq) != self.me.id {
+                if self.status.ring().view().sequencer_of(seq) != self.me.id {
                     self.counters.numberings_resent_by_third += 1;
                 }
                 self.counters.numberings_resent += 1;
@@ -108,7 +108,7 @@ impl Replica {
     /// Sends the messages of a range again, as far as they are held.
     fn resend_messages(&mut self, now: Instant, to: ReplicaId, range: MessageRange) {
         let MessageRange { origin, incarnation, from, .. } = range;
-        if !self.status.ring().told.view.contains(origin, incarnation) {
+        if !self.status.ring().view().contains(origin, incarnation) {
             self.counters.foreign_names += 1;
             return;
         }

@@ -57,7 +57,7 @@ impl Replica {
             through = self.log.ordered_through();
         }
         if planted!(self, AckBeforeStart) {
-            through = self.log.durable_through().max(ring.told.view.start);
+            through = self.log.durable_through().max(ring.view().start);
         }
         if planted!(self, AckUnheld) {
             through = ring.order.highest_seq();

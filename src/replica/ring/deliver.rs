@@ -36,7 +36,7 @@ impl Replica {
     /// Delivers every entry that is committed in this view, held and next. Says whether it delivered any.
     pub(in crate::replica) fn deliver(&mut self, effects: &mut Vec<Effect>) -> bool {
         let ring = self.status.ring();
-        let view = &ring.told.view;
+        let view = ring.view();
         let start = view.start;
         let mut committed = ring.acks.committed_through();
         if planted!(self, DeliverAtMinority) {

@@ -19,7 +19,7 @@ impl Replica {
         };
         let ring = self.status.ring();
         let local = self.last_local.next();
-        let name = ring.told.view.name(self.me.id, local);
+        let name = ring.view().name(self.me.id, local);
         let room = if with_piece { largest } else { largest.min(self.calls.waiting_bytes()) };
         let mut payload = Vec::with_capacity(room);
         self.calls.pack(now, local, (largest, with_piece), &mut payload);
@@ -69,7 +69,7 @@ impl Replica {
             return false;
         };
         self.unnumbered() > 0
-            || ring.told.view.members.iter().any(|member| {
+            || ring.view().members.iter().any(|member| {
                 let next = ring.order.next_local(member.id);
                 self.messages.get(member.id, next).is_some()
             })

@@ -57,7 +57,7 @@ impl Replica {
     /// Gives `seq` to a message if it is this replica's turn, a message waits and no bound forbids it.
     fn take_turn(&mut self, now: Instant, seq: Seq) -> Option<MessageName> {
         let ring = self.status.ring();
-        let view = &ring.told.view;
+        let view = ring.view();
         if view.sequencer_of(seq) != self.me.id && !planted!(self, NumberOutOfTurn) {
             return None;
         }
@@ -99,7 +99,7 @@ impl Replica {
     /// The member whose message is numbered next: origins in turn, from the one after the last numbered one's.
     fn next_origin(&self) -> Option<ReplicaId> {
         let ring = self.status.ring();
-        let members = &ring.told.view.members;
+        let members = &ring.view().members;
         let last = ring.order.last_origin();
         let after = members.iter().filter(|member| Some(member.id) > last);
         let before = members.iter().filter(|member| Some(member.id) <= last);
@@ -111,7 +111,7 @@ impl Replica {
 
     /// The numbering of `seq` and of the few before it, as far as they are held; `seq` itself is.
     pub(in crate::replica) fn numberings_up_to(&self, seq: Seq) -> (Seq, Vec<MessageName>) {
-        let start = self.status.ring().told.view.start;
+        let start = self.status.ring().view().start;
         let held_from = self.log.trimmed_through().max(start).next();
         let first = Seq(seq.0.saturating_sub(REPEATED)).max(held_from).min(seq);
         let names = (first.0..=seq.0).map_while(|seq| self.numbering(Seq(seq))).collect();
@@ -130,7 +130,7 @@ impl Replica {
     pub(in crate::replica) fn on_sequence(&mut self, first: Seq, names: &[MessageName]) {
         for (offset, name) in names.iter().enumerate() {
             let seq = Seq(first.0.saturating_add(offset as u64));
-            let view = &self.status.ring().told.view;
+            let view = self.status.ring().view();
             if !view.contains(name.origin, name.incarnation) {
                 self.counters.foreign_names += 1;
                 continue;

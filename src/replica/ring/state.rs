@@ -6,13 +6,13 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::repair::handover::Handover;
 use crate::replica::repair::nack::Gaps;
-use crate::replica::view::Told;
+use crate::replica::view::{NewView, View};
 use crate::types::{LocalSeq, ReplicaId, Seq};
 
 /// A member's state in its view.
 #[derive(Debug)]
 pub(crate) struct Ring {
-    pub(crate) told: Told,
+    pub(crate) new_view: NewView,
     pub(crate) order: Order,
     pub(crate) acks: Acks,
     pub(crate) gaps: Gaps,
@@ -22,17 +22,22 @@ pub(crate) struct Ring {
 }
 
 impl Ring {
+    pub(crate) fn view(&self) -> &View {
+        &self.new_view.view
+    }
+
     /// The other members that have not acked `seq`.
     pub(crate) fn lacking_ack_of(&self, seq: Seq, me: ReplicaId) -> Vec<ReplicaId> {
-        let others = self.told.view.members.iter().map(|member| member.id).filter(|id| *id != me);
+        let others =
+            self.new_view.view.members.iter().map(|member| member.id).filter(|id| *id != me);
         others.filter(|id| self.acks.of(*id) < seq).collect()
     }
 }
 
 impl Replica {
     /// Makes the state for a view whose first entry is in the log.
-    pub(in crate::replica) fn begin_ring(&mut self, told: Told) -> Box<Ring> {
-        let view = &told.view;
+    pub(in crate::replica) fn begin_ring(&mut self, new_view: NewView) -> Box<Ring> {
+        let view = &new_view.view;
         let mut last_local = vec![LocalSeq(0); self.config.replicas];
         for member in &view.members {
             let (id, incarnation) = (member.id, member.incarnation);
@@ -56,7 +61,7 @@ impl Replica {
         }
         let end = self.log.ordered_through();
         Box::new(Ring {
-            told,
+            new_view,
             order: Order::new(self.me.id, end, &last_local),
             acks,
             gaps: Gaps::default(),

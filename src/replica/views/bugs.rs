@@ -2,7 +2,7 @@
 
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::view::{Told, new_view_chunk};
+use crate::replica::view::{NewView, new_view_chunk};
 use crate::types::{Instant, Member, ViewNumber};
 use crate::wire::Chunk;
 
@@ -24,17 +24,17 @@ impl Replica {
 
     /// Answers a late promise with a second NEWVIEW of the same number. Says whether it did.
     pub(super) fn plant_second_new_view(&mut self, from: Member, number: ViewNumber) -> bool {
-        let is_late = |told: &&Told| {
-            told.view.number == number
+        let is_late = |new_view: &&NewView| {
+            new_view.view.number == number
                 && number.proposer == self.me.id
-                && told.view.incarnation_of(from.id).is_none()
+                && new_view.view.incarnation_of(from.id).is_none()
         };
-        let Some(mut told) = self.status.told().filter(is_late).cloned() else {
+        let Some(mut new_view) = self.status.new_view().filter(is_late).cloned() else {
             return false;
         };
-        told.view.members.push(from);
-        told.view.members.sort_unstable_by_key(|member| member.id);
-        self.outbox.for_all(new_view_chunk(&told));
+        new_view.view.members.push(from);
+        new_view.view.members.sort_unstable_by_key(|member| member.id);
+        self.outbox.for_all(new_view_chunk(&new_view));
         true
     }
 }

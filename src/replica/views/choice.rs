@@ -8,7 +8,7 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::log::boundaries::Boundaries;
-use crate::replica::view::{Told, View};
+use crate::replica::view::{NewView, View};
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
 use crate::wire::{LogEnd, MAX_BOUNDARIES};
 
@@ -20,7 +20,7 @@ impl Replica {
         number: ViewNumber,
         proposal: &Proposal,
         fit: ReplicaSet,
-    ) -> Option<Told> {
+    ) -> Option<NewView> {
         let promises = valid_promises(proposal);
         if promises.len() < self.quorum.size() && !planted!(self, MinorityPromises) {
             return None;
@@ -36,7 +36,7 @@ impl Replica {
         }
         let start = log.last.next();
         let boundaries = log.boundaries.clone();
-        Some(Told { view: View { number, members, start }, source, boundaries })
+        Some(NewView { view: View { number, members, start }, source, boundaries })
     }
 
     /// The members of a view with this log: the fit replicas that are near it, and others only if those are too few.
@@ -47,10 +47,10 @@ impl Replica {
         fit: ReplicaSet,
     ) -> Vec<Member> {
         let promises = || promises.iter().copied();
-        let boundaries = Boundaries::told(&log.boundaries);
+        let boundaries = Boundaries::of(&log.boundaries);
         // How much of the chosen log a replica has, where the boundaries tell.
         let has = |Promised { log: its, .. }: &Promised| {
-            let own = Boundaries::told(&its.boundaries);
+            let own = Boundaries::of(&its.boundaries);
             own.common_with(&boundaries, its.delivered, its.last.min(log.last))
                 .filter(|common| *common >= its.delivered)
         };
@@ -78,7 +78,7 @@ impl Replica {
             .collect();
         let mut members = best;
         // Too few: try with the suspected ones, unless several views have failed, perhaps because of them.
-        if members.len() < self.quorum.size() && !self.wish.is_vain() {
+        if members.len() < self.quorum.size() && !self.wish.keeps_failing() {
             members = promises().filter(|(id, promise)| able(*id, promise)).map(member).collect();
         }
         if members.len() < self.quorum.size() {
@@ -143,7 +143,7 @@ mod tests {
             let number = ViewNumber { round: 1, proposer: me };
             replica
                 .choose(Instant(2), number, &proposal, ReplicaSet::EMPTY)
-                .map(|told| told.view.members.len())
+                .map(|new_view| new_view.view.members.len())
         };
         assert_eq!(chosen_with(5), Some(2), "the fence is that life's own");
         assert_eq!(chosen_with(6), None, "one promise is no majority");
@@ -159,9 +159,10 @@ mod tests {
             let promised = Promised { incarnation: Incarnation(7), log: replica.log_end() };
             proposal.promises.fill(Some(promised));
             let number = ViewNumber { round: 1, proposer: ReplicaId(0) };
-            let told = replica.choose(Instant(2), number, &proposal, ReplicaSet::EMPTY).unwrap();
+            let new_view =
+                replica.choose(Instant(2), number, &proposal, ReplicaSet::EMPTY).unwrap();
             let members: Vec<_> =
-                told.view.members.iter().map(|member| member.id.index()).collect();
+                new_view.view.members.iter().map(|member| member.id.index()).collect();
             assert_eq!(members, Vec::from_iter(0..replicas));
         }
     }

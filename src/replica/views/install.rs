@@ -6,36 +6,37 @@ use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::status::{Install, Status};
-use crate::replica::view::Told;
+use crate::replica::view::NewView;
 use crate::types::{Boundary, Instant, Member, Seq};
 use crate::wire::{Chunk, Header, LogEnd, MAX_BOUNDARIES};
 
 /// After so many views whose entries were not delivered, a view's entry waits for a majority.
-const VAIN_VIEWS: usize = MAX_BOUNDARIES / 4;
+const FAILED_VIEWS: usize = MAX_BOUNDARIES / 4;
 
 impl Replica {
     /// A view is told, by its proposer or by another who installed it.
     pub(in crate::replica) fn on_new_view(
         &mut self,
         now: Instant,
-        told: Told,
+        new_view: NewView,
         effects: &mut Vec<Effect>,
     ) {
-        let number = told.view.number;
-        let named = told.view.contains(self.me.id, self.me.incarnation);
-        let known = self.status.told().map(|known| known.view.number);
+        let number = new_view.view.number;
+        let named = new_view.view.contains(self.me.id, self.me.incarnation);
+        let known = self.status.new_view().map(|known| known.view.number);
         let again = planted!(self, InstallAgain) && known == Some(number);
         if known >= Some(number) && !again {
             return;
         }
-        let few = told.view.members.len() < self.quorum.size() && !planted!(self, MinorityPromises);
-        if few || told.boundaries.last().is_some_and(|last| last.view >= number) {
+        let few =
+            new_view.view.members.len() < self.quorum.size() && !planted!(self, MinorityPromises);
+        if few || new_view.boundaries.last().is_some_and(|last| last.view >= number) {
             // A view has a majority, and is above all that its log has.
             self.counters.impossible_views += 1;
             return;
         }
         match &self.status {
-            _ if again => self.install(now, told, effects),
+            _ if again => self.install(now, new_view, effects),
             // A replica that is named has promised, so its promise was durable.
             Status::Changing(change)
                 if change.number == number
@@ -43,7 +44,7 @@ impl Replica {
                     && change.durable
                     && named =>
             {
-                self.install(now, told, effects);
+                self.install(now, new_view, effects);
             }
             // An own proposal's NEWVIEW nobody else makes.
             Status::Changing(change)
@@ -58,9 +59,9 @@ impl Replica {
     }
 
     /// Begins to install a view: finds the last entry that this log shares with the chosen one (V5).
-    pub(super) fn install(&mut self, now: Instant, told: Told, effects: &mut Vec<Effect>) {
-        let last = Seq(told.view.start.0 - 1);
-        let chosen = Boundaries::told(&told.boundaries);
+    pub(super) fn install(&mut self, now: Instant, new_view: NewView, effects: &mut Vec<Effect>) {
+        let last = Seq(new_view.view.start.0 - 1);
+        let chosen = Boundaries::of(&new_view.boundaries);
         let ordered = self.log.ordered_through().min(last);
         let own = self.log.boundaries();
         let mut common = own.common_with(&chosen, self.log.delivered_through(), ordered);
@@ -72,16 +73,16 @@ impl Replica {
         }
         // If the boundaries in NEWVIEW begin past this log, the logs cannot be compared. This one then stays whole
         // until a copy from the source replaces it.
-        let unlike = common.is_none() && chosen.view_at(self.log.delivered_through()).is_none();
+        let needs_copy = common.is_none() && chosen.view_at(self.log.delivered_through()).is_none();
         let common = common.filter(|common| *common >= self.log.delivered_through());
-        if common.is_none() && !unlike {
+        if common.is_none() && !needs_copy {
             // Nobody who keeps the rules chooses a log without what was delivered.
             self.counters.impossible_views += 1;
             return;
         }
-        let source = told.source;
-        self.enter_installing(now, told, common, effects);
-        if unlike {
+        let source = new_view.source;
+        self.enter_installing(now, new_view, common, effects);
+        if needs_copy {
             self.begin_copying(now, source);
         }
         self.continue_install(now, effects);
@@ -93,15 +94,16 @@ impl Replica {
         let Status::Installing(install) = &mut self.status else {
             return;
         };
-        if install.unlike {
+        if install.needs_copy {
             return;
         }
         let next = self.log.ordered_through().next();
-        if next < install.told.view.start {
+        if next < install.new_view.view.start {
             return;
         }
         // Where the view's beginning was copied, a majority has it.
-        if let Some(ready) = install.ready.as_mut().filter(|_| next == install.told.view.start) {
+        if let Some(ready) = install.ready.as_mut().filter(|_| next == install.new_view.view.start)
+        {
             let first = !ready.contains(self.me.id);
             ready.insert(self.me.id);
             if ready.len() < self.quorum.size() {
@@ -116,18 +118,18 @@ impl Replica {
 
     /// Whether a view's entry is appended only once a majority is ready to: so many views failed that their
     /// entries would else pile up, one for each attempt, until promises can tell of no older boundary.
-    pub(super) fn waits_for_majority(&self, told: &Told) -> bool {
+    pub(super) fn waits_for_majority(&self, new_view: &NewView) -> bool {
         let undelivered = |boundary: &&Boundary| boundary.first > self.log.delivered_through();
-        told.boundaries.iter().filter(undelivered).count() >= VAIN_VIEWS
+        new_view.boundaries.iter().filter(undelivered).count() >= FAILED_VIEWS
     }
 
     /// Says that this replica has all of the chosen log: by its promise again, which now tells of that log.
     pub(in crate::replica) fn tell_ready(&mut self) {
-        let Status::Installing(Install { told, ready: Some(ready), .. }) = &self.status else {
+        let Status::Installing(Install { new_view, ready: Some(ready), .. }) = &self.status else {
             return;
         };
         if ready.contains(self.me.id) {
-            let number = told.view.number;
+            let number = new_view.view.number;
             let log = Box::new(self.log_end());
             self.outbox.for_all(Chunk::Promise { number, log });
         }
@@ -141,12 +143,13 @@ impl Replica {
         log: &LogEnd,
         effects: &mut Vec<Effect>,
     ) {
-        let Status::Installing(Install { told, ready: Some(ready), .. }) = &mut self.status else {
+        let Status::Installing(Install { new_view, ready: Some(ready), .. }) = &mut self.status
+        else {
             return;
         };
-        let chosen = told.boundaries.last().map(|last| last.view);
-        if told.view.contains(from.id, from.incarnation)
-            && log.last.next() == told.view.start
+        let chosen = new_view.boundaries.last().map(|last| last.view);
+        if new_view.view.contains(from.id, from.incarnation)
+            && log.last.next() == new_view.view.start
             && chosen.is_none_or(|view| view == log.last_view)
         {
             ready.insert(from.id);
@@ -162,9 +165,9 @@ impl Replica {
         header: &Header,
         effects: &mut Vec<Effect>,
     ) {
-        if let Status::Installing(Install { told, ready, .. }) = &mut self.status
-            && told.view.number == header.view
-            && told.view.contains(header.sender, header.incarnation)
+        if let Status::Installing(Install { new_view, ready, .. }) = &mut self.status
+            && new_view.view.number == header.view
+            && new_view.view.contains(header.sender, header.incarnation)
             && ready.take().is_some()
         {
             self.continue_install(now, effects);

@@ -22,8 +22,8 @@ impl Replica {
             self.counters.impossible_views += 1;
             return;
         }
-        let told = self.has_told(from.id) && self.has_asked_around(now);
-        if !self.takes_part() || !told && !planted!(self, TrustOldCopy) {
+        let checked = self.disk_checked_by(from.id) && self.disk_is_checked(now);
+        if !self.takes_part() || !checked && !planted!(self, TrustOldCopy) {
             return;
         }
         if planted!(self, GoOnAfterPromise) && number >= self.promised && self.status.is_member() {

@@ -9,7 +9,7 @@ use crate::replica::detector::standing::Standing;
 use crate::replica::event::Effect;
 use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::status::{Change, Status};
-use crate::replica::view::{Told, View, new_view_chunk};
+use crate::replica::view::{NewView, View, new_view_chunk};
 use crate::types::{Instant, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, LogEnd, MAX_NUMBER};
 
@@ -77,14 +77,14 @@ impl Replica {
         log: LogEnd,
         effects: &mut Vec<Effect>,
     ) {
-        if !self.has_told(from.id) {
+        if !self.disk_checked_by(from.id) {
             // It is asked again.
             return;
         }
         if planted!(self, SecondNewView) && self.plant_second_new_view(from, number) {
             return;
         }
-        if matches!(&self.status, Status::Installing(install) if install.told.view.number == number)
+        if matches!(&self.status, Status::Installing(install) if install.new_view.view.number == number)
         {
             return self.on_ready(now, from, &log, effects);
         }
@@ -184,20 +184,24 @@ impl Replica {
         if waits && wanted.iter().any(|id| proposal.promises[id.index()].is_none()) {
             return;
         }
-        let Some(told) = self.choose(now, change.number, proposal, standing.fit) else {
+        let Some(new_view) = self.choose(now, change.number, proposal, standing.fit) else {
             return;
         };
-        let chunk = new_view_chunk(&told);
-        self.wish.concluded(sole_source(proposal, &told));
-        if told.view.contains(self.me.id, self.me.incarnation) {
-            self.install(now, told, effects);
+        let chunk = new_view_chunk(&new_view);
+        self.wish.concluded(sole_source(proposal, &new_view));
+        if new_view.view.contains(self.me.id, self.me.incarnation) {
+            self.install(now, new_view, effects);
             if matches!(&self.status, Status::Changing(_)) {
                 // Only a promise that lies makes a log that this replica's own cannot follow.
                 return self
                     .enter_outside(now, "the chosen log lacks entries that were delivered here");
             }
         } else {
-            self.enter_outside_of(now, told.view.number, "its own proposal does not include it");
+            self.enter_outside_of(
+                now,
+                new_view.view.number,
+                "its own proposal does not include it",
+            );
         }
         // Once: the proposal is over.
         self.outbox.for_all(chunk);
@@ -205,12 +209,12 @@ impl Replica {
 }
 
 /// The source, with the view and its start, if only it has the whole chosen log: it may be unable to send it (V8).
-fn sole_source(proposal: &Proposal, told: &Told) -> Option<(ReplicaId, ViewNumber, Seq)> {
-    let last_view = told.boundaries.last().map_or(ViewNumber::NONE, |last| last.view);
+fn sole_source(proposal: &Proposal, new_view: &NewView) -> Option<(ReplicaId, ViewNumber, Seq)> {
+    let last_view = new_view.boundaries.last().map_or(ViewNumber::NONE, |last| last.view);
     let has_all = |promised: &&Promised| {
-        promised.log.last.next() == told.view.start && promised.log.last_view == last_view
+        promised.log.last.next() == new_view.view.start && promised.log.last_view == last_view
     };
     let alone = proposal.promises.iter().flatten().filter(has_all).count() == 1;
-    let View { number, start, .. } = told.view;
-    alone.then_some((told.source, number, start))
+    let View { number, start, .. } = new_view.view;
+    alone.then_some((new_view.source, number, start))
 }

@@ -9,7 +9,7 @@ use crate::replica::event::Effect;
 use crate::replica::ids::ReplicaSet;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::status::{Change, Install, Status};
-use crate::replica::view::Told;
+use crate::replica::view::NewView;
 use crate::types::{Instant, Seq, ViewNumber};
 
 impl Replica {
@@ -35,9 +35,9 @@ impl Replica {
         self.raise_promise(now, number, effects);
         let (write, reason) =
             (self.writes.last(), if proposal.is_some() { "own" } else { "asked" });
-        let proposer_life = self.peers.incarnation_of(number.proposer);
+        let proposer_incarnation = self.peers.incarnation_of(number.proposer);
         let (durable, formed_at) = (false, None);
-        let change = Change { number, proposer_life, write, durable, proposal, formed_at };
+        let change = Change { number, proposer_incarnation, write, durable, proposal, formed_at };
         self.leave_ring(now, Status::Changing(change), reason);
     }
 
@@ -45,13 +45,13 @@ impl Replica {
     pub(super) fn enter_installing(
         &mut self,
         now: Instant,
-        told: Told,
+        new_view: NewView,
         common: Option<Seq>,
         effects: &mut Vec<Effect>,
     ) {
         assert!(
             planted!(self, InstallAgain)
-                || matches!(&self.status, Status::Changing(change) if change.number == told.view.number),
+                || matches!(&self.status, Status::Changing(change) if change.number == new_view.view.number),
             "only the promised view is installed"
         );
         if let Some(common) = common {
@@ -61,13 +61,17 @@ impl Replica {
             );
             self.drop_after(common, effects);
         }
-        let unlike = common.is_none();
-        let chosen = Boundaries::told(&told.boundaries);
-        let last = Seq(told.view.start.0 - 1);
-        let fetch = Fetch::new(chosen, last, told.source, now);
-        let ready = self.waits_for_majority(&told).then_some(ReplicaSet::EMPTY);
+        let needs_copy = common.is_none();
+        let chosen = Boundaries::of(&new_view.boundaries);
+        let last = Seq(new_view.view.start.0 - 1);
+        let fetch = Fetch::new(chosen, last, new_view.source, now);
+        let ready = self.waits_for_majority(&new_view).then_some(ReplicaSet::EMPTY);
         self.promise_time.agreed(now.since(self.status_since));
-        self.leave_ring(now, Status::Installing(Install { told, fetch, unlike, ready }), "told");
+        self.leave_ring(
+            now,
+            Status::Installing(Install { new_view, fetch, needs_copy, ready }),
+            "told",
+        );
     }
 
     /// Becomes a member. Normally the log equals the chosen one, and this appends the entry that begins the view. A log
@@ -76,8 +80,8 @@ impl Replica {
         let Status::Installing(install) = &self.status else {
             unreachable!("a view is installed before");
         };
-        let told = install.told.clone();
-        let view = &told.view;
+        let new_view = install.new_view.clone();
+        let view = &new_view.view;
         assert!(view.contains(self.me.id, self.me.incarnation), "a view names its members' lives");
         let next = self.log.ordered_through().next();
         assert!(next >= view.start, "the log reaches the start");
@@ -92,10 +96,10 @@ impl Replica {
             self.wish.fulfilled();
         }
         self.copies.abandon();
-        let ring = self.begin_ring(told);
+        let ring = self.begin_ring(new_view);
         self.detector.forget_stall();
         self.counters.views_installed += 1;
-        self.note_absent(now, &ring.told.view);
+        self.note_absent(now, ring.view());
         self.enter(now, Status::Member(ring), "the chosen log is complete");
         self.detector.hurry_heartbeat(now);
     }
@@ -110,9 +114,10 @@ impl Replica {
 
     fn enter(&mut self, now: Instant, status: Status, reason: &str) {
         let promised = self.promised;
-        let told = status.told().map(|told| told.view.to_string()).unwrap_or_default();
+        let new_view =
+            status.new_view().map(|new_view| new_view.view.to_string()).unwrap_or_default();
         tracing::debug!(replica = %self.me.id, from = self.status.name(), to = status.name(),
-            %promised, view = told, reason, "status");
+            %promised, view = new_view, reason, "status");
         if let Status::Member(ring) = std::mem::replace(&mut self.status, status) {
             self.past_ring = Some(ring);
         }

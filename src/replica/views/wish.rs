@@ -25,7 +25,7 @@ pub(crate) struct Wish {
     /// When this replica proposes it, if nobody else does.
     due: Option<Instant>,
     /// Own proposals since the last view whose beginning was delivered.
-    in_vain: u32,
+    failures: u32,
     /// Before this time there is no further own proposal, unless more replicas are connected than these.
     not_before: Instant,
     connected: ReplicaSet,
@@ -54,8 +54,8 @@ impl Wish {
         view_timeout: Duration,
         jitter: &mut Jitter,
     ) {
-        self.in_vain += 1;
-        let doublings = self.in_vain.saturating_sub(1).min(8);
+        self.failures += 1;
+        let doublings = self.failures.saturating_sub(1).min(8);
         let wait = (view_timeout / 4 * (1 << doublings)).min(LONGEST_WAIT);
         self.not_before = now + view_timeout / 4 + jitter.spread(wait);
         self.connected = connected;
@@ -68,13 +68,13 @@ impl Wish {
     }
 
     /// Takes the source, number and start of this replica's last view, if that failed and so did the one before it.
-    pub(crate) fn take_vain(&mut self) -> Option<(ReplicaId, ViewNumber, Seq)> {
-        self.chosen.take().filter(|_| self.in_vain > 1)
+    pub(crate) fn take_failed(&mut self) -> Option<(ReplicaId, ViewNumber, Seq)> {
+        self.chosen.take().filter(|_| self.failures > 1)
     }
 
     /// Whether several own proposals failed since a view worked, the present one counted.
-    pub(super) fn is_vain(&self) -> bool {
-        self.in_vain > 3
+    pub(super) fn keeps_failing(&self) -> bool {
+        self.failures > 3
     }
 
     /// Whether promises came for an own proposal.
@@ -84,7 +84,7 @@ impl Wish {
 
     /// A view has come to work: the next one that is wanted is another matter, and need not wait for its sake.
     pub(crate) fn fulfilled(&mut self) {
-        (self.in_vain, self.chosen) = (0, None);
+        (self.failures, self.chosen) = (0, None);
         self.not_before = Instant::default();
     }
 }
@@ -97,7 +97,7 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         self.view_attention = false;
-        if !self.takes_part() || !self.has_asked_around(now) {
+        if !self.takes_part() || !self.disk_is_checked(now) {
             return self.wish.forget();
         }
         let standing = self.judge(now);
@@ -156,7 +156,7 @@ impl Replica {
             }
             return Some(format!("{id} is suspected: {suspicion}"));
         }
-        if !self.may_grow(&self.status.ring().told.view, now) {
+        if !self.may_grow(self.status.ring().view(), now) {
             return None;
         }
         if let Some(joins) = standing.joins {
@@ -189,7 +189,7 @@ impl Replica {
             self.enter_outside(now, "the proposed view failed, and another one works");
             return None;
         }
-        (!self.is_under_way(change, now, standing))
+        (!self.is_in_progress(change, now, standing))
             .then(|| format!("view {} failed", change.number))
     }
 
@@ -198,7 +198,7 @@ impl Replica {
         let Status::Installing(install) = &self.status else {
             return None;
         };
-        let number = install.told.view.number;
+        let number = install.new_view.view.number;
         if !self.cannot_install(now) {
             return None;
         }
@@ -254,7 +254,12 @@ impl Replica {
 
     /// Whether a promised view only needs more time: its proposer still runs, a majority has promised it, and their syncs
     /// are not overdue.
-    pub(super) fn is_under_way(&self, change: &Change, now: Instant, standing: &Standing) -> bool {
+    pub(super) fn is_in_progress(
+        &self,
+        change: &Change,
+        now: Instant,
+        standing: &Standing,
+    ) -> bool {
         if let Some(own) = change.proposal.as_ref().filter(|own| own.count() >= self.quorum.size())
         {
             return own.is_in_grace();
@@ -272,7 +277,7 @@ impl Replica {
         let proposes = proposer == self.me.id
             || (standing.connected - standing.leaving).contains(proposer)
                 && said(proposer)
-                && self.peers.incarnation_of(proposer) == change.proposer_life;
+                && self.peers.incarnation_of(proposer) == change.proposer_incarnation;
         proposes
             && standing.connected.iter().filter(promised).count() >= self.quorum.size()
             && now.since(self.status_since) <= self.config.ack_timeout
@@ -293,7 +298,7 @@ impl Replica {
         let order = standing.links.best_set(among) - standing.leaving;
         let place = order.iter().position(|id| id == self.me.id);
         let rank = place.unwrap_or_else(|| order.len() + self.me.id.index());
-        let last = self.wish.in_vain > 0 || self.wish.unanswered;
+        let last = self.wish.failures > 0 || self.wish.unanswered;
         let behind = if last { order.len() } else { 0 };
         u32::try_from(rank + behind).expect("few replicas")
     }
