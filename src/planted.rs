@@ -222,6 +222,9 @@ impl PlantedBug {
 
 /// Whether a bug is planted in this replica, or is the one that was handed down: always false without the feature.
 macro_rules! planted {
+    (any in $replica:expr) => {
+        cfg!(feature = "planted-bugs") && $replica.config.planted.is_some()
+    };
     (in $planted:expr, $bug:ident) => {
         cfg!(feature = "planted-bugs") && $planted == Some($crate::planted::PlantedBug::$bug)
     };

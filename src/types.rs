@@ -73,7 +73,7 @@ impl fmt::Display for Seq {
     }
 }
 
-/// The name of a message: who first multicast it, in which life, as its how-manieth.
+/// The name of a message: its origin, the origin's incarnation, and its local number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct MessageName {
     /// The replica that multicast it first.
@@ -82,6 +82,13 @@ pub struct MessageName {
     pub incarnation: Incarnation,
     /// Its number among that incarnation's messages, from 1.
     pub local: LocalSeq,
+}
+
+impl MessageName {
+    /// The origin, in the incarnation that sent the message.
+    pub(crate) fn member(self) -> Member {
+        Member { id: self.origin, incarnation: self.incarnation }
+    }
 }
 
 impl fmt::Display for MessageName {

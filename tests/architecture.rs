@@ -55,7 +55,7 @@ const FOR_ALL: [&str; 2] = ["text", "test_tools"];
 
 /// Each room of `src/replica`, and its doors: the files that other rooms may import.
 const DOORS: &[(&str, &[&str])] = &[
-    ("calls", &[]),
+    ("calls", &["open"]),
     ("ring", &["messages"]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),

@@ -58,7 +58,7 @@ pub use ring::deliver::Unreadable;
 pub use view::View;
 
 use self::backoff::Jitter;
-use self::calls::open::Calls;
+use self::calls::open::{Call, Calls};
 use self::calls::parked::Parked;
 use self::calls::ticks::Ticks;
 use self::catch_up::Copies;
@@ -231,8 +231,9 @@ impl Replica {
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
         self.forgive_own_pause(now);
         match event {
+            _ if self.plant_in_call(&event, effects) => {}
             Event::Call { call, operation, deadline, wait_until } => {
-                self.on_call(now, call, operation, (deadline, wait_until), effects);
+                self.on_call(now, Call { id: call, operation, deadline, wait_until }, effects);
             }
             Event::Gone(calls) => self.on_gone(&calls),
             Event::Unheard { leases } => self.give_back(leases),
@@ -264,12 +265,8 @@ impl Replica {
         }
         self.take_over_copied(now, effects);
         let before = self.writes.last();
-        while self.status.is_member()
-            && (self.deliver(effects) | self.advance(now, effects) | self.pack_message(now))
-        {
-            self.wake_parked();
-            self.tick(now);
-        }
+        self.plant_in_ring(now, effects);
+        self.run_ring(now, effects);
         if self.writes.last() > before {
             self.write_delivered(effects);
         }
@@ -290,7 +287,8 @@ impl Replica {
         self.ask_for_copy(now);
         self.ask_what_was_lost(now);
         if self.status.is_member() {
-            self.acknowledge();
+            self.send_ack();
+            self.repeat_acks();
         }
         self.empty_outbox(effects);
         self.assert_invariants();

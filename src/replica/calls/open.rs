@@ -4,11 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::uploads::Uploads;
-use crate::planted::planted;
 use crate::queue::work::Work;
-use crate::queue::{
-    Action, Answer, Command, Executed, Operation, Reply, Upkeep, decode_operations,
-};
+use crate::queue::{Command, Operation, Upkeep, decode_operations};
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Refusal};
 use crate::types::{Instant, LocalSeq, in_words};
@@ -22,45 +19,35 @@ fn may_be_long(operation: &Operation) -> bool {
     matches!(&operation.command, Command::Work(work) if matches!(**work, Work::Push { .. }))
 }
 
+/// The fields of `Event::Call`.
+pub(crate) struct Call {
+    pub(crate) id: CallId,
+    pub(crate) operation: Operation,
+    pub(crate) deadline: Instant,
+    pub(crate) wait_until: Option<Instant>,
+}
+
 impl Replica {
-    /// A caller asks for an operation.
-    pub(in crate::replica) fn on_call(
-        &mut self,
-        now: Instant,
-        call: CallId,
-        mut operation: Operation,
-        (deadline, wait_until): (Instant, Option<Instant>),
-        effects: &mut Vec<Effect>,
-    ) {
-        if let Some(refusal) = self.refusal_of(now, &operation, deadline) {
-            return effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
-        }
-        if planted!(self, ReadLocally)
-            && matches!(operation.command, Command::Action(Action::Size { .. }))
-        {
-            return effects.push(self.early_answer(call, Answer::Size(0)));
-        }
+    /// Accepts a call: it stays open until its answer or its deadline.
+    pub(in crate::replica) fn open_call(&mut self, now: Instant, call: Call) {
+        let Call { id, mut operation, deadline, wait_until } = call;
         self.queues.mark(&mut operation);
         if let Some(until) = wait_until {
-            self.may_wait(call, &operation, until);
+            self.may_wait(id, &operation, until);
         }
-        self.calls.begin(now, call, operation, deadline, max_payload(self.config.max_datagram));
+        self.calls.begin(now, id, operation, deadline, max_payload(self.config.max_datagram));
     }
 
     /// Why a call is refused at once, if it is.
-    fn refusal_of(
-        &mut self,
-        now: Instant,
-        operation: &Operation,
-        deadline: Instant,
-    ) -> Option<Refusal> {
+    pub(in crate::replica) fn refusal_of(&mut self, now: Instant, call: &Call) -> Option<Refusal> {
+        let operation = &call.operation;
         Some(if self.own_disk.is_full() {
             Refusal::StorageFull
         } else if let Some((reason, detail)) = self.cannot_answer(now) {
             Refusal::Unavailable { reason, sent: false, detail }
         } else if let Some((reason, detail)) = self.awaits_upgrade(operation) {
             Refusal::Unavailable { reason, sent: false, detail }
-        } else if deadline <= now {
+        } else if call.deadline <= now {
             let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
             Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
         } else if self.calls.waiting() >= self.config.max_waiting
@@ -71,16 +58,6 @@ impl Replica {
         } else {
             return None;
         })
-    }
-
-    /// For planted bugs: an answer without an execution.
-    pub(in crate::replica) fn early_answer(&self, call: CallId, answer: Answer) -> Effect {
-        let sequence = self.queues.sequence() + 1;
-        Effect::Answer {
-            call,
-            result: Ok(Executed { sequence, duplicate: false, result: Ok(Reply::Answer(answer)) }),
-            sent: None,
-        }
     }
 
     /// Refuses the calls whose deadline has come. One that was not multicast never will be.

@@ -115,32 +115,45 @@ impl Replica {
         }
     }
 
-    /// A call was executed: it is answered, or waits.
-    pub(in crate::replica) fn answer_or_park(
+    /// The answer to a call whose operation was delivered. There is none yet for a receive that found no items, which is
+    /// parked, or for an upload that a change of view interrupted, which is sent again.
+    pub(in crate::replica) fn unless_call_goes_on(
         &mut self,
         call: CallId,
-        executed: Executed,
+        executed: Option<Executed>,
         effects: &mut Vec<Effect>,
-    ) {
-        let handed = executed.leases();
+    ) -> Option<Executed> {
+        let Some(executed) = executed else {
+            self.calls.uploads.begin_again(call);
+            return None;
+        };
         self.parked.returned(call);
         if let Some(receive) = self.parked.receives.get_mut(&call) {
-            let waits = handed.is_empty() && !receive.is_over && self.calls.is_open(call);
-            if waits && executed.result.is_ok() {
+            let may_wait = !receive.is_over && self.calls.is_open(call);
+            if may_wait && executed.result.is_ok() && executed.leases().is_empty() {
                 receive.empty = Some(executed);
                 if !planted!(self, WaitUnwatched) {
                     self.queues.watch();
                 }
                 effects.push(Effect::Waits { call });
-                return self.parked.enter(call);
+                self.parked.enter(call);
+                return None;
             }
             self.parked.remove(call);
         }
-        let sent = if executed.tells_times() { self.calls.sent_at(call) } else { None };
-        if self.calls.end(call) {
-            effects.push(Effect::Answer { call, result: Ok(executed), sent });
-        } else if !planted!(self, KeepForGone) {
-            self.give_back(handed);
+        Some(executed)
+    }
+
+    /// Adds the operations that workers need next: parked receives that can get items now, and a tick for their leases.
+    pub(in crate::replica) fn serve_workers(&mut self, now: Instant) {
+        self.wake_parked();
+        self.tick(now);
+    }
+
+    /// Gives back the items in an answer whose caller is gone.
+    pub(in crate::replica) fn give_back_unheard(&mut self, executed: &Executed) {
+        if !planted!(self, KeepForGone) {
+            self.give_back(executed.leases());
         }
     }
 
@@ -160,7 +173,7 @@ impl Replica {
     }
 
     /// Sends parked receives again for which there may be items: of each queue as many as it lacks, who waits longest first.
-    pub(in crate::replica) fn wake_parked(&mut self) {
+    fn wake_parked(&mut self) {
         let mut stirred = self.queues.take_stirred();
         for name in std::mem::take(&mut self.parked.looked_at_again) {
             let available = self.queues.available(&name);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::open::MAX_UPLOAD_BYTES;
+use super::open::{Call, MAX_UPLOAD_BYTES};
 use crate::queue::work::limits::MAX_IDS;
 use crate::queue::work::{Content, Work};
 use crate::queue::{Action, Command, Operation, Upkeep, decode_operations};
@@ -78,7 +78,8 @@ fn long_pushes_that_wait_refuse_only_pushes() {
     let mut is_refused = |id, operation| {
         let mut effects = Vec::new();
         let deadline = START + Duration::from_secs(9);
-        replica.on_call(START, CallId(id), operation, (deadline, None), &mut effects);
+        let call = Call { id: CallId(id), operation, deadline, wait_until: None };
+        replica.on_call(START, call, &mut effects);
         if id == 1 {
             let upload = vec![0; MAX_UPLOAD_BYTES];
             replica.calls.uploads.begin(CallId(99), upload.into(), Instant(u64::MAX));

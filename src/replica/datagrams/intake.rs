@@ -8,10 +8,9 @@ use bytes::Bytes;
 use crate::replica::Replica;
 use crate::replica::detector::peers::Heartbeat;
 use crate::replica::event::Effect;
-use crate::replica::ring::messages::Arrival;
 use crate::replica::status::Status;
 use crate::replica::view::{NewView, View};
-use crate::types::{Instant, Member, MessageName, ReplicaId, ViewNumber};
+use crate::types::{Instant, Member, ViewNumber};
 use crate::wire::{self, Chunk, Dropped, Header};
 
 impl Replica {
@@ -162,24 +161,5 @@ impl Replica {
             Chunk::Ack { through, reply } => self.on_ack(from, through, reply),
             Chunk::Nack { sequences, messages } => self.on_nack(now, from, &sequences, &messages),
         }
-    }
-
-    /// A message arrived, from its origin or from another who holds it.
-    fn on_data(&mut self, name: MessageName, payload: Bytes) {
-        let view = self.status.ring().view();
-        if !view.contains(name.origin, name.incarnation) || self.is_me(name.origin) {
-            self.counters.foreign_names += 1;
-            return;
-        }
-        let next = self.status.ring().order.next_local(name.origin);
-        match self.messages.insert(name.origin, name.local, next, payload) {
-            Arrival::New => {}
-            Arrival::Duplicate => self.counters.messages_duplicate += 1,
-            Arrival::BeyondWindow => self.counters.beyond_window += 1,
-        }
-    }
-
-    fn is_me(&self, id: ReplicaId) -> bool {
-        id == self.me.id
     }
 }

@@ -146,7 +146,7 @@ impl Replica {
             self.writes.appends.pop_front();
             self.log.synced(seq);
         }
-        self.note_own_ack();
+        self.on_entries_durable();
         self.promise_time.synced(now, writes);
         if let Status::Changing(change) = &self.status
             && !change.durable

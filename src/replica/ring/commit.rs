@@ -1,26 +1,15 @@
 //! Who holds what durably: acks, and the quorum rule as a value.
 
-use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::ids::replica_ids;
 use crate::types::{MAX_REPLICAS, ReplicaId, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
-    /// Takes in what is durable here as this replica's own ack, in a view whose beginning is durable.
-    pub(in crate::replica) fn note_own_ack(&mut self) {
-        let durable = self.log.durable_through();
-        if self.status.view().is_some_and(|view| durable >= view.start) {
-            self.status.ring_mut().acks.note(self.me.id, durable);
-        }
-    }
-
-    /// A member's log is durable through `through`.
-    pub(in crate::replica) fn on_ack(&mut self, from: ReplicaId, through: Seq, reply: bool) {
+    /// An ack can reveal a lost SEQUENCE. With `reply`, its sender has missed this replica's ack.
+    pub(super) fn note_ack_for_repair(&mut self, from: ReplicaId, through: Seq, reply: bool) {
         let window = self.known_window();
         let ring = self.status.ring_mut();
-        ring.acks.note(from, through);
-        // A member that orders nothing yet can know from an ack that there is something to order.
         ring.order.note_highest(through, window);
         ring.acks.owed[from.index()] |= reply;
     }
@@ -30,39 +19,16 @@ impl Replica {
         self.status.ring_mut().acks.asked[of.index()] = true;
     }
 
-    /// Tells all members how far the log is durable, if that has advanced. Also sends one ack to each member that
-    /// asked for one (`owed`), or whose ack this replica wants in return (`asked`).
-    pub(in crate::replica) fn acknowledge(&mut self) {
-        let through = self.own_ack();
-        let ring = self.status.ring_mut();
-        if ring.acks.announced_through < through {
-            ring.acks.announced_through = through;
-            self.outbox.for_all(Chunk::Ack { through, reply: false });
-            ring.acks.owed.fill(false);
-        }
+    /// Repeats this replica's ack to each member that asked for it (`owed`), or whose ack it wants in return (`asked`).
+    pub(in crate::replica) fn repeat_acks(&mut self) {
+        let acks = &mut self.status.ring_mut().acks;
+        let through = acks.of(self.me.id);
         for to in replica_ids(self.config.replicas) {
-            let reply = std::mem::take(&mut ring.acks.asked[to.index()]);
-            if std::mem::take(&mut ring.acks.owed[to.index()]) | reply {
+            let reply = std::mem::take(&mut acks.asked[to.index()]);
+            if std::mem::take(&mut acks.owed[to.index()]) | reply {
                 self.outbox.for_one(to, Chunk::Ack { through, reply });
             }
         }
-    }
-
-    /// How far this replica acks.
-    fn own_ack(&self) -> Seq {
-        let ring = self.status.ring();
-        // Before the view's beginning is durable there is nothing to ack in it.
-        let mut through = ring.acks.of(self.me.id);
-        if planted!(self, AckBeforeSync) {
-            through = self.log.ordered_through();
-        }
-        if planted!(self, AckBeforeStart) {
-            through = self.log.durable_through().max(ring.view().start);
-        }
-        if planted!(self, AckUnheld) {
-            through = ring.order.highest_seq();
-        }
-        through
     }
 }
 
@@ -131,9 +97,22 @@ impl Acks {
         self.through[me.index()] = Seq(0);
     }
 
-    fn note(&mut self, replica: ReplicaId, through: Seq) {
+    pub(super) fn note(&mut self, replica: ReplicaId, through: Seq) {
         let acked = &mut self.through[replica.index()];
         *acked = through.max(*acked);
+    }
+
+    /// This replica's ack, if it has advanced since the last call. The caller must send it to all.
+    pub(super) fn take_unsent(&mut self, me: ReplicaId) -> Option<Seq> {
+        self.announce(self.of(me))
+    }
+
+    pub(super) fn announce(&mut self, through: Seq) -> Option<Seq> {
+        (self.announced_through < through).then(|| {
+            self.announced_through = through;
+            self.owed.fill(false);
+            through
+        })
     }
 
     /// What one replica has acked.

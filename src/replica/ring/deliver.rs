@@ -1,13 +1,12 @@
-//! Delivery: committed entries go to the queues in order, once each; own calls are answered.
+//! Delivery: committed entries are read once each, in order, and trimmed when nobody needs them.
 
 use crate::codec::Malformed;
 use crate::entry::{Body, Entry};
-use crate::planted::planted;
 use crate::queue::{self, Command, Operation, Upkeep};
 use crate::replica::Replica;
-use crate::replica::event::Effect;
+use crate::replica::event::CallId;
 use crate::replica::status::Status;
-use crate::types::{Member, Seq};
+use crate::types::{MessageName, Seq};
 
 /// How many entries are trimmed in a turn: more than come in one, and none waits for it. Once all replicas are back after a
 /// long log there may be millions (measured: 100 ms).
@@ -33,51 +32,43 @@ impl Replica {
         self.unreadable.or_else(in_pieces)
     }
 
-    /// Delivers every entry that is committed in this view, held and next. Says whether it delivered any.
-    pub(in crate::replica) fn deliver(&mut self, effects: &mut Vec<Effect>) -> bool {
-        let ring = self.status.ring();
-        let view = ring.view();
-        let start = view.start;
-        let mut committed = ring.acks.committed_through();
-        if planted!(self, DeliverAtMinority) {
-            committed = self.log.durable_through();
-        }
-        if planted!(self, MajorityOfMembers) {
-            committed = ring.acks.held_by(view.members.len() / 2 + 1);
-        }
-        let before = self.log.delivered_through();
-        self.deliver_through(committed.min(self.log.ordered_through()), effects);
+    /// A view works once its first entry is delivered. `before` is how far the log was delivered earlier.
+    pub(super) fn note_if_view_began(&mut self, before: Seq) {
+        let start = self.status.ring().view().start;
         if before < start && start <= self.log.delivered_through() {
-            // The view works: a majority holds its beginning, and all before it.
             self.wish.fulfilled();
             self.view_attention = true;
         }
-        before < self.log.delivered_through()
     }
 
-    /// Delivers every entry up to `through` that is not delivered yet, and can be read.
-    pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
+    /// Marks the next message up to entry `through` as delivered, and gives its operations, which the caller must execute.
+    /// Delivers the first entries of views on the way. Stops for good at an entry that it cannot read.
+    pub(super) fn take_undelivered_message(
+        &mut self,
+        through: Seq,
+    ) -> Option<(MessageName, Vec<Operation>)> {
         while self.log.delivered_through() < through && self.unreadable().is_none() {
             let seq = self.log.delivered_through().next();
             let entry = self.log.get(seq).expect("what is not delivered is not trimmed").clone();
-            let operations = match &entry.body {
-                Body::Message { payload, .. } => self.read(payload),
-                Body::View(_) => Ok(Vec::new()),
-            };
-            let operations = match operations {
-                Ok(operations) => operations,
-                Err(Malformed(why)) => {
-                    self.counters.unreadable_payloads += 1;
-                    self.unreadable = Some(Unreadable { seq, why });
-                    return;
+            match &entry.body {
+                Body::View(members) => {
+                    self.log.delivered(&entry);
+                    self.queues.begin_view(entry.view, members);
                 }
-            };
-            self.log.delivered(&entry);
-            if planted!(self, DeliverGap) && seq.0.is_multiple_of(100) {
-                continue;
+                Body::Message { name, payload } => match self.read(payload) {
+                    Ok(mut operations) => {
+                        self.log.delivered(&entry);
+                        self.plant_in_delivery(seq, *name, &mut operations);
+                        return Some((*name, operations));
+                    }
+                    Err(Malformed(why)) => {
+                        self.counters.unreadable_payloads += 1;
+                        self.unreadable = Some(Unreadable { seq, why });
+                    }
+                },
             }
-            self.apply(&entry, operations, effects);
         }
+        None
     }
 
     /// The operations of a message.
@@ -90,40 +81,35 @@ impl Replica {
         Ok(operations)
     }
 
-    /// Applies an entry's operations to the queues; the origin answers its callers.
-    fn apply(&mut self, entry: &Entry, mut operations: Vec<Operation>, effects: &mut Vec<Effect>) {
-        let name = match &entry.body {
-            Body::Message { name, .. } => name,
-            Body::View(members) => return self.queues.begin_view(entry.view, members),
-        };
-        let own = name.origin == self.me.id && name.incarnation == self.me.incarnation;
-        let calls = if own { self.calls.delivered(name.local) } else { Vec::new() };
-        if own && calls.len() != operations.len() {
+    /// For each operation of an own message, its call, if it has one. Empty for the messages of others.
+    pub(super) fn take_calls_of(
+        &mut self,
+        name: MessageName,
+        operations: &[Operation],
+    ) -> Vec<Option<CallId>> {
+        if name.member() != self.me {
+            return Vec::new();
+        }
+        let calls = self.calls.delivered(name.local);
+        if calls.len() != operations.len() {
             // A member that lies can have made an entry of this replica's name.
             self.counters.impossible_views += 1;
         }
-        if planted!(self, ExecuteAgain) || planted!(self, NoteOwnNames) && !own {
-            operations.iter_mut().for_each(|operation| operation.request = None);
-        }
-        let origin = Member { id: name.origin, incarnation: name.incarnation };
-        let mut calls = calls.into_iter().filter(|_| own);
-        for operation in &operations {
-            let executed = self.queues.deliver(origin, operation);
+        calls
+    }
+
+    /// Tells the clock of leases and the metrics what a message did.
+    pub(super) fn note_executed(&mut self, name: MessageName, operations: &[Operation]) {
+        for operation in operations {
             if let Command::Upkeep(upkeep) = &operation.command
                 && matches!(**upkeep, Upkeep::Sweep { .. })
             {
                 self.swept();
             }
-            match (calls.next().flatten(), executed) {
-                (Some(call), Some(executed)) => self.answer_or_park(call, executed, effects),
-                // A view came between its pieces.
-                (Some(call), None) => self.calls.uploads.begin_again(call),
-                (None, _) => {}
-            }
         }
         // Each event counts at one replica, so that those of all can be added up.
         let events = self.queues.take_events();
-        if own {
+        if name.member() == self.me {
             self.item_events.add(events);
         }
     }

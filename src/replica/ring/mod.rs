@@ -1,18 +1,21 @@
 //! One operation in one view. No member leads: entry number `k` is given out by `members[k mod m]`.
 //!
 //! ```text
+//! steps      the whole way from a call to its answer; the other files have the details
 //! state      what a member keeps for one view
-//! multicast  waiting operations become a message                       -> DATA
-//! messages   every member keeps the messages that arrive
-//! order      the member whose turn it is gives a message its number    -> SEQUENCE
-//!            numbered and held: appended to the log                    -> Effect::Write
-//! commit     durable here: acked; acked by a majority: committed       -> ACK
-//! deliver    committed and next: applied to the queues                 -> Effect::Answer
+//! multicast  when waiting operations become a message
+//! messages   the messages that a member keeps
+//! order      which message gets the next number
+//! commit     counts acks
+//! deliver    reads committed entries, and trims them
+//! bugs       planted bugs, for tests
 //! ```
 
+mod bugs;
 pub(super) mod commit;
 pub(super) mod deliver;
 pub(super) mod messages;
 mod multicast;
 mod order;
 pub(super) mod state;
+mod steps;

@@ -6,31 +6,39 @@ use bytes::Bytes;
 use super::messages::Arrival;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Instant, LocalSeq};
-use crate::wire::{Chunk, max_payload};
+use crate::types::{Instant, LocalSeq, MessageName};
+use crate::wire::max_payload;
 
 impl Replica {
-    /// Packs waiting operations into a message and sends it to all members, if the window and the waiting
-    /// operations call for one. Says whether it did.
-    pub(in crate::replica) fn pack_message(&mut self, now: Instant) -> bool {
+    /// Packs waiting operations into this replica's next message, if one is due.
+    pub(super) fn pack_message(&mut self, now: Instant) -> Option<(MessageName, Bytes)> {
         let largest = max_payload(self.config.max_datagram);
-        let Some(with_piece) = self.message_is_due(now, largest) else {
-            return false;
-        };
-        let ring = self.status.ring();
-        let local = self.last_local.next();
-        let name = ring.view().name(self.me.id, local);
+        let with_piece = self.message_is_due(now, largest)?;
         let room = if with_piece { largest } else { largest.min(self.calls.waiting_bytes()) };
         let mut payload = Vec::with_capacity(room);
-        self.calls.pack(now, local, (largest, with_piece), &mut payload);
-        let payload = Bytes::from(payload);
-        self.last_local = local;
-        let next = ring.order.next_local(self.me.id);
-        let arrival = self.messages.insert(self.me.id, local, next, payload.clone());
-        assert_eq!(arrival, Arrival::New, "an own message is new and within the window");
-        self.outbox.for_all(Chunk::Data { name, payload });
+        self.last_local = self.last_local.next();
+        self.calls.pack(now, self.last_local, (largest, with_piece), &mut payload);
         self.counters.messages_sent += 1;
-        true
+        Some((self.status.ring().view().name(self.me.id, self.last_local), payload.into()))
+    }
+
+    /// Whether a message that arrived has another member as its origin. Counts those that do not.
+    pub(super) fn is_of_other_member(&mut self, name: MessageName) -> bool {
+        let is_member = self.status.ring().view().contains(name.origin, name.incarnation);
+        let is_other = is_member && name.origin != self.me.id;
+        self.counters.foreign_names += u64::from(!is_other);
+        is_other
+    }
+
+    /// Keeps a message until all members have its entry.
+    pub(super) fn keep_message(&mut self, name: MessageName, payload: Bytes) {
+        let next = self.status.ring().order.next_local(name.origin);
+        match self.messages.insert(name.origin, name.local, next, payload) {
+            Arrival::New => {}
+            _ if name.origin == self.me.id => panic!("an own message is new and within the window"),
+            Arrival::Duplicate => self.counters.messages_duplicate += 1,
+            Arrival::BeyondWindow => self.counters.beyond_window += 1,
+        }
     }
 
     /// None if no message leaves now; otherwise whether it takes a piece of an upload.

@@ -1,111 +1,64 @@
-//! Order: whose turn an entry number is, which message gets it, and the log that follows from it.
+//! Order: which message gets the next entry number, and the numbers that are known past the log's end.
 
 use std::collections::VecDeque;
 
-use crate::entry::{Body, Entry, Record};
+use bytes::Bytes;
+
 use crate::planted::planted;
-use crate::queue::Answer;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{Instant, LocalSeq, MessageName, ReplicaId, Seq};
-use crate::wire::{Chunk, MAX_NAMES};
+use crate::wire::MAX_NAMES;
 
 /// How many numberings a SEQUENCE repeats besides its own: a lost one is then made good by the next.
 const REPEATED: u64 = 3;
 const _: () = assert!(REPEATED < MAX_NAMES as u64);
 
 impl Replica {
-    /// Appends every message that is numbered and held, and takes every turn that is this replica's. Says whether
-    /// anything was appended.
-    pub(in crate::replica) fn advance(&mut self, now: Instant, effects: &mut Vec<Effect>) -> bool {
-        let number = self.status.view_number();
-        let mut appended = false;
-        loop {
-            let seq = self.log.ordered_through().next();
-            let name = match self.status.ring().order.numbered(seq) {
-                Some(name) => name,
-                None => match self.take_turn(now, seq) {
-                    Some(name) => name,
-                    None => return appended,
-                },
-            };
-            if name.local != self.status.ring().order.next_local(name.origin) {
-                // Cannot come from a member that keeps the rules: it would break an origin's order.
-                self.counters.conflicting_numberings += 1;
-                self.status.ring_mut().order.forget(seq);
-                return appended;
-            }
-            let Some(payload) = self.messages.get(name.origin, name.local) else {
-                return appended;
-            };
-            let entry =
-                Entry { seq, view: number, body: Body::Message { name, payload: payload.clone() } };
-            self.log.append(entry.clone());
-            self.status.ring_mut().order.appended(seq, name);
-            if planted!(self, AnswerBeforeDelivery) && name.origin == self.me.id {
-                for call in self.calls.of_message(name.local) {
-                    if self.calls.end(call) {
-                        effects.push(self.early_answer(call, Answer::Pushed));
-                    }
-                }
-            }
-            self.write(Record::Append(entry), effects);
-            appended = true;
+    /// The message with number `seq`, if both its SEQUENCE and its DATA have arrived. The caller must append it.
+    pub(super) fn take_numbered_message(&mut self, seq: Seq) -> Option<(MessageName, Bytes)> {
+        let order = &mut self.status.ring_mut().order;
+        let name = order.numbered(seq)?;
+        if name.local != order.next_local(name.origin) {
+            // Cannot come from a member that keeps the rules: it would break an origin's order.
+            self.counters.conflicting_numberings += 1;
+            order.forget(seq);
+            return None;
         }
+        let payload = self.messages.get(name.origin, name.local)?.clone();
+        order.appended(seq, name);
+        Some((name, payload))
     }
 
-    /// Gives `seq` to a message if it is this replica's turn, a message waits and no bound forbids it.
-    fn take_turn(&mut self, now: Instant, seq: Seq) -> Option<MessageName> {
-        let ring = self.status.ring();
-        let view = ring.view();
-        if view.sequencer_of(seq) != self.me.id && !planted!(self, NumberOutOfTurn) {
-            return None;
-        }
-        if seq <= ring.order.highest_seq() && !planted!(self, NumberOutOfTurn) {
-            // Somebody heard of it, so it was given out: never a second time.
-            return None;
-        }
-        if !self.numbers_may_advance(seq) {
-            self.counters.turns_held_by_window += 1;
-            return None;
-        }
-        let origin = self.next_origin()?;
-        let mut local = ring.order.next_local(origin);
-        if planted!(self, NumberTwice) && seq.0.is_multiple_of(50) {
-            local = LocalSeq(local.0.saturating_sub(1).max(1));
-        }
-        if planted!(self, BreakOriginOrder) && self.messages.get(origin, local.next()).is_some() {
-            local = local.next();
-        }
-        let name = view.name(origin, local);
+    /// Records a number that this replica gives out. `repair` repeats it until it is acked.
+    pub(super) fn note_own_numbering(&mut self, now: Instant, seq: Seq, name: MessageName) {
         let acks_due = now + self.ack_time();
         let ring = self.status.ring_mut();
         ring.order.note_numbering(seq, name);
         ring.handover.gave(seq, acks_due);
-        let (first, names) = self.numberings_up_to(seq);
-        self.outbox.for_all(Chunk::Sequence { first, names });
         self.counters.numbers_given += 1;
-        Some(name)
     }
 
-    /// Whether `seq` stays within the windows past the delivered and past the stable number.
-    fn numbers_may_advance(&self, seq: Seq) -> bool {
+    /// Flow control: whether `seq` is near enough to what is delivered, and to what all members have acked.
+    pub(super) fn is_within_windows(&mut self, seq: Seq) -> bool {
         let undelivered = seq.0.saturating_sub(self.log.delivered_through().0);
         let unstable = seq.0.saturating_sub(self.status.ring().acks.held_by_members().0);
-        (undelivered <= self.config.undelivered_window || planted!(self, NoUndeliveredWindow))
-            && (unstable <= self.config.unstable_window || planted!(self, NoUnstableWindow))
+        let within = (undelivered <= self.config.undelivered_window
+            || planted!(self, NoUndeliveredWindow))
+            && (unstable <= self.config.unstable_window || planted!(self, NoUnstableWindow));
+        self.counters.turns_held_by_window += u64::from(!within);
+        within
     }
 
-    /// The member whose message is numbered next: origins in turn, from the one after the last numbered one's.
-    fn next_origin(&self) -> Option<ReplicaId> {
+    /// The message to number next. Origins take turns, and each one's messages keep their order.
+    pub(super) fn next_unnumbered_message(&self) -> Option<MessageName> {
         let ring = self.status.ring();
         let members = &ring.view().members;
-        let last = ring.order.last_origin();
+        let last = ring.order.last_origin;
         let after = members.iter().filter(|member| Some(member.id) > last);
         let before = members.iter().filter(|member| Some(member.id) <= last);
-        after.chain(before).map(|member| member.id).find(|origin| {
-            let next = ring.order.next_local(*origin);
-            self.messages.get(*origin, next).is_some()
+        after.chain(before).find_map(|member| {
+            let next = ring.order.next_local(member.id);
+            self.messages.get(member.id, next).map(|_| ring.view().name(member.id, next))
         })
     }
 
@@ -126,30 +79,27 @@ impl Replica {
         }
     }
 
-    /// Numberings arrived: message `names[i]` has number `first + i`.
-    pub(in crate::replica) fn on_sequence(&mut self, first: Seq, names: &[MessageName]) {
-        for (offset, name) in names.iter().enumerate() {
-            let seq = Seq(first.0.saturating_add(offset as u64));
-            let view = self.status.ring().view();
-            if !view.contains(name.origin, name.incarnation) {
-                self.counters.foreign_names += 1;
-                continue;
+    /// Records a number that another member gave out, if it is new and possible.
+    pub(super) fn note_numbering(&mut self, seq: Seq, name: MessageName) {
+        let view = self.status.ring().view();
+        if !view.contains(name.origin, name.incarnation) {
+            self.counters.foreign_names += 1;
+            return;
+        }
+        if seq <= self.log.trimmed_through() || seq <= view.start {
+            return;
+        }
+        match self.numbering(seq) {
+            Some(known) if known == name => {}
+            Some(_) => self.counters.conflicting_numberings += 1,
+            None if seq.0 > self.log.ordered_through().0 + self.known_window()
+                || !self.may_be_numbered(name) =>
+            {
+                self.counters.beyond_window += 1;
             }
-            if seq <= self.log.trimmed_through() || seq <= view.start {
-                continue;
-            }
-            match self.numbering(seq) {
-                Some(known) if known == *name => {}
-                Some(_) => self.counters.conflicting_numberings += 1,
-                None if seq.0 > self.log.ordered_through().0 + self.known_window()
-                    || !self.may_be_numbered(*name) =>
-                {
-                    self.counters.beyond_window += 1;
-                }
-                None => {
-                    self.messages.note_highest(name.origin, name.local);
-                    self.status.ring_mut().order.note_numbering(seq, *name);
-                }
+            None => {
+                self.messages.note_highest(name.origin, name.local);
+                self.status.ring_mut().order.note_numbering(seq, name);
             }
         }
     }
@@ -224,10 +174,6 @@ impl Order {
     /// The origin's next message to be numbered, judged by the log's end.
     pub(crate) fn next_local(&self, origin: ReplicaId) -> LocalSeq {
         self.next_local[origin.index()]
-    }
-
-    fn last_origin(&self) -> Option<ReplicaId> {
-        self.last_origin
     }
 
     /// This replica's own messages through this one are known to be numbered: an origin's are in their order.

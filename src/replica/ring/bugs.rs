@@ -1,0 +1,108 @@
+//! Planted bugs of the ring. Each does what a step would refuse to do, so the steps need no branches for them. Only tests
+//! turn them on.
+
+use crate::planted::planted;
+use crate::queue::{Action, Answer, Command, Executed, Operation, Reply};
+use crate::replica::Replica;
+use crate::replica::event::{CallId, Effect, Event};
+use crate::types::{Instant, LocalSeq, MessageName, Seq};
+use crate::wire::Chunk;
+
+impl Replica {
+    /// Answers a read without ordering it. Says whether it did.
+    pub(in crate::replica) fn plant_in_call(
+        &self,
+        event: &Event,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        if planted!(self, ReadLocally)
+            && self.status.is_member()
+            && let Event::Call { call, operation, .. } = event
+            && matches!(operation.command, Command::Action(Action::Size { .. }))
+        {
+            effects.push(self.early_answer(*call, Answer::Size(0)));
+            return true;
+        }
+        false
+    }
+
+    /// Numbers, acks, delivers or answers against the rules.
+    pub(in crate::replica) fn plant_in_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        if !planted!(any in self) || !self.status.is_member() {
+            return;
+        }
+        if let Some((seq, name)) = self.wrong_numbering() {
+            self.note_own_numbering(now, seq, name);
+            self.outbox.for_all(Chunk::Sequence { first: seq, names: vec![name] });
+        }
+        if let Some(through) = self.early_ack()
+            && self.status.ring_mut().acks.announce(through).is_some()
+        {
+            self.outbox.for_all(Chunk::Ack { through, reply: false });
+        }
+        if planted!(self, DeliverAtMinority) {
+            self.deliver_through(self.log.durable_through(), effects);
+        }
+        if planted!(self, MajorityOfMembers) {
+            let ring = self.status.ring();
+            let held = ring.acks.held_by(ring.view().members.len() / 2 + 1);
+            self.deliver_through(held.min(self.log.ordered_through()), effects);
+        }
+        if planted!(self, AnswerBeforeDelivery) {
+            for call in self.calls.of_message(self.status.ring().order.own_numbered_through()) {
+                if self.calls.end(call) {
+                    effects.push(self.early_answer(call, Answer::Pushed));
+                }
+            }
+        }
+    }
+
+    fn wrong_numbering(&self) -> Option<(Seq, MessageName)> {
+        let ring = self.status.ring();
+        let seq = self.log.ordered_through().next();
+        let name = self.next_unnumbered_message().filter(|_| seq > ring.order.highest_seq())?;
+        let has_second = self.messages.get(name.origin, name.local.next()).is_some();
+        let local = match ring.view().sequencer_of(seq) == self.me.id {
+            false if planted!(self, NumberOutOfTurn) => name.local,
+            true if planted!(self, BreakOriginOrder) && has_second => name.local.next(),
+            true if planted!(self, NumberTwice) && name.local.0 > 1 && seq.0.is_multiple_of(50) => {
+                LocalSeq(name.local.0 - 1)
+            }
+            _ => return None,
+        };
+        Some((seq, MessageName { local, ..name }))
+    }
+
+    fn early_ack(&self) -> Option<Seq> {
+        let ring = self.status.ring();
+        if planted!(self, AckBeforeSync) {
+            Some(self.log.ordered_through())
+        } else if planted!(self, AckBeforeStart) {
+            Some(ring.view().start)
+        } else {
+            planted!(self, AckUnheld).then(|| ring.order.highest_seq())
+        }
+    }
+
+    /// Skips a message's operations, or forgets their request names.
+    pub(super) fn plant_in_delivery(
+        &self,
+        seq: Seq,
+        name: MessageName,
+        operations: &mut Vec<Operation>,
+    ) {
+        if planted!(self, DeliverGap) && seq.0.is_multiple_of(100) && name.member() != self.me {
+            operations.clear();
+        }
+        if planted!(self, ExecuteAgain) || planted!(self, NoteOwnNames) && name.member() != self.me
+        {
+            operations.iter_mut().for_each(|operation| operation.request = None);
+        }
+    }
+
+    fn early_answer(&self, call: CallId, answer: Answer) -> Effect {
+        let sequence = self.queues.sequence() + 1;
+        let executed = Executed { sequence, duplicate: false, result: Ok(Reply::Answer(answer)) };
+        Effect::Answer { call, result: Ok(executed), sent: None }
+    }
+}

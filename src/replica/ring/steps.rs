@@ -1,0 +1,157 @@
+//! One operation, from its call to its answer, in the order of its steps.
+//!
+//! ```text
+//! the replica that was called    DATA      "here is a message of operations"    steps 1 and 2
+//! the member whose turn it is    SEQUENCE  "that message is entry k"            step 3
+//! every member                   ACK       "my log is durable through k"        steps 4 and 5
+//! every member                   executes entry k once a majority has acked it  steps 6 to 8
+//! ```
+//!
+//! Each of the three goes to all members. Their handlers, `on_*`, only record what arrived; `run_ring` acts on it.
+
+use bytes::Bytes;
+
+use crate::entry::{Body, Entry, Record};
+use crate::queue::Executed;
+use crate::replica::Replica;
+use crate::replica::calls::open::Call;
+use crate::replica::event::{CallId, Effect};
+use crate::types::{Instant, MessageName, ReplicaId, Seq};
+use crate::wire::Chunk;
+
+impl Replica {
+    /// Runs after each batch of events, until no step can go on. Later steps go first: they make room for earlier ones.
+    pub(in crate::replica) fn run_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        while self.status.is_member() {
+            let mut moved = self.deliver(effects);
+            self.take_turn(now);
+            while self.append(effects) {
+                moved = true;
+                self.take_turn(now);
+            }
+            moved |= self.multicast(now);
+            if !moved {
+                return;
+            }
+            self.serve_workers(now);
+        }
+    }
+
+    /// Step 1, on `Event::Call`: the operation waits in `self.calls` for the next message.
+    pub(in crate::replica) fn on_call(
+        &mut self,
+        now: Instant,
+        call: Call,
+        effects: &mut Vec<Effect>,
+    ) {
+        match self.refusal_of(now, &call) {
+            None => self.open_call(now, call),
+            Some(why) => {
+                effects.push(Effect::Answer { call: call.id, result: Err(why), sent: None })
+            }
+        }
+    }
+
+    /// Step 2: the waiting operations leave as one message. Its name is this replica, its origin, and a counter.
+    fn multicast(&mut self, now: Instant) -> bool {
+        let Some((name, payload)) = self.pack_message(now) else { return false };
+        self.keep_message(name, payload.clone());
+        self.outbox.for_all(Chunk::Data { name, payload });
+        true
+    }
+
+    pub(in crate::replica) fn on_data(&mut self, name: MessageName, payload: Bytes) {
+        if self.is_of_other_member(name) {
+            self.keep_message(name, payload);
+        }
+    }
+
+    /// Step 3: only `members[seq mod m]` gives out the entry number `seq`, and only once. So all logs of a view agree.
+    fn take_turn(&mut self, now: Instant) {
+        let ring = self.status.ring();
+        let seq = self.log.ordered_through().next();
+        if ring.view().sequencer_of(seq) == self.me.id
+            && seq > ring.order.highest_seq()
+            && self.is_within_windows(seq)
+            && let Some(name) = self.next_unnumbered_message()
+        {
+            self.note_own_numbering(now, seq, name);
+            // The last few numbers go along, in case their own SEQUENCE was lost.
+            let (first, names) = self.numberings_up_to(seq);
+            self.outbox.for_all(Chunk::Sequence { first, names });
+        }
+    }
+
+    pub(in crate::replica) fn on_sequence(&mut self, first: Seq, names: &[MessageName]) {
+        for (offset, name) in (0..).zip(names) {
+            self.note_numbering(Seq(first.0.saturating_add(offset)), *name);
+        }
+    }
+
+    /// Step 4: a member that has the next number and its message appends the entry, and emits `Effect::Write`.
+    fn append(&mut self, effects: &mut Vec<Effect>) -> bool {
+        let seq = self.log.ordered_through().next();
+        let Some((name, payload)) = self.take_numbered_message(seq) else { return false };
+        let view = self.status.view_number();
+        let entry = Entry { seq, view, body: Body::Message { name, payload } };
+        self.log.append(entry.clone());
+        self.write(Record::Append(entry), effects);
+        true
+    }
+
+    /// Step 5, on `Event::Synced`: a member acks what is durable. In a new view, that must include its first entry.
+    pub(in crate::replica) fn on_entries_durable(&mut self) {
+        let durable = self.log.durable_through();
+        if self.status.view().is_some_and(|view| durable >= view.start) {
+            self.status.ring_mut().acks.note(self.me.id, durable);
+        }
+    }
+
+    /// `send` calls this last, so that one ACK covers a whole batch.
+    pub(in crate::replica) fn send_ack(&mut self) {
+        if let Some(through) = self.status.ring_mut().acks.take_unsent(self.me.id) {
+            self.outbox.for_all(Chunk::Ack { through, reply: false });
+        }
+    }
+
+    pub(in crate::replica) fn on_ack(&mut self, from: ReplicaId, through: Seq, reply: bool) {
+        self.status.ring_mut().acks.note(from, through);
+        self.note_ack_for_repair(from, through, reply);
+    }
+
+    /// Step 6: an entry is committed once a majority of all N replicas has acked it. Each member counts for itself.
+    fn deliver(&mut self, effects: &mut Vec<Effect>) -> bool {
+        let before = self.log.delivered_through();
+        let committed = self.status.ring().acks.committed_through();
+        self.deliver_through(committed.min(self.log.ordered_through()), effects);
+        self.note_if_view_began(before);
+        self.log.delivered_through() > before
+    }
+
+    /// Step 7: every replica executes every operation, in the log's order. `src/queue/execute.rs` stores a push's items.
+    pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
+        while let Some((name, operations)) = self.take_undelivered_message(through) {
+            // Only the message's origin has calls that wait for it.
+            let mut calls = self.take_calls_of(name, &operations).into_iter();
+            for operation in &operations {
+                let executed = self.queues.deliver(name.member(), operation);
+                if let Some(call) = calls.next().flatten()
+                    && let Some(executed) = self.unless_call_goes_on(call, executed, effects)
+                {
+                    self.answer(call, executed, effects);
+                }
+            }
+            self.note_executed(name, &operations);
+        }
+    }
+
+    /// Step 8: the replica that was called answers, unless the caller has given up.
+    fn answer(&mut self, call: CallId, executed: Executed, effects: &mut Vec<Effect>) {
+        let sent = if executed.tells_times() { self.calls.sent_at(call) } else { None };
+        if self.calls.end(call) {
+            effects.push(Effect::Answer { call, result: Ok(executed), sent });
+        } else {
+            self.give_back_unheard(&executed);
+        }
+    }
+}
