@@ -1,86 +1,37 @@
-//! The calls of `Queues` that change something: items are pushed, handed out on leases, and done; and what the clock does to
-//! leases and delays.
+//! What happens to items after their push: they are handed out on leases, and done. The clock ends leases and delays.
 
-use super::fresh::{Value, bytes_of};
 use super::items::Gone;
 use super::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use super::work::{Content, Done, Released, Settings, State, Which, Work};
+use super::work::{Done, Released, Settings, State, Which};
 use super::{Name, Queue, QueueId, Queues, Rejection};
 use crate::planted::planted;
 
 impl Queues {
-    pub(super) fn work(&mut self, work: &Work) -> Result<Done, Rejection> {
-        match work {
-            Work::Push { queue, items } => self.push(queue, items),
-            Work::Receive { queues, most, lease } => self.receive(queues, *most, *lease),
-            Work::Ack { leases } => Ok(self.each_lease(leases, |state, lease, (queue, id)| {
-                if planted!(in state.planted, EndedLeaseIsLost)
-                    && state.queues.get(&queue)?.item(id, state.clock)?.state != State::Leased
-                {
-                    return None;
-                }
-                let gone = state.change(queue, |queue| queue.ack(id, lease))??;
-                state.forget(&gone);
-                state.events.done += 1;
-                Some(())
-            })),
-            Work::Renew { leases, lease: seconds } => {
-                Ok(self.each_lease(leases, |state, lease, (queue, id)| {
-                    let queue = state.queues.get_mut(&queue)?;
-                    if planted!(in state.planted, RenewKeepsTimer) {
-                        return Some(());
-                    }
-                    queue.renew(id, lease, *seconds, state.clock).then_some(())
-                }))
+    pub(super) fn ack(&mut self, leases: &[u64]) -> Done {
+        self.each_lease(leases, |state, lease, (queue, id)| {
+            if planted!(in state.planted, EndedLeaseIsLost)
+                && state.queues.get(&queue)?.item(id, state.clock)?.state != State::Leased
+            {
+                return None;
             }
-            Work::Release { leases, as_what, error } => Ok(self.release(leases, *as_what, error)),
-            Work::Set { queue, paused, lease, max_attempts } => {
-                let id = self.find_or_make(Name::from(&**queue))?;
-                self.set(id, (*paused, *lease, *max_attempts))
-            }
-            Work::Delete { queue } => {
-                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
-                self.delete(id);
-                Ok(Done::Deleted)
-            }
-            Work::ListQueues { prefix, after, most } => {
-                Ok(self.list_queues(prefix, after.as_deref(), *most))
-            }
-            Work::ListItems { queue, state, after, most } => {
-                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
-                self.list_items(id, *state, *after, *most)
-            }
-            Work::Remove { queue, which } => self.remove(queue, which),
-            Work::Retry { queue, ids } => self.retry(queue, ids),
-        }
+            let gone = state.change(queue, |queue| queue.ack(id, lease))??;
+            state.forget(&gone);
+            state.events.done += 1;
+            Some(())
+        })
     }
 
-    fn push(&mut self, name: &str, items: &[Content]) -> Result<Done, Rejection> {
-        let bytes: u64 = items.iter().map(bytes_of).sum();
-        if self.items + items.len() as u64 > self.limits.items {
-            return Err(Rejection::ItemsFull { limit: self.limits.items });
-        }
-        if self.bytes + bytes > self.limits.bytes {
-            return Err(Rejection::BytesFull { limit: self.limits.bytes });
-        }
-        let id = self.find_or_make(Name::from(name))?;
-        let least_id = self.least_id;
-        let pushed = self.change(id, |queue| {
-            queue.next_id = queue.next_id.max(least_id);
-            let first = queue.next_id;
-            for item in items {
-                queue.push(Value::Content(item.clone()));
+    pub(super) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> Done {
+        self.each_lease(leases, |state, lease, (queue, id)| {
+            let queue = state.queues.get_mut(&queue)?;
+            if planted!(in state.planted, RenewKeepsTimer) {
+                return Some(());
             }
-            first
-        });
-        let first = pushed.ok_or(Rejection::NameNotFound)?;
-        self.items += items.len() as u64;
-        self.events.pushed += items.len() as u64;
-        self.stir(id);
-        Ok(Done::Pushed { first })
+            queue.renew(id, lease, seconds, state.clock).then_some(())
+        })
     }
 
-    fn receive(
+    pub(super) fn receive(
         &mut self,
         names: &[Box<str>],
         most: u32,
@@ -150,7 +101,7 @@ impl Queues {
         Done::Lost(lost)
     }
 
-    fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> Done {
+    pub(super) fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> Done {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (clock, room) = (state.clock, state.limits.bytes.saturating_sub(state.bytes));
             let (released, died) = state.change(id, |queue| {
@@ -171,7 +122,7 @@ impl Queues {
         self.release(leases, Released::Untried(0), "");
     }
 
-    fn set(
+    pub(super) fn set(
         &mut self,
         id: QueueId,
         (paused, lease, max_attempts): (Option<bool>, Option<u32>, Option<u32>),
@@ -188,7 +139,7 @@ impl Queues {
         Ok(Done::Settings(report))
     }
 
-    fn remove(&mut self, name: &str, which: &Which) -> Result<Done, Rejection> {
+    pub(super) fn remove(&mut self, name: &str, which: &Which) -> Result<Done, Rejection> {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
         let queue = self.queues.get_mut(&id).ok_or(Rejection::NameNotFound)?;
         let ids = match which {
@@ -204,7 +155,7 @@ impl Queues {
         Ok(Done::Changed(u32::try_from(gone.len()).unwrap_or(u32::MAX)))
     }
 
-    fn retry(&mut self, name: &str, ids: &[u64]) -> Result<Done, Rejection> {
+    pub(super) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<Done, Rejection> {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
         let queue = self.queues.get_mut(&id).ok_or(Rejection::NameNotFound)?;
         let first = || queue.first_in(State::Dead);

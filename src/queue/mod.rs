@@ -4,6 +4,7 @@
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
 mod digest;
+mod execute;
 mod fresh;
 mod items;
 mod labelled;
@@ -28,7 +29,7 @@ use digest::Digest;
 use items::Queue;
 pub(crate) use lookup::{Lookup, Pattern};
 pub(crate) use parts::MAX_STATE_PART;
-use requests::{Asked, Judgement, Requests};
+use requests::Requests;
 pub(crate) use uploads::check_of;
 
 use crate::codec::Malformed;
@@ -160,38 +161,6 @@ impl Queues {
         self.requests.plant(bug);
     }
 
-    /// Takes in the next operation in the order, of a message of this replica. Gives what its caller is answered: nothing
-    /// where it is none of a caller's, or lacks pieces.
-    pub fn deliver(&mut self, origin: Member, operation: &Operation) -> Option<Executed> {
-        self.free();
-        let Command::Upkeep(upkeep) = &operation.command else {
-            return Some(self.apply(operation));
-        };
-        match &**upkeep {
-            Upkeep::Tick { from } => self.tick(*from),
-            Upkeep::Sweep { at } => self.sweep(*at),
-            Upkeep::GiveBack { leases } => self.give_back(leases),
-            Upkeep::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),
-            Upkeep::Whole { upload, length, check } => {
-                let bytes = self.uploads.take(origin, *upload, *length, *check)?;
-                let operations = match decode_operations(&bytes) {
-                    Ok(operations) => operations,
-                    Err(malformed) => {
-                        self.unreadable = Some(malformed);
-                        return None;
-                    }
-                };
-                // Only a member that lies can have sent another one, or more of them.
-                return match &*operations {
-                    [Operation { command: Command::Upkeep(_), .. }] => None,
-                    [operation] => Some(self.apply(operation)),
-                    _ => None,
-                };
-            }
-        }
-        None
-    }
-
     /// Why an operation that came in pieces cannot be read, if there was one: this state lacks what the others execute.
     pub(crate) fn unreadable(&self) -> Option<Malformed> {
         self.unreadable
@@ -203,48 +172,12 @@ impl Queues {
         self.enter_view(view);
     }
 
-    /// Executes a call, unless its request's name says that it was executed before: then the answer is the first
-    /// one again. Every call takes the next sequence, reads, rejected ones and duplicates too; a rejected one
-    /// changes nothing of the queues.
-    pub fn apply(&mut self, operation: &Operation) -> Executed {
-        self.sequence += 1;
-        let named = operation.request.as_ref().zip(Asked::of(&operation.command));
-        let Some((name, asked)) = named else {
-            return self.execute(&operation.command);
-        };
-        match self.requests.judge(name, asked, operation.unknown_at, self.sequence) {
-            Judgement::Execute => {
-                let executed = self.execute(&operation.command);
-                self.requests.keep(name, asked, &executed);
-                executed
-            }
-            Judgement::Repeat(first) => first,
-            Judgement::Refuse(rejection) => {
-                Executed { sequence: self.sequence, duplicate: false, result: Err(rejection) }
-            }
-        }
-    }
-
     /// Says in an operation, when it is asked, whether its client is known by now: so that it can be told, when it comes late,
     /// whether it was executed and forgotten meanwhile.
     pub fn mark(&self, operation: &mut Operation) {
         let begins = |name: &RequestName| name.number == 1 && !self.requests.knows(&name.client);
         let begins = operation.request.as_ref().is_some_and(begins);
         operation.unknown_at = if begins { self.sequence } else { 0 };
-    }
-
-    fn execute(&mut self, command: &Command) -> Executed {
-        let result = match command {
-            Command::Action(action) => self.act(*action).map(Reply::Answer),
-            Command::Work(work) => {
-                if !self.has_worked {
-                    self.begin_work();
-                }
-                self.work(work).map(Reply::Done)
-            }
-            Command::Upkeep(_) => unreachable!("it is no call"),
-        };
-        Executed { sequence: self.sequence, duplicate: false, result }
     }
 
     /// The first call of `Queues` is executed: from here on callers see items' ids. Snapshots of format 2 have none, so
@@ -348,7 +281,7 @@ impl Queues {
     }
 
     /// Gives back the memory of deleted queues, a little at a time: no operation waits for it.
-    fn free(&mut self) {
+    fn free_deleted(&mut self) {
         let Some(queue) = self.deleted.last_mut() else {
             return;
         };

@@ -1,0 +1,137 @@
+//! Executes one operation. A push goes through the first five functions, in their order.
+
+use super::fresh::{Value, bytes_of};
+use super::requests::{Asked, Judgement};
+use super::work::{Content, Done, Work};
+use super::{
+    Command, Executed, Name, Operation, Queues, Rejection, Reply, Upkeep, decode_operations,
+};
+use crate::types::Member;
+
+impl Queues {
+    /// Executes the next operation in the order, which `origin` sent. Gives its caller's answer, if it has one.
+    pub fn deliver(&mut self, origin: Member, operation: &Operation) -> Option<Executed> {
+        self.free_deleted();
+        match &operation.command {
+            Command::Upkeep(upkeep) => self.upkeep(origin, upkeep),
+            Command::Action(_) | Command::Work(_) => Some(self.apply(operation)),
+        }
+    }
+
+    /// Executes a call, unless its request's name says that it was executed before: then the answer is the first
+    /// one again. Every call takes the next sequence, reads, rejected ones and duplicates too; a rejected one
+    /// changes nothing of the queues.
+    pub fn apply(&mut self, operation: &Operation) -> Executed {
+        self.sequence += 1;
+        let named = operation.request.as_ref().zip(Asked::of(&operation.command));
+        let Some((name, asked)) = named else {
+            return self.execute(&operation.command);
+        };
+        match self.requests.judge(name, asked, operation.unknown_at, self.sequence) {
+            Judgement::Execute => {
+                let executed = self.execute(&operation.command);
+                self.requests.keep(name, asked, &executed);
+                executed
+            }
+            Judgement::Repeat(first) => first,
+            Judgement::Refuse(rejection) => {
+                Executed { sequence: self.sequence, duplicate: false, result: Err(rejection) }
+            }
+        }
+    }
+
+    /// An `Action` is a call of the service `FTQueue`, for integers. `Work` is a call of `Queues`.
+    fn execute(&mut self, command: &Command) -> Executed {
+        let result = match command {
+            Command::Action(action) => self.act(*action).map(Reply::Answer),
+            Command::Work(work) => {
+                if !self.has_worked {
+                    self.begin_work();
+                }
+                self.work(work).map(Reply::Done)
+            }
+            Command::Upkeep(_) => unreachable!("it is no call"),
+        };
+        Executed { sequence: self.sequence, duplicate: false, result }
+    }
+
+    fn work(&mut self, work: &Work) -> Result<Done, Rejection> {
+        match work {
+            Work::Push { queue, items } => self.push(queue, items),
+            Work::Receive { queues, most, lease } => self.receive(queues, *most, *lease),
+            Work::Ack { leases } => Ok(self.ack(leases)),
+            Work::Renew { leases, lease } => Ok(self.renew(leases, *lease)),
+            Work::Release { leases, as_what, error } => Ok(self.release(leases, *as_what, error)),
+            Work::Set { queue, paused, lease, max_attempts } => {
+                let id = self.find_or_make(Name::from(&**queue))?;
+                self.set(id, (*paused, *lease, *max_attempts))
+            }
+            Work::Delete { queue } => {
+                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                self.delete(id);
+                Ok(Done::Deleted)
+            }
+            Work::ListQueues { prefix, after, most } => {
+                Ok(self.list_queues(prefix, after.as_deref(), *most))
+            }
+            Work::ListItems { queue, state, after, most } => {
+                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                self.list_items(id, *state, *after, *most)
+            }
+            Work::Remove { queue, which } => self.remove(queue, which),
+            Work::Retry { queue, ids } => self.retry(queue, ids),
+        }
+    }
+
+    fn push(&mut self, name: &str, items: &[Content]) -> Result<Done, Rejection> {
+        let bytes: u64 = items.iter().map(bytes_of).sum();
+        if self.items + items.len() as u64 > self.limits.items {
+            return Err(Rejection::ItemsFull { limit: self.limits.items });
+        }
+        if self.bytes + bytes > self.limits.bytes {
+            return Err(Rejection::BytesFull { limit: self.limits.bytes });
+        }
+        let id = self.find_or_make(Name::from(name))?;
+        let least_id = self.least_id;
+        let pushed = self.change(id, |queue| {
+            queue.next_id = queue.next_id.max(least_id);
+            let first = queue.next_id;
+            for item in items {
+                queue.push(Value::Content(item.clone()));
+            }
+            first
+        });
+        let first = pushed.ok_or(Rejection::NameNotFound)?;
+        self.items += items.len() as u64;
+        self.events.pushed += items.len() as u64;
+        self.stir(id);
+        Ok(Done::Pushed { first })
+    }
+
+    /// An operation that replicas send by themselves. Only the end of an upload has an answer, and only if no piece is missing.
+    fn upkeep(&mut self, origin: Member, upkeep: &Upkeep) -> Option<Executed> {
+        match upkeep {
+            Upkeep::Tick { from } => self.tick(*from),
+            Upkeep::Sweep { at } => self.sweep(*at),
+            Upkeep::GiveBack { leases } => self.give_back(leases),
+            Upkeep::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),
+            Upkeep::Whole { upload, length, check } => {
+                let bytes = self.uploads.take(origin, *upload, *length, *check)?;
+                let operations = match decode_operations(&bytes) {
+                    Ok(operations) => operations,
+                    Err(malformed) => {
+                        self.unreadable = Some(malformed);
+                        return None;
+                    }
+                };
+                // Only a member that lies can have sent another one, or more of them.
+                return match &*operations {
+                    [Operation { command: Command::Upkeep(_), .. }] => None,
+                    [operation] => Some(self.apply(operation)),
+                    _ => None,
+                };
+            }
+        }
+        None
+    }
+}
