@@ -263,6 +263,7 @@ impl Replica {
             self.assess_readiness(now);
             self.consider_proposing(now, effects);
         }
+        self.plant_in_change(now, effects);
         self.take_over_copied(now, effects);
         let before = self.writes.last();
         self.plant_in_ring(now, effects);

@@ -106,6 +106,29 @@ impl Status {
         }
     }
 
+    /// The view that this replica waits for, if another one proposed it and the promise is durable.
+    pub(super) fn durable_promise_to_another(&self) -> Option<ViewNumber> {
+        match self {
+            Self::Changing(Change { number, durable: true, proposal: None, .. }) => Some(*number),
+            _ => None,
+        }
+    }
+
+    /// The view that this replica proposes, once its own promise is durable.
+    pub(super) fn proposal(&self) -> Option<(ViewNumber, &Proposal)> {
+        match self {
+            Self::Changing(Change { number, durable: true, proposal: Some(proposal), .. }) => {
+                Some((*number, proposal))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether this replica is installing view `number`.
+    pub(super) fn installs(&self, number: ViewNumber) -> bool {
+        matches!(self, Self::Installing(install) if install.new_view.view.number == number)
+    }
+
     /// In a word or two, for people.
     pub(super) fn name(&self) -> &'static str {
         match self {

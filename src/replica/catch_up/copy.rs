@@ -217,7 +217,7 @@ impl Replica {
             Status::Outside(learner) => learner.fetch = None,
             Status::Changing(_) | Status::Member(_) => unreachable!("none of them takes over"),
         }
-        self.continue_install(now, effects);
+        self.try_to_begin_view(now, effects);
     }
 
     /// Whether entries that are lacking can only be copied: a member said that it holds none below `held_from`.

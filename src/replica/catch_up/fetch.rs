@@ -45,7 +45,7 @@ impl Replica {
             self.write(Record::Append(entry), effects);
         }
         self.deliver_learned(now, effects);
-        self.continue_install(now, effects);
+        self.try_to_begin_view(now, effects);
     }
 
     /// Asks for what is lacking: at first, when all of what was asked for has come, and again when it has not.

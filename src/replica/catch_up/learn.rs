@@ -128,7 +128,7 @@ impl Replica {
             return;
         }
         if view > self.promised && !planted!(self, LearnWithoutPromise) {
-            self.raise_promise(now, view, effects);
+            self.write_promise(now, view, effects);
         }
         // What is held and the same is delivered; what differs gives way.
         let last = self.log.ordered_through().min(through);

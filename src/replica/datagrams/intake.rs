@@ -125,6 +125,7 @@ impl Replica {
         let from = header.sender;
         let sender = Member { id: from, incarnation: header.incarnation };
         match chunk {
+            _ if self.plant_in_chunk(now, sender, &chunk, effects) => {}
             Chunk::Heartbeat { sent_at, delivered, leaving, heard } => {
                 let promised = header.promised;
                 let heartbeat = Heartbeat { sent_at, delivered, leaving, promised, heard: &heard };
@@ -132,6 +133,9 @@ impl Replica {
                 self.tell_who_lacks_view(header);
             }
             Chunk::Prepare { number } => self.on_prepare(now, sender, number, effects),
+            Chunk::Promise { number, log } if self.status.installs(number) => {
+                self.on_ready(now, sender, &log, effects);
+            }
             Chunk::Promise { number, log } => self.on_promise(now, sender, number, *log, effects),
             Chunk::NewView { number, members, start, source, boundaries } => {
                 let view = View { number, members, start };

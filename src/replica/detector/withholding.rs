@@ -8,6 +8,7 @@ use crate::replica::status::Status;
 use crate::replica::view::View;
 use crate::replica::views::proposal::Promised;
 use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
+use crate::wire::LogEnd;
 
 impl Replica {
     /// What this replica was to send did not come.
@@ -70,15 +71,16 @@ impl Replica {
         ids.filter(waits).collect()
     }
 
-    /// The promises of which the greatest log is chosen. Those of any majority have all that can be committed: the others of
-    /// replicas that withhold theirs are left out, of whom it was so most often first.
-    pub(in crate::replica) fn sources<'a>(
+    /// The logs to choose from: normally all. Any majority's will do, so those of replicas that withhold are left out as
+    /// long as a majority remains, the worst first.
+    pub(in crate::replica) fn logs_of_majority<'a>(
         &self,
         now: Instant,
-        mut promises: Vec<(ReplicaId, &'a Promised)>,
-    ) -> impl Iterator<Item = (ReplicaId, &'a Promised)> {
-        promises.sort_by_key(|(id, _)| self.times_withheld(*id, now));
-        let sound = promises.iter().filter(|(id, _)| self.times_withheld(*id, now) == 0).count();
-        promises.into_iter().take(sound.max(self.quorum.size()))
+        promises: &[(ReplicaId, &'a Promised)],
+    ) -> impl Iterator<Item = (ReplicaId, &'a LogEnd)> {
+        let mut logs: Vec<_> = promises.iter().map(|(id, promise)| (*id, &promise.log)).collect();
+        logs.sort_by_key(|(id, _)| self.times_withheld(*id, now));
+        let sound = logs.iter().filter(|(id, _)| self.times_withheld(*id, now) == 0).count();
+        logs.into_iter().take(sound.max(self.quorum.size()))
     }
 }

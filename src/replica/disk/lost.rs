@@ -147,7 +147,7 @@ impl Replica {
         let answers = std::mem::take(&mut self.own_disk.recovering).answers;
         for Answer { promised, fences, .. } in answers.into_iter().flatten() {
             if promised > self.promised {
-                self.raise_promise(now, promised, effects);
+                self.write_promise(now, promised, effects);
             }
             for fence in fences {
                 if self.log.raise_fence(fence) {

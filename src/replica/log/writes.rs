@@ -152,7 +152,7 @@ impl Replica {
             && !change.durable
             && change.write <= self.writes.durable
         {
-            self.promise_is_durable(now, effects);
+            self.on_promise_durable(now, effects);
         }
     }
 

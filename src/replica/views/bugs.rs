@@ -1,21 +1,84 @@
-//! Planted bugs of more than a line. Only tests turn them on.
+//! Planted bugs of a change of view. Each does what a step would refuse to do, so the steps need no branches for them.
+//! Only tests turn them on.
 
+use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::view::{NewView, new_view_chunk};
+use crate::replica::status::Status;
+use crate::replica::view::{NewView, View, new_view_chunk};
 use crate::types::{Instant, Member, ViewNumber};
 use crate::wire::Chunk;
 
 impl Replica {
+    /// Does not wait for the disk, or for a majority.
+    pub(in crate::replica) fn plant_in_change(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let Status::Changing(change) = &self.status else {
+            return;
+        };
+        let is_hasty = match change.proposal {
+            Some(_) => planted!(self, PrepareBeforeSync),
+            None => planted!(self, PromiseBeforeSync),
+        };
+        if is_hasty && !change.durable {
+            self.on_promise_durable(now, effects);
+        }
+        if planted!(self, MinorityPromises)
+            && let Some((number, _)) = self.status.proposal()
+        {
+            let log = self.log_end();
+            let view = View { number, members: vec![self.me], start: log.last.next() };
+            let new_view = NewView { view, source: self.me.id, boundaries: log.boundaries };
+            let chunk = new_view_chunk(&new_view);
+            self.install(now, new_view, effects);
+            self.outbox.for_all(chunk);
+        }
+    }
+
+    /// Handles a chunk against the rules. Says whether it did.
+    pub(in crate::replica) fn plant_in_chunk(
+        &mut self,
+        now: Instant,
+        from: Member,
+        chunk: &Chunk,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        match *chunk {
+            Chunk::Prepare { number }
+                if planted!(self, GoOnAfterPromise)
+                    && number >= self.promised
+                    && self.status.is_member() =>
+            {
+                self.plant_promise_in_view(now, number, effects);
+            }
+            Chunk::Promise { number, .. } if planted!(self, SecondNewView) => {
+                return self.plant_second_new_view(from, number);
+            }
+            Chunk::Promise { number, ref log }
+                if planted!(self, LongestLog) && !self.status.installs(number) =>
+            {
+                // With the same view in all logs, their length decides.
+                let mut log = (**log).clone();
+                log.last_view = self.log.last_view();
+                self.on_promise(now, from, number, log, effects);
+            }
+            Chunk::NewView { number, .. } if planted!(self, InstallAgain) => {
+                let known = self.status.new_view().filter(|known| known.view.number == number);
+                return known.cloned().is_some_and(|known| self.install(now, known, effects));
+            }
+            _ => return false,
+        }
+        true
+    }
+
     /// Promises a view, and stays in the present one.
-    pub(super) fn plant_promise_in_view(
+    fn plant_promise_in_view(
         &mut self,
         now: Instant,
         number: ViewNumber,
         effects: &mut Vec<Effect>,
     ) {
         if number > self.promised {
-            self.raise_promise(now, number, effects);
+            self.write_promise(now, number, effects);
         } else if self.writes.all_durable() {
             let log = Box::new(self.log_end());
             self.outbox.for_one(number.proposer, Chunk::Promise { number, log });
@@ -23,7 +86,7 @@ impl Replica {
     }
 
     /// Answers a late promise with a second NEWVIEW of the same number. Says whether it did.
-    pub(super) fn plant_second_new_view(&mut self, from: Member, number: ViewNumber) -> bool {
+    fn plant_second_new_view(&mut self, from: Member, number: ViewNumber) -> bool {
         let is_late = |new_view: &&NewView| {
             new_view.view.number == number
                 && number.proposer == self.me.id

@@ -1,51 +1,25 @@
-//! What a view is made of, by the promises of a majority: the greatest log, and those near it as members (docs/protocol.md,
-//! V4).
+//! Which promises count, and which replicas become members (docs/protocol.md, V4).
 
 use std::cmp::Reverse;
 
 use super::proposal::{Promised, Proposal};
-use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::log::boundaries::Boundaries;
-use crate::replica::view::{NewView, View};
-use crate::types::{Instant, Member, ReplicaId, ViewNumber};
+use crate::types::{Instant, Member, ReplicaId};
 use crate::wire::{LogEnd, MAX_BOUNDARIES};
 
 impl Replica {
-    /// The view that follows from the promises: the greatest log, and those near it as members.
-    pub(super) fn choose(
+    /// The members of a view with this log: the fit replicas that are near it, and others only if those are too few.
+    /// None without a majority.
+    pub(super) fn members_for(
         &self,
         now: Instant,
-        number: ViewNumber,
-        proposal: &Proposal,
-        fit: ReplicaSet,
-    ) -> Option<NewView> {
-        let promises = valid_promises(proposal);
-        if promises.len() < self.quorum.size() && !planted!(self, MinorityPromises) {
-            return None;
-        }
-        let by_length = planted!(self, LongestLog);
-        let (source, chosen) = self
-            .sources(now, promises.clone())
-            .max_by_key(|(id, promise)| preference(*id, &promise.log, by_length))?;
-        let log = &chosen.log;
-        let members = self.members_for(log, &promises, fit - proposal.excluded);
-        if members.len() < self.quorum.size() && !planted!(self, MinorityPromises) {
-            return None;
-        }
-        let start = log.last.next();
-        let boundaries = log.boundaries.clone();
-        Some(NewView { view: View { number, members, start }, source, boundaries })
-    }
-
-    /// The members of a view with this log: the fit replicas that are near it, and others only if those are too few.
-    fn members_for(
-        &self,
         log: &LogEnd,
         promises: &[(ReplicaId, &Promised)],
-        fit: ReplicaSet,
-    ) -> Vec<Member> {
+        excluded: ReplicaSet,
+    ) -> Option<Vec<Member>> {
+        let fit = self.judge(now).fit - excluded;
         let promises = || promises.iter().copied();
         let boundaries = Boundaries::of(&log.boundaries);
         // How much of the chosen log a replica has, where the boundaries tell.
@@ -72,11 +46,10 @@ impl Replica {
         };
         let member =
             |(id, promise): (ReplicaId, &Promised)| Member { id, incarnation: promise.incarnation };
-        let best: Vec<Member> = promises()
+        let mut members: Vec<Member> = promises()
             .filter(|(id, promise)| able(*id, promise) && near(promise) && welcome(*id))
             .map(member)
             .collect();
-        let mut members = best;
         // Too few: try with the suspected ones, unless several views have failed, perhaps because of them.
         if members.len() < self.quorum.size() && !self.wish.keeps_failing() {
             members = promises().filter(|(id, promise)| able(*id, promise)).map(member).collect();
@@ -85,7 +58,7 @@ impl Replica {
             // Some must copy what the source holds, and all wait for that: else there is no view at all.
             members = promises().filter(|(id, promise)| lives(*id, promise)).map(member).collect();
         }
-        members
+        (members.len() >= self.quorum.size()).then_some(members)
     }
 
     /// The log's end as a promise tells it.
@@ -100,7 +73,7 @@ impl Replica {
 }
 
 /// The promises that count.
-fn valid_promises(proposal: &Proposal) -> Vec<(ReplicaId, &Promised)> {
+pub(super) fn valid_promises(proposal: &Proposal) -> Vec<(ReplicaId, &Promised)> {
     let all =
         || by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
     // A replica that lost its disk since it promised does not hold what it promised with.
@@ -112,18 +85,16 @@ fn valid_promises(proposal: &Proposal) -> Vec<(ReplicaId, &Promised)> {
     all().filter(|(id, promise)| !fenced(*id, promise)).collect()
 }
 
-/// Which of several logs is chosen: the greatest by this. Of two the one whose end is of the later view is the greater,
-/// however long the other is; of two that are the same, the one of which more can still be sent.
-fn preference(id: ReplicaId, log: &LogEnd, by_length: bool) -> impl Ord + use<> {
-    let view = if by_length { ViewNumber::NONE } else { log.last_view };
-    (view, log.last, Reverse(log.held_from), Reverse(id))
+/// Of two equal logs, prefers the one with more entries in memory, which others can fetch.
+pub(super) fn tie_break(id: ReplicaId, log: &LogEnd) -> impl Ord + use<> {
+    (Reverse(log.held_from), Reverse(id))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::config::Config;
-    use crate::types::{Incarnation, MAX_REPLICAS, Seq};
+    use crate::types::{Incarnation, MAX_REPLICAS, Seq, ViewNumber};
     use crate::wire::{ClusterId, ClusterKey};
 
     /// Else a view could be made without what the next incarnation acked. No simulated run has come to where that shows.
@@ -142,7 +113,7 @@ mod tests {
             proposal.promises[me.index()] = Some(Promised { incarnation: Incarnation(7), log });
             let number = ViewNumber { round: 1, proposer: me };
             replica
-                .choose(Instant(2), number, &proposal, ReplicaSet::EMPTY)
+                .choose(Instant(2), number, &proposal)
                 .map(|new_view| new_view.view.members.len())
         };
         assert_eq!(chosen_with(5), Some(2), "the fence is that life's own");
@@ -159,8 +130,7 @@ mod tests {
             let promised = Promised { incarnation: Incarnation(7), log: replica.log_end() };
             proposal.promises.fill(Some(promised));
             let number = ViewNumber { round: 1, proposer: ReplicaId(0) };
-            let new_view =
-                replica.choose(Instant(2), number, &proposal, ReplicaSet::EMPTY).unwrap();
+            let new_view = replica.choose(Instant(2), number, &proposal).unwrap();
             let members: Vec<_> =
                 new_view.view.members.iter().map(|member| member.id.index()).collect();
             assert_eq!(members, Vec::from_iter(0..replicas));
@@ -177,9 +147,16 @@ mod tests {
             boundaries: Vec::new(),
             fences: Vec::new(),
         };
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        let config = Config::new(ReplicaId(0), 3).unwrap();
+        let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
         let chosen = |logs: &[LogEnd]| {
-            let greatest = by_id(logs).max_by_key(|(id, log)| preference(*id, log, false));
-            greatest.unwrap().0.index()
+            let mut proposal = Proposal::new(3, ReplicaSet::EMPTY, ReplicaSet::EMPTY);
+            for (id, log) in by_id(logs) {
+                proposal.add_promise(Member { id, incarnation: Incarnation(7) }, log.clone());
+            }
+            let number = ViewNumber { round: 3, proposer: ReplicaId(0) };
+            replica.choose(Instant(2), number, &proposal).unwrap().source.index()
         };
         assert_eq!(chosen(&[log(1, 90, 1), log(2, 10, 9), log(2, 9, 1)]), 1);
         assert_eq!(chosen(&[log(2, 10, 9), log(2, 10, 3), log(2, 10, 3)]), 1);

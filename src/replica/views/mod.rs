@@ -1,14 +1,17 @@
 //! A change of view, which is what an election is in Raft. It chooses members and a log, not a leader.
 //!
 //! ```text
-//! wish          another view is wanted, and it is this replica's turn to propose it
-//! propose       the proposer asks for promises                              -> PREPARE
-//! promise       the others promise, durably, and describe their logs        -> PROMISE
-//! proposal      the proposer collects them
-//! choice        it chooses the greatest log of a majority, and the members  -> NEWVIEW
-//! install       each member makes its log the chosen one                    -> FETCH
+//! steps         the whole way from a suspicion to the next view; the other files have the details
+//! reasons       why another view is wanted
+//! wish          which replica proposes it, and when
+//! proposal      the promises so far
+//! propose       the proposer's checks and timers
+//! promise       which proposals are ignored
+//! choice        which replicas become members
+//! install       compares a log with the chosen one
+//! ready         one more wait, after many failed views
 //! transitions   the only code that changes a replica's `Status`
-//! promise_time  how long to wait for promises
+//! promise_time  how long promises take
 //! bugs          planted bugs, for tests
 //! ```
 
@@ -19,5 +22,8 @@ mod promise;
 pub(super) mod promise_time;
 pub(super) mod proposal;
 mod propose;
+mod ready;
+mod reasons;
+mod steps;
 mod transitions;
 pub(super) mod wish;

@@ -1,54 +1,33 @@
-//! The promiser's half of a change of view: what is promised is durable before it is told (docs/protocol.md, V3).
+//! Which proposals a replica ignores, and how it writes a promise (docs/protocol.md, V3).
 
 use crate::entry::Record;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::status::Status;
 use crate::replica::view::View;
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
-use crate::wire::Chunk;
 
 impl Replica {
-    /// A view is proposed.
-    pub(in crate::replica) fn on_prepare(
+    /// Whether a PREPARE gets no answer: this replica cannot trust its disk yet, or it declines the proposal.
+    pub(super) fn ignores_prepare(
         &mut self,
         now: Instant,
         from: Member,
         number: ViewNumber,
-        effects: &mut Vec<Effect>,
-    ) {
+    ) -> bool {
         if number.proposer != from.id {
             self.counters.impossible_views += 1;
-            return;
+            return true;
         }
-        let checked = self.disk_checked_by(from.id) && self.disk_is_checked(now);
-        if !self.takes_part() || !checked && !planted!(self, TrustOldCopy) {
-            return;
+        if !self.takes_part() || !self.disk_checked_by(from.id) || !self.disk_is_checked(now) {
+            return true;
         }
-        if planted!(self, GoOnAfterPromise) && number >= self.promised && self.status.is_member() {
-            return self.plant_promise_in_view(now, number, effects);
-        }
-        if number > self.promised {
-            // One outside may not know of the view yet; the next heartbeats tell it.
-            if self.declines(now, from) {
-                self.counters.prepares_declined += 1;
-                return;
-            }
-            self.enter_changing(now, number, None, effects);
-            if planted!(self, PromiseBeforeSync) {
-                self.promise_is_durable(now, effects);
-            }
-        } else if number == self.promised {
-            // The same PREPARE again gets the same PROMISE, as long as the log is the one that was promised with.
-            self.send_promise();
-        } else {
-            // A heartbeat tells what was promised.
-            self.tell_of_promise(now, from.id);
-        }
+        let declines = number > self.promised && self.declines(now, from);
+        self.counters.prepares_declined += u64::from(declines);
+        declines
     }
 
-    /// Whether a proposal is ignored. As with pre-vote in etcd, a replica outside must not end a view that works.
+    /// As with pre-vote in etcd, a replica outside must not end a view that works.
     fn declines(&self, now: Instant, proposer: Member) -> bool {
         let standing = self.judge(now);
         let works = standing.connected.len() >= self.quorum.size() && standing.suspects.is_empty();
@@ -57,8 +36,8 @@ impl Replica {
             || standing.declined.contains(proposer.id)
     }
 
-    /// Promises are durable before anything that follows from them.
-    pub(in crate::replica) fn raise_promise(
+    /// Raises the promise, and emits its `Effect::Write`.
+    pub(in crate::replica) fn write_promise(
         &mut self,
         now: Instant,
         number: ViewNumber,
@@ -74,38 +53,8 @@ impl Replica {
         self.promise_time.begin(now, self.writes.last());
     }
 
-    /// The promise that this replica waited for is durable, with the log as it is.
-    pub(in crate::replica) fn promise_is_durable(
-        &mut self,
-        now: Instant,
-        effects: &mut Vec<Effect>,
-    ) {
-        let Status::Changing(change) = &mut self.status else {
-            return;
-        };
-        change.durable = true;
-        if change.proposal.is_some() {
-            self.send_prepare(now, effects);
-        } else {
-            self.send_promise();
-        }
-    }
-
-    /// Tells the proposer, once it is durable.
-    fn send_promise(&mut self) {
-        let Status::Changing(change) = &self.status else {
-            return;
-        };
-        if !change.durable || change.proposal.is_some() {
-            return;
-        }
-        let number = change.number;
-        let log = Box::new(self.log_end());
-        self.counters.promises_sent += 1;
-        self.outbox.for_one_once(number.proposer, Chunk::Promise { number, log });
-    }
-
-    fn tell_of_promise(&mut self, now: Instant, to: ReplicaId) {
+    /// The header of any datagram has the promise, so a heartbeat will do.
+    pub(super) fn tell_of_higher_promise(&mut self, now: Instant, to: ReplicaId) {
         let heartbeat = self.heartbeat(now);
         self.outbox.for_one_once(to, heartbeat);
     }

@@ -1,8 +1,10 @@
 //! A view that this replica proposes, and the promises for it so far.
 
+use std::time::Duration;
+
 use crate::replica::backoff::Backoff;
 use crate::replica::ids::ReplicaSet;
-use crate::types::{Incarnation, Instant};
+use crate::types::{Incarnation, Instant, Member};
 use crate::wire::LogEnd;
 
 /// No time.
@@ -47,6 +49,16 @@ impl Proposal {
             grace: NEVER,
             repeat: Backoff::default(),
         }
+    }
+
+    /// PREPARE leaves now. It is repeated after a round trip.
+    pub(super) fn start_timers(&mut self, now: Instant, round_trip: Duration) {
+        self.repeat.restart(now + round_trip);
+        self.prepared = now;
+    }
+
+    pub(super) fn add_promise(&mut self, from: Member, log: LogEnd) {
+        self.promises[from.id.index()] = Some(Promised { incarnation: from.incarnation, log });
     }
 
     /// When something must be done for it next.

@@ -1,4 +1,4 @@
-//! A view that this replica proposes: PREPARE, the promises, NEWVIEW (docs/protocol.md, V3 and V4).
+//! The proposer's checks and timers: which promises it takes, and how long it waits for more (docs/protocol.md, V3 and V4).
 
 use std::time::Duration;
 
@@ -9,35 +9,75 @@ use crate::replica::detector::standing::Standing;
 use crate::replica::event::Effect;
 use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::status::{Change, Status};
-use crate::replica::view::{NewView, View, new_view_chunk};
+use crate::replica::view::{NewView, View};
 use crate::types::{Instant, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, LogEnd, MAX_NUMBER};
 
 impl Replica {
-    /// Proposes the next view. PREPARE leaves once its own promise is durable.
-    pub(super) fn propose(&mut self, now: Instant, reason: &str, effects: &mut Vec<Effect>) {
-        let seen = self.promised.max(self.peers.highest_view());
+    /// The round after the highest that this replica has promised or heard of.
+    pub(super) fn next_round(&mut self) -> Option<u64> {
+        let mut seen = self.promised.max(self.peers.highest_view());
+        if planted!(self, ViewNumberTwice) {
+            seen = self.status.view_number();
+        }
         if seen.round >= MAX_NUMBER {
             // Only a member that lies can have used up all numbers.
             self.counters.impossible_views += 1;
             self.wish.forget();
-            return;
+            return None;
         }
-        let mut number = ViewNumber { round: seen.round + 1, proposer: self.me.id };
-        if planted!(self, ViewNumberTwice) {
-            number.round = self.status.view_number().round + 1;
-        }
+        Some(seen.round + 1)
+    }
+
+    /// Records the attempt, and makes a proposal that has no promises yet.
+    pub(super) fn begin_proposal(
+        &mut self,
+        now: Instant,
+        number: ViewNumber,
+        reason: &str,
+    ) -> Proposal {
         self.note_accusation(now);
         self.judge_last_proposal(now);
         let Standing { connected, excluded, unable, .. } = self.judge(now);
         tracing::debug!(replica = %self.me.id, view = %number, reason, "proposing a view");
         self.counters.views_proposed += 1;
         self.wish.proposed(now, connected, self.config.view_timeout, &mut self.jitter);
-        let proposal = Proposal::new(self.config.replicas, excluded, unable);
-        self.enter_changing(now, number, Some(proposal), effects);
-        if planted!(self, PrepareBeforeSync) {
-            self.promise_is_durable(now, effects);
+        Proposal::new(self.config.replicas, excluded, unable)
+    }
+
+    /// This replica's proposal, if the promise is for it and can count.
+    pub(super) fn proposal_answered_by(
+        &mut self,
+        from: Member,
+        number: ViewNumber,
+        log: &LogEnd,
+    ) -> Option<&mut Proposal> {
+        if !self.disk_checked_by(from.id) {
+            // It is asked again.
+            return None;
         }
+        let Status::Changing(change) = &mut self.status else {
+            return None;
+        };
+        let proposal = change.proposal.as_mut().filter(|_| change.number == number)?;
+        if log.last.0 >= MAX_NUMBER || log.last_view >= number {
+            // No log is that long, nor of a view that is only proposed.
+            self.counters.impossible_views += 1;
+            return None;
+        }
+        Some(proposal)
+    }
+
+    /// This replica's proposal, if a majority has promised and nobody else is worth waiting for.
+    pub(super) fn proposal_done_waiting(&self, now: Instant) -> Option<(ViewNumber, &Proposal)> {
+        let (number, proposal) = self.status.proposal()?;
+        if proposal.count() < self.quorum.size() {
+            return None;
+        }
+        let standing = self.judge(now);
+        let wanted = standing.connected - standing.leaving - proposal.excluded;
+        let has_all = wanted.iter().all(|id| proposal.promises[id.index()].is_some());
+        (has_all || proposal.waited).then_some((number, proposal))
     }
 
     /// How long after PREPARE to wait for promises beyond a majority's. It covers two syncs as slow as `sync_took`, and
@@ -50,62 +90,8 @@ impl Replica {
         (grace.min(self.config.view_timeout / 2).max(self.distance()) + disks).min(most)
     }
 
-    /// Its proposal's number is durable: now it may be known.
-    pub(super) fn send_prepare(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let log = self.log_end();
-        let (me, due) = (self.me, now + self.peers.round_trip());
-        let Status::Changing(change) = &mut self.status else {
-            return;
-        };
-        let Some(proposal) = &mut change.proposal else {
-            return;
-        };
-        let number = change.number;
-        proposal.promises[me.id.index()] = Some(Promised { incarnation: me.incarnation, log });
-        proposal.repeat.restart(due);
-        proposal.prepared = now;
-        self.outbox.for_all(Chunk::Prepare { number });
-        self.conclude(now, effects);
-    }
-
-    /// A replica promised.
-    pub(in crate::replica) fn on_promise(
-        &mut self,
-        now: Instant,
-        from: Member,
-        number: ViewNumber,
-        log: LogEnd,
-        effects: &mut Vec<Effect>,
-    ) {
-        if !self.disk_checked_by(from.id) {
-            // It is asked again.
-            return;
-        }
-        if planted!(self, SecondNewView) && self.plant_second_new_view(from, number) {
-            return;
-        }
-        if matches!(&self.status, Status::Installing(install) if install.new_view.view.number == number)
-        {
-            return self.on_ready(now, from, &log, effects);
-        }
-        let Status::Changing(change) = &mut self.status else {
-            return;
-        };
-        let (Some(proposal), true) = (&mut change.proposal, change.number == number) else {
-            return;
-        };
-        if log.last.0 >= MAX_NUMBER || log.last_view >= number {
-            // No log is that long, nor of a view that is only proposed.
-            self.counters.impossible_views += 1;
-            return;
-        }
-        proposal.promises[from.id.index()] = Some(Promised { incarnation: from.incarnation, log });
-        self.begin_grace(now, from.id);
-        self.conclude(now, effects);
-    }
-
     /// Starts that wait once a majority has promised. It is longer if that majority could not form a view that lasts.
-    fn begin_grace(&mut self, now: Instant, from: ReplicaId) {
+    pub(super) fn limit_wait_for_rest(&mut self, now: Instant, from: ReplicaId) {
         let Status::Changing(Change { proposal: Some(proposal), .. }) = &self.status else {
             return;
         };
@@ -163,48 +149,13 @@ impl Replica {
             // What is waited for from here on is a majority, by what arrives.
             (proposal.grace, proposal.waited) = (NEVER, true);
         }
-        self.conclude(now, effects);
+        self.try_to_announce(now, effects);
     }
 
-    /// Sends NEWVIEW, once, if a majority has promised and nobody else is worth waiting for.
-    fn conclude(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let Status::Changing(change) = &self.status else {
-            return;
-        };
-        let Some(proposal) = &change.proposal else {
-            return;
-        };
-        let needed = if planted!(self, MinorityPromises) { 1 } else { self.quorum.size() };
-        if !change.durable && !planted!(self, PrepareBeforeSync) || proposal.count() < needed {
-            return;
-        }
-        let standing = self.judge(now);
-        let wanted = standing.connected - standing.leaving - proposal.excluded;
-        let waits = !proposal.waited && !planted!(self, MinorityPromises);
-        if waits && wanted.iter().any(|id| proposal.promises[id.index()].is_none()) {
-            return;
-        }
-        let Some(new_view) = self.choose(now, change.number, proposal, standing.fit) else {
-            return;
-        };
-        let chunk = new_view_chunk(&new_view);
-        self.wish.concluded(sole_source(proposal, &new_view));
-        if new_view.view.contains(self.me.id, self.me.incarnation) {
-            self.install(now, new_view, effects);
-            if matches!(&self.status, Status::Changing(_)) {
-                // Only a promise that lies makes a log that this replica's own cannot follow.
-                return self
-                    .enter_outside(now, "the chosen log lacks entries that were delivered here");
-            }
-        } else {
-            self.enter_outside_of(
-                now,
-                new_view.view.number,
-                "its own proposal does not include it",
-            );
-        }
-        // Once: the proposal is over.
-        self.outbox.for_all(chunk);
+    /// Remembers whose log was chosen, in case the view fails because of it.
+    pub(super) fn note_chosen(&mut self, new_view: &NewView) {
+        let proposal = self.status.proposal();
+        self.wish.concluded(proposal.and_then(|(_, proposal)| sole_source(proposal, new_view)));
     }
 }
 

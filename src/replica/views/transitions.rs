@@ -1,11 +1,9 @@
 //! From one status to another. Only the `enter_*` functions change it, each with its reason.
 
 use super::proposal::Proposal;
-use crate::entry::{Body, Entry, Record};
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::catch_up::learner::{Fetch, Learner};
-use crate::replica::event::Effect;
 use crate::replica::ids::ReplicaSet;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::status::{Change, Install, Status};
@@ -23,16 +21,14 @@ impl Replica {
         self.leave_ring(now, Status::Outside(Learner::of_view(view)), reason);
     }
 
-    /// Promises `number`: from now on nothing of an earlier view is numbered, appended, acked or delivered.
+    /// Follows the write of a promise: from now on nothing of an earlier view is numbered, appended, acked or delivered.
     pub(super) fn enter_changing(
         &mut self,
         now: Instant,
         number: ViewNumber,
         proposal: Option<Proposal>,
-        effects: &mut Vec<Effect>,
     ) {
         assert!(self.takes_part(), "a disk that is new or lost takes no part");
-        self.raise_promise(now, number, effects);
         let (write, reason) =
             (self.writes.last(), if proposal.is_some() { "own" } else { "asked" });
         let proposer_incarnation = self.peers.incarnation_of(number.proposer);
@@ -41,58 +37,30 @@ impl Replica {
         self.leave_ring(now, Status::Changing(change), reason);
     }
 
-    /// Makes the log the chosen one as far as it is held: drops what the chosen one has not.
-    pub(super) fn enter_installing(
-        &mut self,
-        now: Instant,
-        new_view: NewView,
-        common: Option<Seq>,
-        effects: &mut Vec<Effect>,
-    ) {
+    /// From now on it fetches what it lacks of the chosen log.
+    pub(super) fn enter_installing(&mut self, now: Instant, new_view: NewView) {
         assert!(
             planted!(self, InstallAgain)
                 || matches!(&self.status, Status::Changing(change) if change.number == new_view.view.number),
             "only the promised view is installed"
         );
-        if let Some(common) = common {
-            assert!(
-                common >= self.log.delivered_through(),
-                "what is delivered is in every chosen log"
-            );
-            self.drop_after(common, effects);
-        }
-        let needs_copy = common.is_none();
         let chosen = Boundaries::of(&new_view.boundaries);
         let last = Seq(new_view.view.start.0 - 1);
         let fetch = Fetch::new(chosen, last, new_view.source, now);
         let ready = self.waits_for_majority(&new_view).then_some(ReplicaSet::EMPTY);
         self.promise_time.agreed(now.since(self.status_since));
-        self.leave_ring(
-            now,
-            Status::Installing(Install { new_view, fetch, needs_copy, ready }),
-            "told",
-        );
+        let install = Install { new_view, fetch, needs_copy: false, ready };
+        self.leave_ring(now, Status::Installing(install), "told");
     }
 
-    /// Becomes a member. Normally the log equals the chosen one, and this appends the entry that begins the view. A log
-    /// that was copied from a member can have that entry already, and later ones that the member had delivered.
-    pub(super) fn enter_member(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let Status::Installing(install) = &self.status else {
-            unreachable!("a view is installed before");
-        };
-        let new_view = install.new_view.clone();
+    /// Becomes a member of a view whose first entry is in the log.
+    pub(super) fn enter_member(&mut self, now: Instant, new_view: NewView) {
         let view = &new_view.view;
-        assert!(view.contains(self.me.id, self.me.incarnation), "a view names its members' lives");
-        let next = self.log.ordered_through().next();
-        assert!(next >= view.start, "the log reaches the start");
-        if next == view.start {
-            let body = Body::View(view.members.clone());
-            let entry = Entry { seq: view.start, view: view.number, body };
-            self.log.append(entry.clone());
-            self.write(Record::Append(entry), effects);
-        } else {
-            assert_eq!(self.log.last_view(), view.number, "what follows the start is the view's");
-            assert!(self.log.delivered_through() >= view.start, "only what is delivered is copied");
+        assert!(self.status.installs(view.number), "a view is installed before");
+        assert!(view.members.contains(&self.me), "a view names its members' incarnations");
+        assert_eq!(self.log.last_view(), view.number, "the log ends in the view");
+        if self.log.delivered_through() >= view.start {
+            // The log was copied from a member, so the view works already.
             self.wish.fulfilled();
         }
         self.copies.abandon();

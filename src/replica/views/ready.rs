@@ -1,0 +1,89 @@
+//! After many failed views, a replica appends a view's first entry only once a majority is ready: it has the chosen log
+//! (docs/protocol.md, V5).
+
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::replica::status::{Install, Status};
+use crate::replica::view::NewView;
+use crate::types::{Boundary, Instant, Member};
+use crate::wire::{Chunk, Header, LogEnd, MAX_BOUNDARIES};
+
+/// After so many views whose entries were not delivered, a view's entry waits for a majority.
+const FAILED_VIEWS: usize = MAX_BOUNDARIES / 4;
+
+impl Replica {
+    /// Whether a view's entry is appended only once a majority is ready to: so many views failed that their
+    /// entries would else pile up, one for each attempt, until promises can tell of no older boundary.
+    pub(super) fn waits_for_majority(&self, new_view: &NewView) -> bool {
+        let undelivered = |boundary: &&Boundary| boundary.first > self.log.delivered_through();
+        new_view.boundaries.iter().filter(undelivered).count() >= FAILED_VIEWS
+    }
+
+    /// Says that this replica has all of the chosen log: by its promise again, which now tells of that log.
+    pub(in crate::replica) fn tell_ready(&mut self) {
+        let Status::Installing(Install { new_view, ready: Some(ready), .. }) = &self.status else {
+            return;
+        };
+        if ready.contains(self.me.id) {
+            let number = new_view.view.number;
+            let log = Box::new(self.log_end());
+            self.outbox.for_all(Chunk::Promise { number, log });
+        }
+    }
+
+    /// A replica may be ready to be a member of the view that is being installed here.
+    pub(in crate::replica) fn on_ready(
+        &mut self,
+        now: Instant,
+        from: Member,
+        log: &LogEnd,
+        effects: &mut Vec<Effect>,
+    ) {
+        if !self.disk_checked_by(from.id) {
+            return;
+        }
+        let Status::Installing(Install { new_view, ready: Some(ready), .. }) = &mut self.status
+        else {
+            return;
+        };
+        let chosen = new_view.boundaries.last().map(|last| last.view);
+        if new_view.view.contains(from.id, from.incarnation)
+            && log.last.next() == new_view.view.start
+            && chosen.is_none_or(|view| view == log.last_view)
+        {
+            ready.insert(from.id);
+            self.try_to_begin_view(now, effects);
+        }
+    }
+
+    /// A replica is a member of the view that is being installed here: it heard a majority that was ready, and the view's
+    /// entry is there. Not all need hear as many.
+    pub(in crate::replica) fn note_member(
+        &mut self,
+        now: Instant,
+        header: &Header,
+        effects: &mut Vec<Effect>,
+    ) {
+        if let Status::Installing(Install { new_view, ready, .. }) = &mut self.status
+            && new_view.view.number == header.view
+            && new_view.view.contains(header.sender, header.incarnation)
+            && ready.take().is_some()
+        {
+            self.try_to_begin_view(now, effects);
+        }
+    }
+
+    /// Counts this replica as ready. Says whether it must wait for more.
+    pub(super) fn awaits_ready_majority(&mut self) -> bool {
+        let Status::Installing(Install { ready: Some(ready), .. }) = &mut self.status else {
+            return false;
+        };
+        let first = !ready.contains(self.me.id);
+        ready.insert(self.me.id);
+        let waits = ready.len() < self.quorum.size();
+        if waits && first {
+            self.tell_ready();
+        }
+        waits
+    }
+}

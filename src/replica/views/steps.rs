@@ -1,0 +1,214 @@
+//! One change of view, in the order of its steps. It is like an election in Raft, but it chooses a log and members, not a
+//! leader. A member has died, and the ring has stopped at its turn:
+//!
+//! ```text
+//! the proposer   PREPARE  "promise view v"                    Member -> Changing      steps 1 to 3
+//! the others     PROMISE  "I do, and my log ends here"        Member -> Changing      step 4
+//! the proposer   NEWVIEW  "v has this log and these members"                          steps 5 and 6
+//! every member   FETCH    "I lack these entries", if any      Changing -> Installing  step 7
+//! every member   ACK      of the view's first entry           Installing -> Member    step 8
+//! ```
+
+use std::cmp::Ordering;
+
+use super::choice::{tie_break, valid_promises};
+use super::install::Shared;
+use super::proposal::Proposal;
+use crate::entry::{Body, Entry, Record};
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::replica::status::Status;
+use crate::replica::view::{NewView, View, new_view_chunk};
+use crate::types::{Instant, Member, ViewNumber};
+use crate::wire::{Chunk, LogEnd};
+
+impl Replica {
+    /// Step 1, at each heartbeat: the detector suspects a member that was silent for 300 ms, which is a reason for another
+    /// view. The lowest connected id proposes it at once. The others wait a little, in case it does not.
+    pub(in crate::replica) fn consider_proposing(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Some((reason, standing)) = self.reason_for_new_view(now) else {
+            return self.wish.forget();
+        };
+        match self.time_to_propose(now, &standing) {
+            Some(due) if due <= now => self.propose(now, &reason, effects),
+            later => self.wish.wait_until(later),
+        }
+    }
+
+    /// Step 2: the proposer takes a higher number than any it has seen, and promises it first. The number includes its
+    /// id, so no two replicas propose the same one.
+    fn propose(&mut self, now: Instant, reason: &str, effects: &mut Vec<Effect>) {
+        let Some(round) = self.next_round() else { return };
+        let number = ViewNumber { round, proposer: self.me.id };
+        let proposal = self.begin_proposal(now, number, reason);
+        self.promise(now, number, Some(proposal), effects);
+    }
+
+    /// A promise goes to disk, like a vote in Raft. The replica stops being a member, so it acks nothing more in the old
+    /// view. Once a majority has promised, that view can commit nothing that all of them lack.
+    fn promise(
+        &mut self,
+        now: Instant,
+        number: ViewNumber,
+        own: Option<Proposal>,
+        effects: &mut Vec<Effect>,
+    ) {
+        self.write_promise(now, number, effects);
+        self.enter_changing(now, number, own);
+    }
+
+    /// Step 3, on `Event::Synced`: only now does the proposer ask for promises, and only now do the others answer.
+    pub(in crate::replica) fn on_promise_durable(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        let log = self.log_end();
+        let Status::Changing(change) = &mut self.status else { return };
+        change.durable = true;
+        if let Some(proposal) = &mut change.proposal {
+            self.outbox.for_all(Chunk::Prepare { number: change.number });
+            proposal.start_timers(now, self.peers.round_trip());
+            proposal.add_promise(self.me, log);
+            self.try_to_announce(now, effects); // A cluster of one has its majority already.
+        } else {
+            self.send_promise();
+        }
+    }
+
+    /// Step 4: the others promise a number that is higher than any they promised before, and go through step 3.
+    pub(in crate::replica) fn on_prepare(
+        &mut self,
+        now: Instant,
+        from: Member,
+        number: ViewNumber,
+        effects: &mut Vec<Effect>,
+    ) {
+        if self.ignores_prepare(now, from, number) {
+            return;
+        }
+        match number.cmp(&self.promised) {
+            Ordering::Greater => self.promise(now, number, None, effects),
+            Ordering::Equal => self.send_promise(), // The first one may be lost.
+            Ordering::Less => self.tell_of_higher_promise(now, from.id),
+        }
+    }
+
+    fn send_promise(&mut self) {
+        let Some(number) = self.status.durable_promise_to_another() else { return };
+        let log = Box::new(self.log_end());
+        self.outbox.for_one_once(number.proposer, Chunk::Promise { number, log });
+        self.counters.promises_sent += 1;
+    }
+
+    /// Step 5: the proposer collects promises. With a majority, it waits briefly for the other replicas that it hears.
+    pub(in crate::replica) fn on_promise(
+        &mut self,
+        now: Instant,
+        from: Member,
+        number: ViewNumber,
+        log: LogEnd,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Some(proposal) = self.proposal_answered_by(from, number, &log) else { return };
+        proposal.add_promise(from, log);
+        self.limit_wait_for_rest(now, from.id);
+        self.try_to_announce(now, effects);
+    }
+
+    /// Step 6: it chooses the view, installs it, and tells the others. A timer calls this, too, when that wait ends.
+    pub(super) fn try_to_announce(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let Some((number, proposal)) = self.proposal_done_waiting(now) else { return };
+        let Some(new_view) = self.choose(now, number, proposal) else { return };
+        self.note_chosen(&new_view);
+        let chunk = new_view_chunk(&new_view);
+        if !new_view.view.members.contains(&self.me) {
+            self.enter_outside_of(now, number, "its own proposal does not include it");
+        } else if !self.install(now, new_view, effects) {
+            return self
+                .enter_outside(now, "the chosen log lacks entries that were delivered here");
+        }
+        self.outbox.for_all(chunk);
+    }
+
+    /// A committed entry is durable at a majority, so the greatest log of any majority has it. Logs compare as in Raft: by
+    /// the view of their last entry, then by length. Unlike in Raft, the greatest need not be the proposer's.
+    pub(super) fn choose(
+        &self,
+        now: Instant,
+        number: ViewNumber,
+        proposal: &Proposal,
+    ) -> Option<NewView> {
+        let promises = valid_promises(proposal);
+        if promises.len() < self.quorum.size() {
+            return None;
+        }
+        let (source, log) = self
+            .logs_of_majority(now, &promises)
+            .max_by_key(|(id, log)| (log.last_view, log.last, tie_break(*id, log)))?;
+        // Normally all that promised, and always a majority.
+        let members = self.members_for(now, log, &promises, proposal.excluded)?;
+        let view = View { number, members, start: log.last.next() };
+        Some(NewView { view, source, boundaries: log.boundaries.clone() })
+    }
+
+    pub(in crate::replica) fn on_new_view(
+        &mut self,
+        now: Instant,
+        new_view: NewView,
+        effects: &mut Vec<Effect>,
+    ) {
+        if self.is_known_or_impossible(&new_view) {
+            return;
+        }
+        let View { number, members, .. } = &new_view.view;
+        if self.status.durable_promise_to_another() == Some(*number) && members.contains(&self.me) {
+            self.install(now, new_view, effects);
+        } else {
+            self.leave_if_left_out(now, &new_view.view);
+        }
+    }
+
+    /// Step 7: each member drops the entries that the chosen log does not have. The `boundaries` show which: they say where
+    /// each view begins in that log. While it is `Installing`, `catch_up/fetch.rs` fetches the entries that it lacks.
+    pub(super) fn install(
+        &mut self,
+        now: Instant,
+        new_view: NewView,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        match self.compare_with_chosen_log(&new_view) {
+            Shared::Through(common) => {
+                self.drop_after(common, effects);
+                self.enter_installing(now, new_view);
+                self.try_to_begin_view(now, effects);
+            }
+            Shared::TooFarBehind => self.install_by_copy(now, new_view),
+            Shared::Impossible => return false,
+        }
+        true
+    }
+
+    /// Step 8, now and after each fetched entry: a replica that has the whole chosen log appends the view's first entry, as
+    /// a new leader does in Raft. The ring runs again (`ring/steps.rs`). A majority's acks of this entry commit all before
+    /// it. Messages that had no number, or lost it in step 7, were kept and get one now: their callers only waited.
+    pub(in crate::replica) fn try_to_begin_view(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Some(new_view) = self.view_with_complete_log() else { return };
+        let View { number, members, start } = new_view.view.clone();
+        // A log that was copied from a member can have the entry already.
+        if self.log.ordered_through() < start {
+            let entry = Entry { seq: start, view: number, body: Body::View(members) };
+            self.log.append(entry.clone());
+            self.write(Record::Append(entry), effects);
+        }
+        self.enter_member(now, new_view);
+    }
+}
