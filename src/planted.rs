@@ -39,13 +39,13 @@ pub enum PlantedBug {
     LeaveInVain,
     /// What is resent is the message before the one asked for.
     ResendWrongMessage,
-    /// An entry is passed over in delivery.
+    /// An entry is executed only at its origin.
     DeliverGap,
     /// A message that has a number is given another.
     NumberTwice,
     /// An origin's second waiting message is numbered before its first.
     BreakOriginOrder,
-    /// A push is answered when it is multicast.
+    /// A push is answered when its message has a number.
     AnswerBeforeDelivery,
     /// A read is answered from this replica's queues at once.
     ReadLocally,

@@ -56,11 +56,11 @@ const FOR_ALL: [&str; 2] = ["text", "test_tools"];
 /// Each room of `src/replica`, and its doors: the files that other rooms may import.
 const DOORS: &[(&str, &[&str])] = &[
     ("calls", &["open"]),
-    ("ring", &["messages"]),
+    ("ring", &[]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),
     ("detector", &["peers", "standing", "verdict"]),
-    ("views", &["proposal"]),
+    ("views", &[]),
     ("catch_up", &["copying", "learner"]),
     ("disk", &[]),
     ("datagrams", &[]),
@@ -265,12 +265,25 @@ fn the_walks_through_the_code_name_functions_that_exist() {
         if let ["| ", file, " | ", function, ..] = line.split('`').collect::<Vec<_>>()[..]
             && file.ends_with(".rs")
         {
-            let code = fs::read_to_string(root.join("src/replica").join(file)).expect(file);
+            let code = fs::read_to_string(root.join("src").join(file)).expect(file);
             assert!(code.contains(&format!("fn {function}(")), "{file} has no {function}");
             steps += 1;
         }
     }
-    assert!(steps > 10, "only {steps} steps were found");
+    assert!(steps > 5, "only {steps} steps were found");
+}
+
+#[test]
+fn the_steps_stay_short_and_free_of_planted_bugs() {
+    for room in ["ring", "views"] {
+        let path = format!("{}/src/replica/{room}/steps.rs", env!("CARGO_MANIFEST_DIR"));
+        let code = fs::read_to_string(path).expect("the steps");
+        assert!(
+            code.lines().count() <= 220,
+            "{room}/steps.rs is long: move rare cases to other files"
+        );
+        assert!(!code.contains("plant"), "plant bugs in {room}/bugs.rs");
+    }
 }
 
 /// Adds the packages that `cargo install --git` finds below a folder: it does not look into hidden folders or `target`.

@@ -7,6 +7,9 @@
 //! these can fail: what comes from outside and makes no sense is counted and dropped; a broken invariant panics. Time is
 //! an argument, jitter is seeded by one: the same events at the same times give the same effects, to the byte.
 //!
+//! Start with `ring/steps.rs`, which follows one operation, and `views/steps.rs`, which follows one change of view.
+//! `drive.rs` passes events to them.
+//!
 //! Each folder is a room with one subject, and its `mod.rs` lists its files in the order in which to read them:
 //!
 //! ```text
@@ -25,6 +28,9 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod drive;
+
+// The rooms.
 mod calls;
 mod catch_up;
 mod datagrams;
@@ -58,7 +64,7 @@ pub use ring::deliver::Unreadable;
 pub use view::View;
 
 use self::backoff::Jitter;
-use self::calls::open::{Call, Calls};
+use self::calls::open::Calls;
 use self::calls::parked::Parked;
 use self::calls::ticks::Ticks;
 use self::catch_up::Copies;
@@ -225,137 +231,6 @@ impl Replica {
             | Record::Recovered
             | Record::Accepted => {}
         }
-    }
-
-    /// Takes one event in. What follows from it comes with the next [`Self::settle`].
-    pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
-        self.forgive_own_pause(now);
-        match event {
-            _ if self.plant_in_call(&event, effects) => {}
-            Event::Call { call, operation, deadline, wait_until } => {
-                self.on_call(now, Call { id: call, operation, deadline, wait_until }, effects);
-            }
-            Event::Gone(calls) => self.on_gone(&calls),
-            Event::Unheard { leases } => self.give_back(leases),
-            Event::EndWaits => {
-                let why = (Unavailable::ShuttingDown, "the replica is stopping".to_owned());
-                self.refuse_parked(why, effects);
-            }
-            Event::Datagram { from, bytes } => self.on_datagram(now, from, &bytes, effects),
-            Event::Synced { writes } => self.on_synced(now, writes, effects),
-            Event::StorageFull(full) => {
-                self.own_disk.set_full(full);
-                self.assess_readiness(now);
-            }
-            Event::LogUnreadable => self.rewrite_log(effects),
-            Event::Lent { to, pieces } => self.on_lent(to, pieces),
-            Event::CopyUnreadable => self.give_copy_up(),
-            Event::Refused(replica) => self.on_refused(now, replica),
-            Event::Leave => self.on_leave(now),
-            Event::Timeout => self.on_timeout(now, effects),
-        }
-    }
-
-    /// Does what follows from the events so far, all but sending: numbers, appends, delivers.
-    pub fn settle(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        self.watch_own_disk(now, effects);
-        if self.view_attention {
-            self.assess_readiness(now);
-            self.consider_proposing(now, effects);
-        }
-        self.plant_in_change(now, effects);
-        self.take_over_copied(now, effects);
-        let before = self.writes.last();
-        self.plant_in_ring(now, effects);
-        self.run_ring(now, effects);
-        if self.writes.last() > before {
-            self.write_delivered(effects);
-        }
-        self.trim();
-        self.watch_quiet(now);
-        self.assert_invariants();
-    }
-
-    /// Sends what has come together since the last time.
-    pub fn send(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        if self.status.is_member() {
-            self.watch_for_gaps(now);
-            self.watch_handovers(now);
-        }
-        self.watch_learner(now);
-        self.inquire(now);
-        self.ask_for_entries(now);
-        self.ask_for_copy(now);
-        self.ask_what_was_lost(now);
-        if self.status.is_member() {
-            self.send_ack();
-            self.repeat_acks();
-        }
-        self.empty_outbox(effects);
-        self.assert_invariants();
-    }
-
-    fn on_timeout(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        if self.detector.heartbeat_due() <= now {
-            self.pace_heartbeats(now);
-            self.writes.watch(now, self.config.ack_timeout);
-            self.watch_own_id(now, effects);
-            self.watch_stall(now);
-            self.watch_disks(now);
-            self.assess_readiness(now);
-            self.refuse_unsent_calls(now, effects);
-            self.consider_proposing(now, effects);
-            self.write_delivered(effects);
-            self.send_heartbeats(now);
-            self.tell_ready();
-        } else if self.wish.due().is_some_and(|due| due <= now) {
-            self.consider_proposing(now, effects);
-        }
-        self.watch_proposal(now, effects);
-        if self.status.is_member() {
-            self.ask_for_missing(now);
-            self.repeat_handovers(now);
-        }
-        self.go_on_lending(now, effects);
-        self.end_waits(now, effects);
-        self.tick(now);
-        self.refuse_overdue_calls(now, effects);
-    }
-
-    /// A very late heartbeat means that this process was paused: peers and disks are not blamed for that time.
-    fn forgive_own_pause(&mut self, now: Instant) {
-        self.note_own_pause(now);
-        if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {
-            self.peers.stood_still(now + self.config.heartbeat_interval * 4);
-            self.sync_time.begin_anew();
-            self.promise_time.begin_anew();
-            self.writes.begin_anew();
-            self.detector.forget_stall();
-            self.count_second_again(now);
-            self.own_disk.stood_still(now, self.detector.heartbeat_due(), self.config.silence);
-        }
-    }
-
-    /// When [`Event::Timeout`] is due next.
-    pub fn next_timeout(&self) -> Instant {
-        let proposal = match &self.status {
-            Status::Changing(change) => change.proposal.as_ref().and_then(|own| own.due()),
-            _ => None,
-        };
-        let ring = self.status.membership();
-        let others = [
-            ring.and_then(|ring| ring.gaps.due()),
-            ring.and_then(|ring| ring.handover.due()),
-            self.calls.first_deadline(),
-            self.parked.due(),
-            self.tick_due(),
-            self.wish.due(),
-            self.fetch_due(),
-            self.copies.due(),
-            self.own_disk.due(),
-            proposal,
-        ];
-        others.into_iter().flatten().fold(self.detector.heartbeat_due(), Instant::min)
     }
 
     /// It was told to stop: the others hear of it at once, and go on without it.

@@ -21,7 +21,7 @@ use super::socket::{Received, RingSocket};
 use super::timer::Timer;
 use crate::entry::Record;
 use crate::queue::Executed;
-use crate::replica::{Effect, Event, Readiness, Reason, Replica, Unreadable};
+use crate::replica::{CallId, Effect, Event, Readiness, Reason, Refusal, Replica, Unreadable};
 use crate::types::{Incarnation, Instant, ReplicaId};
 
 /// How many datagrams are taken in one turn at most. Enough for one turn to answer many, few enough that callers'
@@ -323,6 +323,7 @@ impl EventLoop {
         DATAGRAMS_PER_TURN
     }
 
+    /// Gives a call to the replica. A `screen` is a check of rights that needs to see the queues.
     fn take_call(&mut self, now: Instant, submission: Submission) {
         let Submission { operation, patience, wait, screen, answer } = submission;
         if answer.is_closed() {
@@ -398,15 +399,8 @@ impl EventLoop {
                         since.note();
                     }
                 }
-                Effect::Answer { call, mut result, sent } => {
-                    self.counters.answers += 1;
-                    if let (Ok(executed), Some(sent)) = (&mut result, sent) {
-                        executed.shorten_times(self.clock.now().since(sent));
-                    }
-                    if let Err(result) = self.calls.answer(call, result.map_err(Stopped::from)) {
-                        self.counters.answers_unheard += 1;
-                        unheard.extend(result.iter().flat_map(Executed::leases));
-                    }
+                Effect::Answer { call, result, sent } => {
+                    unheard.extend(self.answer(call, result, sent))
                 }
             }
         }
@@ -419,6 +413,24 @@ impl EventLoop {
             let event = Event::Unheard { leases: unheard };
             self.replica.handle(self.clock.now(), event, &mut self.effects);
         }
+    }
+
+    /// Wakes the gRPC handler that waits for `call`. If its caller is gone, gives the leases in the answer.
+    fn answer(
+        &mut self,
+        call: CallId,
+        mut result: Result<Executed, Refusal>,
+        sent: Option<Instant>,
+    ) -> Vec<u64> {
+        self.counters.answers += 1;
+        if let (Ok(executed), Some(sent)) = (&mut result, sent) {
+            executed.shorten_times(self.clock.now().since(sent));
+        }
+        let Err(unheard) = self.calls.answer(call, result.map_err(Stopped::from)) else {
+            return Vec::new();
+        };
+        self.counters.answers_unheard += 1;
+        unheard.iter().flat_map(Executed::leases).collect()
     }
 
     /// Hands the records to the disk's thread. While the ring is about to order more, they wait a moment to share its sync.

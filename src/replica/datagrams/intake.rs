@@ -159,6 +159,7 @@ impl Replica {
             Chunk::Recovery { last_view, last, fences } => {
                 self.on_recovery(sender, header.promised, (last_view, last), fences);
             }
+            // The chunks of the ring count only within one view.
             _ if !self.is_in_view(header) => {}
             Chunk::Data { name, payload } => self.on_data(name, payload),
             Chunk::Sequence { first, names } => self.on_sequence(first, &names),

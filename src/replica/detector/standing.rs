@@ -37,6 +37,13 @@ pub(crate) struct Standing {
     pub(crate) failed_joins: u32,
 }
 
+/// How the present view should change; see the same fields of [`Standing`].
+struct Changes {
+    joins: Option<ReplicaId>,
+    larger: Option<ReplicaSet>,
+    excluded: ReplicaSet,
+}
+
 impl Replica {
     /// Judges all replicas.
     pub(in crate::replica) fn judge(&self, now: Instant) -> Standing {
@@ -55,20 +62,8 @@ impl Replica {
         let unable =
             (ReplicaSet::ANY - of_use) | leaving | kept_out | broken.map(|(id, _)| *id).collect();
 
-        let (mut joins, mut larger, mut excluded) = (None, None, ReplicaSet::EMPTY);
-        if let Some(members) = self.status.view().map(View::set) {
-            let outside = self.replicas().collect::<ReplicaSet>() - members;
-            let welcome = outside.filter(|id| self.is_welcome(id, now));
-            joins = (welcome & reachable & best).iter().next().filter(|_| best.includes(members));
-            larger = self.is_better(best, members, welcome).then_some(best);
-            excluded =
-                (members - larger.unwrap_or(members)) | lasting().map(|(id, _)| *id).collect();
-            // A replica that must wait is not added along with another, unless there is no majority without it.
-            let waiting = (outside - welcome).filter(|id| self.failed_joins(id, now) > 0);
-            if (reachable - excluded - waiting).filter(|id| self.is_at_hand(id)).len() >= quorum {
-                excluded = excluded | waiting;
-            }
-        }
+        let suspected = lasting().map(|(id, _)| *id).collect();
+        let Changes { joins, larger, excluded } = self.changes(now, best, reachable, suspected);
 
         let hears_working_view = self.peers.hears_member(now, self.config.silence, quorum);
         // If a view works without this replica, the bad link is more likely its own.
@@ -92,6 +87,31 @@ impl Replica {
             declined: if declines { withholding } else { ReplicaSet::EMPTY },
             failed_joins: connected.iter().map(|id| self.failed_joins(id, now)).max().unwrap_or(0),
         }
+    }
+
+    /// `best` is the largest fully connected set.
+    fn changes(
+        &self,
+        now: Instant,
+        best: ReplicaSet,
+        reachable: ReplicaSet,
+        suspected: ReplicaSet,
+    ) -> Changes {
+        let Some(members) = self.status.view().map(View::set) else {
+            return Changes { joins: None, larger: None, excluded: ReplicaSet::EMPTY };
+        };
+        let outside = self.replicas().collect::<ReplicaSet>() - members;
+        let welcome = outside.filter(|id| self.is_welcome(id, now));
+        let joins = (welcome & reachable & best).iter().next().filter(|_| best.includes(members));
+        let larger = self.is_better(best, members, welcome).then_some(best);
+        let mut excluded = (members - larger.unwrap_or(members)) | suspected;
+        // A replica that must wait is not added along with another, unless there is no majority without it.
+        let waiting = (outside - welcome).filter(|id| self.failed_joins(id, now) > 0);
+        let rest = (reachable - excluded - waiting).filter(|id| self.is_at_hand(id));
+        if rest.len() >= self.quorum.size() {
+            excluded = excluded | waiting;
+        }
+        Changes { joins, larger, excluded }
     }
 
     /// Whether a suspicion ends when the member promises the next view: it was restarted, or it followed another replica's

@@ -6,9 +6,7 @@ use crate::replica::Replica;
 use crate::replica::ids::ReplicaSet;
 use crate::replica::status::Status;
 use crate::replica::view::View;
-use crate::replica::views::proposal::Promised;
 use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
-use crate::wire::LogEnd;
 
 impl Replica {
     /// What this replica was to send did not come.
@@ -51,7 +49,7 @@ impl Replica {
     }
 
     /// How often that was so lately.
-    fn times_withheld(&self, id: ReplicaId, now: Instant) -> u32 {
+    pub(in crate::replica) fn times_withheld(&self, id: ReplicaId, now: Instant) -> u32 {
         self.detector.readmission[id.index()].withheld.lately(now, self.config.view_timeout)
     }
 
@@ -69,18 +67,5 @@ impl Replica {
                 && now < self.detector.readmission[id.index()].not_before
         };
         ids.filter(waits).collect()
-    }
-
-    /// The logs to choose from: normally all. Any majority's will do, so those of replicas that withhold are left out as
-    /// long as a majority remains, the worst first.
-    pub(in crate::replica) fn logs_of_majority<'a>(
-        &self,
-        now: Instant,
-        promises: &[(ReplicaId, &'a Promised)],
-    ) -> impl Iterator<Item = (ReplicaId, &'a LogEnd)> {
-        let mut logs: Vec<_> = promises.iter().map(|(id, promise)| (*id, &promise.log)).collect();
-        logs.sort_by_key(|(id, _)| self.times_withheld(*id, now));
-        let sound = logs.iter().filter(|(id, _)| self.times_withheld(*id, now) == 0).count();
-        logs.into_iter().take(sound.max(self.quorum.size()))
     }
 }

@@ -26,7 +26,7 @@ impl Replica {
         false
     }
 
-    /// Numbers, acks, delivers or answers against the rules.
+    /// Numbers, delivers or answers against the rules.
     pub(in crate::replica) fn plant_in_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if !planted!(any in self) || !self.status.is_member() {
             return;
@@ -35,18 +35,11 @@ impl Replica {
             self.note_own_numbering(now, seq, name);
             self.outbox.for_all(Chunk::Sequence { first: seq, names: vec![name] });
         }
-        if let Some(through) = self.early_ack()
-            && self.status.ring_mut().acks.announce(through).is_some()
-        {
-            self.outbox.for_all(Chunk::Ack { through, reply: false });
-        }
-        if planted!(self, DeliverAtMinority) {
-            self.deliver_through(self.log.durable_through(), effects);
-        }
-        if planted!(self, MajorityOfMembers) {
-            let ring = self.status.ring();
-            let held = ring.acks.held_by(ring.view().members.len() / 2 + 1);
-            self.deliver_through(held.min(self.log.ordered_through()), effects);
+        if let Some(through) = self.early_commit() {
+            let before = self.log.delivered_through();
+            self.deliver_through(through.min(self.log.ordered_through()), effects);
+            self.note_if_view_began(before);
+            self.serve_workers(now);
         }
         if planted!(self, AnswerBeforeDelivery) {
             for call in self.calls.of_message(self.status.ring().order.own_numbered_through()) {
@@ -54,6 +47,24 @@ impl Replica {
                     effects.push(self.early_answer(call, Answer::Pushed));
                 }
             }
+        }
+    }
+
+    /// Acks too early.
+    pub(in crate::replica) fn plant_in_ack(&mut self) {
+        if let Some(through) = self.early_ack()
+            && self.status.ring_mut().acks.announce(through).is_some()
+        {
+            self.outbox.for_all(Chunk::Ack { through, reply: false });
+        }
+    }
+
+    fn early_commit(&self) -> Option<Seq> {
+        let ring = self.status.ring();
+        if planted!(self, MajorityOfMembers) {
+            Some(ring.acks.held_by(ring.view().members.len() / 2 + 1))
+        } else {
+            planted!(self, DeliverAtMinority).then(|| self.log.durable_through())
         }
     }
 

@@ -7,7 +7,8 @@
 //! every member                   executes entry k once a majority has acked it  steps 6 to 8
 //! ```
 //!
-//! Each of the three goes to all members. Their handlers, `on_*`, only record what arrived; `run_ring` acts on it.
+//! Each of the three goes to all members. `on_chunk` drops those of another view. The handlers here only record what
+//! arrived; `run_ring` acts on it.
 
 use bytes::Bytes;
 
@@ -20,10 +21,10 @@ use crate::types::{Instant, MessageName, ReplicaId, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
-    /// Runs after each batch of events, until no step can go on. Later steps go first: they make room for earlier ones.
+    /// `settle` runs this after each batch of events, until no step can go on.
     pub(in crate::replica) fn run_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         while self.status.is_member() {
-            let mut moved = self.deliver(effects);
+            let mut moved = self.deliver(effects); // First, since it frees the windows.
             self.take_turn(now);
             while self.append(effects) {
                 moved = true;
@@ -33,7 +34,7 @@ impl Replica {
             if !moved {
                 return;
             }
-            self.serve_workers(now);
+            self.serve_workers(now); // A push can wake a `Receive` that waits.
         }
     }
 
@@ -52,7 +53,7 @@ impl Replica {
         }
     }
 
-    /// Step 2: the waiting operations leave as one message. Its name is this replica, its origin, and a counter.
+    /// Step 2: waiting operations leave as one message, named by this member (its origin) and a counter.
     fn multicast(&mut self, now: Instant) -> bool {
         let Some((name, payload)) = self.pack_message(now) else { return false };
         self.keep_message(name, payload.clone());
@@ -99,7 +100,7 @@ impl Replica {
         true
     }
 
-    /// Step 5, on `Event::Synced`: a member acks what is durable. In a new view, that must include its first entry.
+    /// Step 5, from `on_synced`: a member acks only what is on its disk. That must include the view's first entry.
     pub(in crate::replica) fn on_entries_durable(&mut self) {
         let durable = self.log.durable_through();
         if self.status.view().is_some_and(|view| durable >= view.start) {
@@ -107,7 +108,7 @@ impl Replica {
         }
     }
 
-    /// `send` calls this last, so that one ACK covers a whole batch.
+    /// `send` calls this after each batch of events, so one ACK covers many entries.
     pub(in crate::replica) fn send_ack(&mut self) {
         if let Some(through) = self.status.ring_mut().acks.take_unsent(self.me.id) {
             self.outbox.for_all(Chunk::Ack { through, reply: false });
@@ -119,7 +120,7 @@ impl Replica {
         self.note_ack_for_repair(from, through, reply);
     }
 
-    /// Step 6: an entry is committed once a majority of all N replicas has acked it. Each member counts for itself.
+    /// Step 6: an entry is committed once a majority of all N has acked it in this view. Each member counts for itself.
     fn deliver(&mut self, effects: &mut Vec<Effect>) -> bool {
         let before = self.log.delivered_through();
         let committed = self.status.ring().acks.committed_through();
@@ -131,7 +132,7 @@ impl Replica {
     /// Step 7: every replica executes every operation, in the log's order. `src/queue/execute.rs` stores a push's items.
     pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
         while let Some((name, operations)) = self.take_undelivered_message(through) {
-            // Only the message's origin has calls that wait for it.
+            // Only the origin has calls for it. A call goes on if it waits for items, or must upload again.
             let mut calls = self.take_calls_of(name, &operations).into_iter();
             for operation in &operations {
                 let executed = self.queues.deliver(name.member(), operation);

@@ -10,6 +10,19 @@ use crate::types::{Instant, Member, ReplicaId};
 use crate::wire::{LogEnd, MAX_BOUNDARIES};
 
 impl Replica {
+    /// The logs to choose from: normally all. Any majority's will do, so those of replicas that withhold are left out as
+    /// long as a majority remains, the worst first.
+    pub(super) fn logs_of_majority<'a>(
+        &self,
+        now: Instant,
+        promises: &[(ReplicaId, &'a Promised)],
+    ) -> impl Iterator<Item = (ReplicaId, &'a LogEnd)> {
+        let mut logs: Vec<_> = promises.iter().map(|(id, promise)| (*id, &promise.log)).collect();
+        logs.sort_by_key(|(id, _)| self.times_withheld(*id, now));
+        let sound = logs.iter().filter(|(id, _)| self.times_withheld(*id, now) == 0).count();
+        logs.into_iter().take(sound.max(self.quorum.size()))
+    }
+
     /// The members of a view with this log: the fit replicas that are near it, and others only if those are too few.
     /// None without a majority.
     pub(super) fn members_for(

@@ -79,8 +79,8 @@ impl Replica {
         self.begin_copying(now, source);
     }
 
-    /// The view that is being installed, once there is nothing left to fetch or to wait for.
-    pub(super) fn view_with_complete_log(&mut self) -> Option<NewView> {
+    /// Gives the view that is being installed, once the log is complete. After many failed views, `ready.rs` adds a wait.
+    pub(super) fn finish_installing(&mut self) -> Option<NewView> {
         let Status::Installing(install) = &self.status else {
             return None;
         };

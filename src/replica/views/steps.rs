@@ -23,8 +23,8 @@ use crate::types::{Instant, Member, ViewNumber};
 use crate::wire::{Chunk, LogEnd};
 
 impl Replica {
-    /// Step 1, at each heartbeat: the detector suspects a member that was silent for 300 ms, which is a reason for another
-    /// view. The lowest connected id proposes it at once. The others wait a little, in case it does not.
+    /// Step 1, at least at each heartbeat: a suspected member is a reason for another view. Of the members that hear each
+    /// other, the lowest id proposes at once. The others wait a little, in case it does not.
     pub(in crate::replica) fn consider_proposing(
         &mut self,
         now: Instant,
@@ -48,8 +48,8 @@ impl Replica {
         self.promise(now, number, Some(proposal), effects);
     }
 
-    /// A promise goes to disk, like a vote in Raft. The replica stops being a member, so it acks nothing more in the old
-    /// view. Once a majority has promised, that view can commit nothing that all of them lack.
+    /// A promise goes to disk, like a vote in Raft, and its sync covers the whole log. The replica stops being a member,
+    /// so it appends and acks nothing more in the old view.
     fn promise(
         &mut self,
         now: Instant,
@@ -61,7 +61,7 @@ impl Replica {
         self.enter_changing(now, number, own);
     }
 
-    /// Step 3, on `Event::Synced`: only now does the proposer ask for promises, and only now do the others answer.
+    /// Step 3, from `on_synced`: only now does the proposer ask for promises, and only now do the others answer.
     pub(in crate::replica) fn on_promise_durable(
         &mut self,
         now: Instant,
@@ -89,7 +89,7 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         if self.ignores_prepare(now, from, number) {
-            return;
+            return; // Like pre-vote: a replica outside must not end a view that works.
         }
         match number.cmp(&self.promised) {
             Ordering::Greater => self.promise(now, number, None, effects),
@@ -135,8 +135,8 @@ impl Replica {
         self.outbox.for_all(chunk);
     }
 
-    /// A committed entry is durable at a majority, so the greatest log of any majority has it. Logs compare as in Raft: by
-    /// the view of their last entry, then by length. Unlike in Raft, the greatest need not be the proposer's.
+    /// The greatest log of any majority has every committed entry, for the same reason as in Raft: majorities overlap,
+    /// and only acks within one view commit. Unlike in Raft, it need not be the proposer's log.
     pub(super) fn choose(
         &self,
         now: Instant,
@@ -193,15 +193,17 @@ impl Replica {
         true
     }
 
-    /// Step 8, now and after each fetched entry: a replica that has the whole chosen log appends the view's first entry, as
-    /// a new leader does in Raft. The ring runs again (`ring/steps.rs`). A majority's acks of this entry commit all before
-    /// it. Messages that had no number, or lost it in step 7, were kept and get one now: their callers only waited.
+    /// Step 8, now and after each fetched entry: with the whole chosen log, a replica appends the view's first entry, as a
+    /// new leader does in Raft. The ring starts again with no acks. A majority's acks of this entry commit all before it.
+    ///
+    /// A member's open calls only waited, up to their deadlines: it kept their messages, and the ring numbers those that
+    /// the chosen log lacks. The dead member's callers must retry elsewhere; a request name prevents a second execution.
     pub(in crate::replica) fn try_to_begin_view(
         &mut self,
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
-        let Some(new_view) = self.view_with_complete_log() else { return };
+        let Some(new_view) = self.finish_installing() else { return };
         let View { number, members, start } = new_view.view.clone();
         // A log that was copied from a member can have the entry already.
         if self.log.ordered_through() < start {
