@@ -56,7 +56,7 @@ const FOR_ALL: [&str; 2] = ["text", "test_tools"];
 /// Each room of `src/replica`, and its doors: the files that other rooms may import.
 const DOORS: &[(&str, &[&str])] = &[
     ("calls", &["open"]),
-    ("ring", &[]),
+    ("ring", &["state"]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),
     ("detector", &["peers", "standing", "verdict"]),

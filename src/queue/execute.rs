@@ -57,7 +57,7 @@ impl Queues {
 
     fn work(&mut self, work: &Work) -> Result<Done, Rejection> {
         match work {
-            Work::Push { queue, items } => self.push(queue, items),
+            Work::Push { queue, items } => self.store_items(queue, items),
             Work::Receive { queues, most, lease } => self.receive(queues, *most, *lease),
             Work::Ack { leases } => Ok(self.ack(leases)),
             Work::Renew { leases, lease } => Ok(self.renew(leases, *lease)),
@@ -83,7 +83,7 @@ impl Queues {
         }
     }
 
-    fn push(&mut self, name: &str, items: &[Content]) -> Result<Done, Rejection> {
+    fn store_items(&mut self, name: &str, items: &[Content]) -> Result<Done, Rejection> {
         let bytes: u64 = items.iter().map(bytes_of).sum();
         if self.items + items.len() as u64 > self.limits.items {
             return Err(Rejection::ItemsFull { limit: self.limits.items });

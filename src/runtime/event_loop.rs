@@ -400,7 +400,7 @@ impl EventLoop {
                     }
                 }
                 Effect::Answer { call, result, sent } => {
-                    unheard.extend(self.answer(call, result, sent))
+                    unheard.extend(self.wake_caller(call, result, sent))
                 }
             }
         }
@@ -415,8 +415,8 @@ impl EventLoop {
         }
     }
 
-    /// Wakes the gRPC handler that waits for `call`. If its caller is gone, gives the leases in the answer.
-    fn answer(
+    /// Wakes the gRPC handler that waits for `call`. If it is gone, returns the leases that nobody will use.
+    fn wake_caller(
         &mut self,
         call: CallId,
         mut result: Result<Executed, Refusal>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::uploads::Uploads;
 use crate::queue::work::Work;
-use crate::queue::{Command, Operation, Upkeep, decode_operations};
+use crate::queue::{Command, Executed, Operation, Upkeep, decode_operations};
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Refusal};
 use crate::types::{Instant, LocalSeq, in_words};
@@ -279,9 +279,9 @@ impl Calls {
         self.waiting_bytes
     }
 
-    /// When a call's operation was multicast.
-    pub(crate) fn sent_at(&self, call: CallId) -> Option<Instant> {
-        self.open.get(&call)?.sent
+    /// When the leases and delays in an answer began at the earliest: when its operation was multicast. None if it has none.
+    pub(crate) fn start_of_leases(&self, call: CallId, answer: &Executed) -> Option<Instant> {
+        if answer.tells_times() { self.open.get(&call)?.sent } else { None }
     }
 
     /// How many calls are not answered yet.

@@ -132,6 +132,15 @@ impl Replica {
         writes: u64,
         effects: &mut Vec<Effect>,
     ) {
+        self.note_durable(now, writes);
+        self.on_entries_durable();
+        if matches!(&self.status, Status::Changing(change) if !change.durable && change.write <= self.writes.durable)
+        {
+            self.on_promise_durable(now, effects);
+        }
+    }
+
+    fn note_durable(&mut self, now: Instant, writes: u64) {
         assert!(writes <= self.writes.last, "only what was written can be synced");
         let was_durable = self.own_disk_is_durable();
         let hung = self.disk_hangs();
@@ -146,14 +155,7 @@ impl Replica {
             self.writes.appends.pop_front();
             self.log.synced(seq);
         }
-        self.on_entries_durable();
         self.promise_time.synced(now, writes);
-        if let Status::Changing(change) = &self.status
-            && !change.durable
-            && change.write <= self.writes.durable
-        {
-            self.on_promise_durable(now, effects);
-        }
     }
 
     /// Whether the disk has made nothing durable for so long that it may never again: this replica can promise nothing, and

@@ -38,8 +38,8 @@ impl Replica {
         self.counters.numbers_given += 1;
     }
 
-    /// Flow control: whether `seq` is near enough to what is delivered, and to what all members have acked.
-    pub(super) fn is_within_windows(&mut self, seq: Seq) -> bool {
+    /// Whether `seq` is near enough to what is delivered, and to what all members have acked.
+    pub(super) fn flow_control_allows(&mut self, seq: Seq) -> bool {
         let undelivered = seq.0.saturating_sub(self.log.delivered_through().0);
         let unstable = seq.0.saturating_sub(self.status.ring().acks.held_by_members().0);
         let within = (undelivered <= self.config.undelivered_window

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Each of the three goes to all members. `on_chunk` drops those of another view. The handlers here only record what
-//! arrived; `run_ring` acts on it.
+//! arrived; `run_ring`, at the end, acts on it.
 
 use bytes::Bytes;
 
@@ -21,23 +21,6 @@ use crate::types::{Instant, MessageName, ReplicaId, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
-    /// `settle` runs this after each batch of events, until no step can go on.
-    pub(in crate::replica) fn run_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        while self.status.is_member() {
-            let mut moved = self.deliver(effects); // First, since it frees the windows.
-            self.take_turn(now);
-            while self.append(effects) {
-                moved = true;
-                self.take_turn(now);
-            }
-            moved |= self.multicast(now);
-            if !moved {
-                return;
-            }
-            self.serve_workers(now); // A push can wake a `Receive` that waits.
-        }
-    }
-
     /// Step 1, on `Event::Call`: the operation waits in `self.calls` for the next message.
     pub(in crate::replica) fn on_call(
         &mut self,
@@ -73,7 +56,7 @@ impl Replica {
         let seq = self.log.ordered_through().next();
         if ring.view().sequencer_of(seq) == self.me.id
             && seq > ring.order.highest_seq()
-            && self.is_within_windows(seq)
+            && self.flow_control_allows(seq)
             && let Some(name) = self.next_unnumbered_message()
         {
             self.note_own_numbering(now, seq, name);
@@ -100,7 +83,8 @@ impl Replica {
         true
     }
 
-    /// Step 5, from `on_synced`: a member acks only what is on its disk. That must include the view's first entry.
+    /// Step 5, when `Event::Synced` answers that write: a member acks only what is on its disk. That must include
+    /// the view's first entry.
     pub(in crate::replica) fn on_entries_durable(&mut self) {
         let durable = self.log.durable_through();
         if self.status.view().is_some_and(|view| durable >= view.start) {
@@ -129,10 +113,10 @@ impl Replica {
         self.log.delivered_through() > before
     }
 
-    /// Step 7: every replica executes every operation, in the log's order. `src/queue/execute.rs` stores a push's items.
+    /// Step 7: every member executes every operation, in the log's order.
     pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
         while let Some((name, operations)) = self.take_undelivered_message(through) {
-            // Only the origin has calls for it. A call goes on if it waits for items, or must upload again.
+            // Only the origin has calls for it. Some go on, such as a `Receive` that waits for items.
             let mut calls = self.take_calls_of(name, &operations).into_iter();
             for operation in &operations {
                 let executed = self.queues.deliver(name.member(), operation);
@@ -148,11 +132,28 @@ impl Replica {
 
     /// Step 8: the replica that was called answers, unless the caller has given up.
     fn answer(&mut self, call: CallId, executed: Executed, effects: &mut Vec<Effect>) {
-        let sent = if executed.tells_times() { self.calls.sent_at(call) } else { None };
+        let sent = self.calls.start_of_leases(call, &executed);
         if self.calls.end(call) {
             effects.push(Effect::Answer { call, result: Ok(executed), sent });
         } else {
             self.give_back_unheard(&executed);
+        }
+    }
+
+    /// `settle` runs this after each batch of events, until no step can go on.
+    pub(in crate::replica) fn run_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        while self.status.is_member() {
+            let mut moved = self.deliver(effects); // Steps 6 to 8 make room for more entries.
+            self.take_turn(now);
+            while self.append(effects) {
+                moved = true;
+                self.take_turn(now);
+            }
+            moved |= self.multicast(now);
+            if !moved {
+                return;
+            }
+            self.serve_workers(now); // A push can wake a `Receive` that waits.
         }
     }
 }

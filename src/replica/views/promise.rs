@@ -4,6 +4,7 @@ use crate::entry::Record;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
+use crate::replica::status::Status;
 use crate::replica::view::View;
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};
 
@@ -51,6 +52,21 @@ impl Replica {
         }
         self.write(Record::Promise(number), effects);
         self.promise_time.begin(now, self.writes.last());
+    }
+
+    /// The promise is durable, with the log as it is: now others can know of it.
+    pub(in crate::replica) fn on_promise_durable(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Status::Changing(change) = &mut self.status else { return };
+        change.durable = true;
+        if change.proposal.is_some() {
+            self.send_prepare(now, effects);
+        } else {
+            self.send_promise();
+        }
     }
 
     /// The header of any datagram has the promise, so a heartbeat will do.

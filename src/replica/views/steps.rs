@@ -23,8 +23,8 @@ use crate::types::{Instant, Member, ViewNumber};
 use crate::wire::{Chunk, LogEnd};
 
 impl Replica {
-    /// Step 1, at least at each heartbeat: a suspected member is a reason for another view. Of the members that hear each
-    /// other, the lowest id proposes at once. The others wait a little, in case it does not.
+    /// Step 1, from `on_timeout`: a suspected member is a reason for another view. Of the members that hear each other,
+    /// the lowest id proposes at once. The others set a timer (`wish`), in case it does not.
     pub(in crate::replica) fn consider_proposing(
         &mut self,
         now: Instant,
@@ -61,26 +61,18 @@ impl Replica {
         self.enter_changing(now, number, own);
     }
 
-    /// Step 3, from `on_synced`: only now does the proposer ask for promises, and only now do the others answer.
-    pub(in crate::replica) fn on_promise_durable(
-        &mut self,
-        now: Instant,
-        effects: &mut Vec<Effect>,
-    ) {
+    /// Step 3, once its own promise is durable: the proposer asks for the others'.
+    pub(super) fn send_prepare(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let log = self.log_end();
         let Status::Changing(change) = &mut self.status else { return };
-        change.durable = true;
-        if let Some(proposal) = &mut change.proposal {
-            self.outbox.for_all(Chunk::Prepare { number: change.number });
-            proposal.start_timers(now, self.peers.round_trip());
-            proposal.add_promise(self.me, log);
-            self.try_to_announce(now, effects); // A cluster of one has its majority already.
-        } else {
-            self.send_promise();
-        }
+        let Some(proposal) = &mut change.proposal else { return };
+        self.outbox.for_all(Chunk::Prepare { number: change.number });
+        proposal.start_timers(now, self.peers.round_trip());
+        proposal.add_promise(self.me, log);
+        self.try_to_announce(now, effects); // A cluster of one has its majority already.
     }
 
-    /// Step 4: the others promise a number that is higher than any they promised before, and go through step 3.
+    /// Step 4: the others promise a number that is higher than any they promised before.
     pub(in crate::replica) fn on_prepare(
         &mut self,
         now: Instant,
@@ -98,7 +90,8 @@ impl Replica {
         }
     }
 
-    fn send_promise(&mut self) {
+    /// They answer once that is durable.
+    pub(super) fn send_promise(&mut self) {
         let Some(number) = self.status.durable_promise_to_another() else { return };
         let log = Box::new(self.log_end());
         self.outbox.for_one_once(number.proposer, Chunk::Promise { number, log });
@@ -127,6 +120,7 @@ impl Replica {
         self.note_chosen(&new_view);
         let chunk = new_view_chunk(&new_view);
         if !new_view.view.members.contains(&self.me) {
+            // Rare: the proposer is too far behind, or is stopping.
             self.enter_outside_of(now, number, "its own proposal does not include it");
         } else if !self.install(now, new_view, effects) {
             return self
@@ -143,7 +137,7 @@ impl Replica {
         number: ViewNumber,
         proposal: &Proposal,
     ) -> Option<NewView> {
-        let promises = valid_promises(proposal);
+        let promises = valid_promises(proposal); // Without those of disks that were lost since.
         if promises.len() < self.quorum.size() {
             return None;
         }
@@ -153,9 +147,11 @@ impl Replica {
         // Normally all that promised, and always a majority.
         let members = self.members_for(now, log, &promises, proposal.excluded)?;
         let view = View { number, members, start: log.last.next() };
+        // The boundaries say where each view begins in the log: enough to compare it with another.
         Some(NewView { view, source, boundaries: log.boundaries.clone() })
     }
 
+    /// Step 7: the other members install the view that they promised.
     pub(in crate::replica) fn on_new_view(
         &mut self,
         now: Instant,
@@ -173,8 +169,7 @@ impl Replica {
         }
     }
 
-    /// Step 7: each member drops the entries that the chosen log does not have. The `boundaries` show which: they say where
-    /// each view begins in that log. While it is `Installing`, `catch_up/fetch.rs` fetches the entries that it lacks.
+    /// Each drops the entries that the chosen log does not have. Then `catch_up/fetch.rs` fetches those that it lacks.
     pub(super) fn install(
         &mut self,
         now: Instant,
@@ -194,10 +189,7 @@ impl Replica {
     }
 
     /// Step 8, now and after each fetched entry: with the whole chosen log, a replica appends the view's first entry, as a
-    /// new leader does in Raft. The ring starts again with no acks. A majority's acks of this entry commit all before it.
-    ///
-    /// A member's open calls only waited, up to their deadlines: it kept their messages, and the ring numbers those that
-    /// the chosen log lacks. The dead member's callers must retry elsewhere; a request name prevents a second execution.
+    /// new leader does in Raft. A majority's acks of this entry commit all before it.
     pub(in crate::replica) fn try_to_begin_view(
         &mut self,
         now: Instant,
@@ -211,6 +203,9 @@ impl Replica {
             self.log.append(entry.clone());
             self.write(Record::Append(entry), effects);
         }
-        self.enter_member(now, new_view);
+        // The new ring keeps its members' messages, and `take_turn` numbers those that the log lacks: their callers
+        // only waited. The dead member's callers retry elsewhere; a request name prevents a second execution.
+        let ring = self.begin_ring(new_view);
+        self.enter_member(now, ring);
     }
 }

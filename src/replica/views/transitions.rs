@@ -6,6 +6,7 @@ use crate::replica::Replica;
 use crate::replica::catch_up::learner::{Fetch, Learner};
 use crate::replica::ids::ReplicaSet;
 use crate::replica::log::boundaries::Boundaries;
+use crate::replica::ring::state::Ring;
 use crate::replica::status::{Change, Install, Status};
 use crate::replica::view::NewView;
 use crate::types::{Instant, Seq, ViewNumber};
@@ -54,8 +55,8 @@ impl Replica {
     }
 
     /// Becomes a member of a view whose first entry is in the log.
-    pub(super) fn enter_member(&mut self, now: Instant, new_view: NewView) {
-        let view = &new_view.view;
+    pub(super) fn enter_member(&mut self, now: Instant, ring: Box<Ring>) {
+        let view = ring.view();
         assert!(self.status.installs(view.number), "a view is installed before");
         assert!(view.members.contains(&self.me), "a view names its members' incarnations");
         assert_eq!(self.log.last_view(), view.number, "the log ends in the view");
@@ -64,7 +65,6 @@ impl Replica {
             self.wish.fulfilled();
         }
         self.copies.abandon();
-        let ring = self.begin_ring(new_view);
         self.detector.forget_stall();
         self.counters.views_installed += 1;
         self.note_absent(now, ring.view());
