@@ -38,11 +38,11 @@ impl Replica {
     /// Makes the state for a view whose first entry is in the log.
     pub(in crate::replica) fn begin_ring(&mut self, new_view: NewView) -> Box<Ring> {
         let view = &new_view.view;
-        let mut last_local = vec![LocalSeq(0); self.config.replicas];
+        let mut last_in_log = vec![LocalSeq(0); self.config.replicas];
         for member in &view.members {
             let (id, incarnation) = (member.id, member.incarnation);
             let last = self.log.last_names().of(id, incarnation);
-            last_local[id.index()] = last;
+            last_in_log[id.index()] = last;
             // Own messages are kept until they are delivered: their entries may be dropped by then.
             let own = self.log.delivered_names().of(id, incarnation);
             let past = if id == self.me.id { own } else { last };
@@ -50,7 +50,7 @@ impl Replica {
         }
         // Nothing of this incarnation is in a log that was not sent, unless a member lies: then its numbers are not used again.
         self.last_local =
-            self.last_local.max(last_local[self.me.id.index()]).max(self.own_delivered());
+            self.last_local.max(last_in_log[self.me.id.index()]).max(self.own_delivered());
         let members = view.members.iter().map(|member| member.id);
         let before = Seq(view.start.0 - 1);
         let mut acks = Acks::new(self.quorum, members, before, self.log.delivered_through());
@@ -62,7 +62,7 @@ impl Replica {
         let end = self.log.ordered_through();
         Box::new(Ring {
             new_view,
-            order: Order::new(self.me.id, end, &last_local),
+            order: Order::new(self.me.id, end, &last_in_log),
             acks,
             gaps: Gaps::default(),
             handover: Handover::default(),

@@ -7,7 +7,7 @@
 //! every member                   executes entry k once a majority has acked it  steps 6 to 8
 //! ```
 //!
-//! Each of the three goes to all members. `on_chunk` drops those of another view. The handlers here only record what
+//! Each of the three goes to all replicas. `on_chunk` drops those of another view. The handlers here only record what
 //! arrived; `run_ring`, at the end, acts on it.
 
 use bytes::Bytes;
@@ -113,7 +113,7 @@ impl Replica {
         self.log.delivered_through() > before
     }
 
-    /// Step 7: every member executes every operation, in the log's order.
+    /// Step 7: every member executes every operation, in the log's order. So does a replica that catches up.
     pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
         while let Some((name, operations)) = self.take_undelivered_message(through) {
             // Only the origin has calls for it. Some go on, such as a `Receive` that waits for items.

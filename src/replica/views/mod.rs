@@ -6,7 +6,7 @@
 //! wish          which replica proposes it, and when
 //! proposal      the promises so far
 //! propose       the proposer's checks and timers
-//! promise       which proposals are ignored
+//! promise       which proposals are ignored; the write of a promise
 //! choice        which replicas become members
 //! install       compares a log with the chosen one
 //! ready         one more wait, after many failed views

@@ -23,8 +23,8 @@ use crate::types::{Instant, Member, ViewNumber};
 use crate::wire::{Chunk, LogEnd};
 
 impl Replica {
-    /// Step 1, from `on_timeout`: a suspected member is a reason for another view. Of the members that hear each other,
-    /// the lowest id proposes at once. The others set a timer (`wish`), in case it does not.
+    /// Step 1, from `on_timeout` and `settle`: a suspected member is a reason for another view. Of the members that hear
+    /// each other, the lowest id proposes at once. The others set a timer (`wish`), in case it does not.
     pub(in crate::replica) fn consider_proposing(
         &mut self,
         now: Instant,
@@ -61,7 +61,7 @@ impl Replica {
         self.enter_changing(now, number, own);
     }
 
-    /// Step 3, once its own promise is durable: the proposer asks for the others'.
+    /// Step 3, from `on_promise_durable`: only now does the proposer ask for the others' promises.
     pub(super) fn send_prepare(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let log = self.log_end();
         let Status::Changing(change) = &mut self.status else { return };
@@ -81,7 +81,7 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         if self.ignores_prepare(now, from, number) {
-            return; // Like pre-vote: a replica outside must not end a view that works.
+            return; // For example, as with pre-vote, an outsider must not end a view that works.
         }
         match number.cmp(&self.promised) {
             Ordering::Greater => self.promise(now, number, None, effects),
@@ -119,12 +119,15 @@ impl Replica {
         let Some(new_view) = self.choose(now, number, proposal) else { return };
         self.note_chosen(&new_view);
         let chunk = new_view_chunk(&new_view);
-        if !new_view.view.members.contains(&self.me) {
+        if new_view.view.members.contains(&self.me) {
+            let installed = self.install(now, new_view, effects);
+            if !installed {
+                return self
+                    .enter_outside(now, "the chosen log lacks entries that were delivered here");
+            }
+        } else {
             // Rare: the proposer is too far behind, or is stopping.
             self.enter_outside_of(now, number, "its own proposal does not include it");
-        } else if !self.install(now, new_view, effects) {
-            return self
-                .enter_outside(now, "the chosen log lacks entries that were delivered here");
         }
         self.outbox.for_all(chunk);
     }
@@ -189,7 +192,7 @@ impl Replica {
     }
 
     /// Step 8, now and after each fetched entry: with the whole chosen log, a replica appends the view's first entry, as a
-    /// new leader does in Raft. A majority's acks of this entry commit all before it.
+    /// new leader does in Raft. A majority's acks of this entry commit all before it: steps 5 to 8 of `ring/steps.rs`.
     pub(in crate::replica) fn try_to_begin_view(
         &mut self,
         now: Instant,
