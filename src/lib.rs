@@ -7,6 +7,7 @@
 //! replica   multicast -> order -> log -> commit -> deliver: the ring; no I/O, clock or randomness of its own
 //! wire      datagrams: chunks, packed and sealed
 //! queue     the replicated state machine: operation in, answer out
+//! operation what callers ask and are answered, and its bytes
 //! storage   what survives a restart
 //! ```
 //!
@@ -34,6 +35,8 @@ mod wire;
 
 mod queue;
 
+mod operation;
+
 mod storage;
 
 mod blocks;
@@ -52,7 +55,7 @@ pub use client::{
     Answered, CallError, Client, ClientOptions, Endpoint, InvalidEndpoint, Item, ItemState, Named,
     NewItem, Outcome, Page, Queue, QueueSettings, Receive, Release, Remove, Trouble, Worker,
 };
-pub use queue::{QueueId, RequestName};
+pub use operation::{QueueId, RequestName};
 
 /// The Rust in docs/clients.md compiles.
 #[cfg(doctest)]
@@ -65,6 +68,7 @@ pub mod testing {
     pub use crate::codec::Malformed;
     pub use crate::config::Config;
     pub use crate::entry::{Body, DiskState, Entry, Fold, Record, Replacement, Replay, Salvage};
+    pub use crate::operation::*;
     pub use crate::planted::PlantedBug;
     pub use crate::queue::*;
     pub use crate::replica::*;

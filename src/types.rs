@@ -7,6 +7,21 @@ use std::time::Duration;
 /// The most replicas that a cluster may have.
 pub const MAX_REPLICAS: usize = 9;
 
+/// Which operations a replica can execute. Each level includes those below it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub struct Level(pub u8);
+
+impl Level {
+    /// Release 0.1.0: the seven calls on queues of integers.
+    pub const INTEGERS: Self = Self(0);
+    /// Release 0.2.0: work queues.
+    pub const WORK: Self = Self(1);
+    /// Release 0.3.0.
+    pub const WIDE: Self = Self(2);
+    /// The highest level that this program knows.
+    pub const HIGHEST: Self = Self::WIDE;
+}
+
 /// A replica's number among the N configured ones: 0 to N-1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ReplicaId(pub u8);

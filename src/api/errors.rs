@@ -6,9 +6,9 @@ use std::collections::HashMap;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, FieldViolation, StatusExt as _};
 
-use super::denial::Denial;
+use super::access::denial::Denial;
 use super::request::Violation;
-use crate::queue::{Rejection, RequestName};
+use crate::operation::{Rejection, RequestName};
 use crate::runtime::{Refusal, Unavailable};
 
 /// The domain of all reasons.

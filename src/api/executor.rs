@@ -7,13 +7,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
 
-use super::audit;
+use super::access::audit;
+use super::access::denial::Denial;
+use super::access::gate::{Gate, Pass};
 use super::deadline::{no_time, patience_of};
-use super::denial::Denial;
 use super::errors::Failure;
-use super::gate::{Gate, Pass};
 use crate::callers::{Caller, Decision, Held, Missing, Right, Screen, needs};
-use crate::queue::{Action, Command, Executed, Operation, Rejection, Reply, RequestName};
+use crate::operation::{Action, Command, Executed, Operation, Rejection, Reply, RequestName};
 use crate::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
 
 /// How long a call of `Queues` waits until all replicas have said that they know it. After a start they need a moment for that.

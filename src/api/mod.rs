@@ -1,37 +1,17 @@
 //! The gRPC edge of a replica.
 
-mod admin;
-mod admission;
-#[cfg(test)]
-mod any_request;
-mod audit;
-mod backup;
-#[cfg(test)]
-mod by_hand;
+mod access;
+mod bounds;
 mod calls;
-mod compression;
-mod connections;
 mod deadline;
-mod denial;
 mod errors;
 mod executor;
-mod gate;
-mod health;
-mod identify;
-mod long_answers;
-mod long_requests;
-mod origin;
-mod push_fields;
 mod queues;
-mod reflection;
 mod request;
-mod routes;
-mod security;
-mod service;
+mod services;
 #[cfg(test)]
 mod tests;
-mod transport_errors;
-mod unread;
+mod transport;
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -47,16 +27,20 @@ use tonic_health::pb::health_server::HealthServer;
 use tower::ServiceBuilder;
 use tower::util::{BoxCloneService, MapRequestLayer, MapResponseLayer};
 
+use self::access::identify;
+use self::bounds::admission;
+use self::services::{admin, health, integers, reflection};
+use self::transport::{compression, connections, refusals};
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::proto::ft_queue_server::FtQueueServer;
 use crate::proto::queues_server;
 use crate::runtime::{Backups, Durability, Handle};
 
+pub(crate) use access::gate::{Gate, Purpose};
+pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;
-pub(crate) use gate::{Gate, Purpose};
-pub(crate) use origin::Origin;
-pub(crate) use routes::Routes;
-pub(crate) use security::Security;
+pub(crate) use transport::origin::Origin;
+pub(crate) use transport::routes::Routes;
 
 /// The largest request, in bytes. The largest that makes sense has less than 200.
 const MAX_REQUEST: usize = 4 << 10;
@@ -103,7 +87,7 @@ pub(crate) async fn serve(
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
     let queues = queues::bounded(queues::QueuesService::new(executor()));
-    let queue = FtQueueServer::new(service::Service::new(executor()));
+    let queue = FtQueueServer::new(integers::Service::new(executor()));
     let routes = Routes::default()
         .with(queue.max_decoding_message_size(MAX_REQUEST))
         .with_function(queues_server::SERVICE_NAME, queues)
@@ -117,7 +101,7 @@ pub(crate) async fn serve(
         .layer(MapRequestLayer::new(deadline::begin))
         .layer(MapRequestLayer::new(compression::look_at_messages))
         .layer(MapRequestLayer::new(reflection::in_one_version))
-        .layer(MapResponseLayer::new(transport_errors::explain))
+        .layer(MapResponseLayer::new(refusals::explain))
         .service(routes);
     Ok(run(listener, gate, BoxCloneService::new(service), Box::pin(stop)).await?)
 }

@@ -1,7 +1,7 @@
 //! What a request must keep to before it becomes an operation.
 
+use crate::operation::{QueueId, RequestName};
 use crate::proto;
-use crate::queue::{QueueId, RequestName};
 
 /// What is wrong with a request.
 #[derive(Clone, PartialEq, Eq, Debug)]

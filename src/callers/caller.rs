@@ -4,7 +4,8 @@ use ring::digest::{Context, SHA256};
 
 use super::rights::{Grant, Right};
 use super::token;
-use crate::queue::{Pattern, RequestName};
+use crate::operation::RequestName;
+use crate::queue::Pattern;
 use crate::text::push_hex;
 
 /// The name of the caller without credentials.

@@ -4,8 +4,8 @@ use std::slice;
 
 use super::caller::Caller;
 use super::rights::{Digits, Missing, Right, text_of};
-use crate::queue::work::Work;
-use crate::queue::{Action, Command, Name, QueueId};
+use crate::operation::work::Work;
+use crate::operation::{Action, Command, Name, QueueId};
 
 /// What an operation needs.
 pub(crate) struct Needs<'a> {

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::io::Write as _;
 
-use crate::queue::work::limits::MAX_NAME;
-use crate::queue::{Name, Pattern};
+use crate::operation::Name;
+use crate::operation::work::limits::MAX_NAME;
+use crate::queue::Pattern;
 
 /// What a call can need. No right on queues implies another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

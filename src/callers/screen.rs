@@ -8,8 +8,9 @@ use std::sync::Arc;
 use super::caller::Caller;
 use super::needs::{Needs, Target, needs};
 use super::rights::{Digits, Missing, Right, text_of};
-use crate::queue::work::{Done, Work};
-use crate::queue::{Action, Command, Lookup, QueueId, Queues};
+use crate::operation::work::{Done, Work};
+use crate::operation::{Action, Command, QueueId};
+use crate::queue::{Lookup, Queues};
 
 /// An id that no queue has.
 const NO_QUEUE: QueueId = QueueId::MAX;

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::queue::work::{Content, Done, Work};
-use crate::queue::{Action, Command, Limits, Name, Operation, Queues, RequestName};
+use crate::operation::work::{Content, Done, Work};
+use crate::operation::{Action, Command, Name, Operation, RequestName};
+use crate::queue::{Limits, Queues};
 use crate::test_tools::Random;
 
 fn caller(rights: &str) -> Arc<Caller> {

@@ -10,8 +10,8 @@ use tokio::net::TcpListener;
 use tonic::{Request, Response, Status};
 
 use super::exit::Exit;
-use super::signals::Signals;
-use super::stdin;
+use super::stop::signals::Signals;
+use super::stop::stdin;
 use crate::api::{Routes, serve_bare};
 use crate::proto::ft_queue_server::{FtQueue, FtQueueServer};
 use crate::proto::{

@@ -8,8 +8,8 @@ use prost::Message as _;
 use tonic_health::ServingStatus;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
-use super::arguments::{ReplicaArguments, positive_duration};
 use super::exit::Exit;
+use super::flags::arguments::{ReplicaArguments, positive_duration};
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link, decode};
 
 /// The arguments of `health`.

@@ -1,39 +1,21 @@
 //! The commands: what `ftqueue` does when it is called from a shell.
 
-mod arguments;
 mod backup;
-mod backup_check;
-mod backup_stream;
-mod backup_summary;
 mod bench;
 mod call;
-mod check_history;
 mod cluster;
-mod credentials;
 mod echo_server;
 mod exit;
+mod flags;
 mod health;
-mod inspect;
-mod logs;
-mod members;
-mod paste;
+mod offline;
+mod output;
 mod queues;
-mod record;
-mod recover;
-mod restore;
-mod screen;
-mod secret;
 mod secure;
 mod serve;
-mod serve_security;
-mod settings;
 mod shell;
-mod signals;
 mod status;
-mod stdin;
-mod unknown_variables;
-mod utc;
-mod whole_file;
+mod stop;
 
 use std::future::Future;
 use std::io::{self, Write as _};
@@ -44,8 +26,11 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 
 use call::{Call, CallArguments};
 use exit::{EXIT_CODES, Exit};
+use flags::settings;
+use flags::unknown_variables::unknown_variables;
+use offline::{check_history, inspect, recover, restore};
 use queues::QueuesCommand;
-use unknown_variables::unknown_variables;
+use stop::signals;
 
 /// A replicated queue for jobs that must not get lost when a machine dies.
 ///

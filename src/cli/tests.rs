@@ -1,7 +1,7 @@
 use clap::CommandFactory as _;
 
 use super::*;
-use crate::queue::{Action, RequestName};
+use crate::operation::{Action, RequestName};
 
 /// Every command that a user sees.
 fn commands() -> Vec<clap::Command> {

@@ -9,12 +9,12 @@ use super::ask::{Ask, on_the_wire};
 use super::failure::changes_state;
 use super::link::{Link, decode};
 use super::{Answered, Failure};
+use crate::operation::{Action, Answer, QueueId, RequestName};
 use crate::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
     QPopRequest, QPopResponse, QPushRequest, QPushResponse, QSizeRequest, QSizeResponse,
     QTopRequest, QTopResponse,
 };
-use crate::queue::{Action, Answer, QueueId, RequestName};
 
 impl Ask for Action {
     type Answer = Answer;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::link::Link;
 use super::{Answered, Ask, Called, Failure};
-use crate::queue::RequestName;
+use crate::operation::RequestName;
 
 /// How a try ends. The answer itself stays with the [`Asking`].
 type Ended = Result<Answered<()>, Failure>;

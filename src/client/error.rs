@@ -6,7 +6,7 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use super::{Endpoint, Failure, Location, Outcome, code_name};
-use crate::queue::RequestName;
+use crate::operation::RequestName;
 use crate::text::shown;
 
 /// A call that failed: all its tries did, or one of them in a way that no other try would change.

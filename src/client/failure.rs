@@ -6,7 +6,7 @@ use std::error::Error;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::queue::Action;
+use crate::operation::Action;
 
 /// What is known of an operation whose call failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

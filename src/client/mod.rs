@@ -44,7 +44,7 @@ use self::names::{Ended, Names};
 use self::replica::Connected;
 use self::replicas::Replicas;
 use self::retry::{Bounds, Cluster, Step, Tried};
-use crate::queue::{Action, Answer, QueueId, RequestName};
+use crate::operation::{Action, Answer, QueueId, RequestName};
 
 pub(crate) use ask::Ask;
 pub(crate) use connection::Connection;

@@ -30,7 +30,7 @@ pub(crate) use record::{Arguments, ErrorRecord, Record, ResultRecord, op_name};
 pub use tries::Tries;
 pub use witness::witness;
 
-use crate::queue::{Action, Answer, Rejection};
+use crate::operation::{Action, Answer, Rejection};
 
 /// One call, from its client's side. Times are of one monotonic clock, in any unit.
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@
 use super::tries::Tried;
 use super::work::{self, Shared};
 use super::{Call, Class, Findings, Outcome};
-use crate::queue::{Action, Answer, Rejection};
+use crate::operation::{Action, Answer, Rejection};
 
 /// A history of both services, in which no two calls are tries of one name.
 pub(super) struct Both<'a> {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use super::order::Both;
 use super::{Call, Class, Findings};
-use crate::queue::{Action, Answer, QueueId};
+use crate::operation::{Action, Answer, QueueId};
 
 /// An item of one queue.
 struct Item {
@@ -19,7 +19,7 @@ struct Item {
 }
 
 /// One queue's calls, as indices into the history.
-struct Queue {
+struct QueueCalls {
     items: BTreeMap<i64, Item>,
     /// An item is pushed twice: nothing can be said.
     repeated: bool,
@@ -31,7 +31,7 @@ struct Queue {
     gone_from: u64,
 }
 
-impl Default for Queue {
+impl Default for QueueCalls {
     fn default() -> Self {
         Self {
             items: BTreeMap::new(),
@@ -69,8 +69,8 @@ pub(super) fn of_both(both: &Both<'_>) -> Findings {
     findings
 }
 
-fn queues(calls: &[Call]) -> BTreeMap<QueueId, Queue> {
-    let mut queues: BTreeMap<QueueId, Queue> = BTreeMap::new();
+fn queues(calls: &[Call]) -> BTreeMap<QueueId, QueueCalls> {
+    let mut queues: BTreeMap<QueueId, QueueCalls> = BTreeMap::new();
     for (index, call) in calls.iter().enumerate() {
         let may_be_executed = call.is_unknown() || call.answer().is_some();
         match (call.action, call.answer()) {
@@ -112,7 +112,7 @@ fn queues(calls: &[Call]) -> BTreeMap<QueueId, Queue> {
 
 struct Check<'a> {
     calls: &'a [Call],
-    queue: &'a Queue,
+    queue: &'a QueueCalls,
 }
 
 impl Check<'_> {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use super::{Call, Outcome, Tries};
-use crate::queue::{Action, Answer, Rejection};
+use crate::operation::{Action, Answer, Rejection};
 
 /// The most tries that are believed: each takes memory when they are checked.
 const MAX_TRIES: u64 = 100_000;

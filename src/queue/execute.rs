@@ -1,10 +1,11 @@
 //! Executes one operation. A push goes through the first five functions, in their order.
 
+use super::Queues;
 use super::fresh::{Value, bytes_of};
 use super::requests::{Asked, Judgement};
-use super::work::{Content, Done, Work};
-use super::{
-    Command, Executed, Name, Operation, Queues, Rejection, Reply, Upkeep, decode_operations,
+use crate::operation::work::{Content, Done, Work};
+use crate::operation::{
+    Command, Executed, Name, Operation, Rejection, Reply, Upkeep, decode_operations,
 };
 use crate::types::Member;
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use super::digest::Digest;
-use super::name::integer;
-use super::work::Content;
 use crate::blocks::Blocks;
+use crate::operation::integer;
+use crate::operation::work::Content;
 
 /// What an item counts for besides what it holds: about the memory that it takes once it was handed out, and its error with
 /// one byte. `Push` pays it at once, so that workers never wait for room, however many items fail. An integer pays it only

@@ -8,21 +8,21 @@ use std::time::Duration;
 
 use super::digest::Digest;
 use super::fresh::{Fresh, ITEM_BYTES, Value};
-use super::name::Name;
-use super::records::{Error, NO_PLACE, Record, Stand, Wait, Work, end_of};
-use super::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
-use super::work::{Item, Released, Settings, State};
+use super::records::{Error, NO_PLACE, Record, Records, Stand, Wait, end_of};
+use crate::operation::Name;
+use crate::operation::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
+use crate::operation::work::{Item, Released, Settings, State};
 
 /// A queue.
 #[derive(Debug)]
-pub(super) struct Queue {
+pub(super) struct StoredQueue {
     pub(super) name: Name,
     /// Ids below this one were given out.
     pub(super) next_id: u64,
     pub(super) fresh: Fresh,
     /// What all its items count for towards [`super::Limits::bytes`].
     pub(super) bytes: u64,
-    pub(super) work: Option<Box<Work>>,
+    pub(super) work: Option<Box<Records>>,
     /// When the next lease or delay ends, as far as [`super::Queues`] has written it down.
     pub(super) noted_due: Option<u64>,
 }
@@ -32,7 +32,7 @@ pub(super) struct Gone {
     pub(super) lease: Option<u64>,
 }
 
-impl Queue {
+impl StoredQueue {
     /// An empty queue whose first item has this id.
     pub(super) fn new(name: Name, next_id: u64) -> Self {
         Self { name, next_id, fresh: Fresh::default(), bytes: 0, work: None, noted_due: None }

@@ -1,7 +1,8 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
 use super::fresh::Value;
-use super::{Action, Answer, Name, Queue, QueueId, Queues, Rejection};
+use super::{Queues, StoredQueue};
+use crate::operation::{Action, Answer, Name, QueueId, Rejection};
 
 impl Queues {
     pub(super) fn act(&mut self, action: Action) -> Result<Answer, Rejection> {
@@ -46,7 +47,7 @@ impl Queues {
             return Ok(Answer::Item(None));
         };
         let item = integer(id, &first)?;
-        if let Some(gone) = self.change(id, Queue::pop).flatten() {
+        if let Some(gone) = self.change(id, StoredQueue::pop).flatten() {
             self.forget(&gone);
             self.events.done += 1;
             self.note_due(id);
@@ -54,11 +55,11 @@ impl Queues {
         Ok(Answer::Item(Some(item)))
     }
 
-    fn queue(&self, id: QueueId) -> Result<&Queue, Rejection> {
+    fn queue(&self, id: QueueId) -> Result<&StoredQueue, Rejection> {
         self.queues.get(&id).ok_or(Rejection::QueueNotFound { queue: id })
     }
 
-    fn queue_mut(&mut self, id: QueueId) -> Result<&mut Queue, Rejection> {
+    fn queue_mut(&mut self, id: QueueId) -> Result<&mut StoredQueue, Rejection> {
         self.queues.get_mut(&id).ok_or(Rejection::QueueNotFound { queue: id })
     }
 }

@@ -1,9 +1,10 @@
 //! What happens to items after their push: they are handed out on leases, and done. The clock ends leases and delays.
 
 use super::items::Gone;
-use super::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use super::work::{Done, Released, Settings, State, Which};
-use super::{Name, Queue, QueueId, Queues, Rejection};
+use super::{Queues, StoredQueue};
+use crate::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
+use crate::operation::work::{Done, Released, Settings, State, Which};
+use crate::operation::{Name, QueueId, Rejection};
 use crate::planted::planted;
 
 impl Queues {
@@ -146,7 +147,7 @@ impl Queues {
             Which::Ids(ids) => ids.clone(),
             Which::State(state) => queue.first_in(*state),
         };
-        let remove = |queue: &mut Queue| -> Vec<Gone> {
+        let remove = |queue: &mut StoredQueue| -> Vec<Gone> {
             ids.into_iter().filter_map(|item| queue.remove(item)).collect()
         };
         let gone = self.change(id, remove).unwrap_or_default();
@@ -169,7 +170,7 @@ impl Queues {
     pub(super) fn change<T>(
         &mut self,
         id: QueueId,
-        change: impl FnOnce(&mut Queue) -> T,
+        change: impl FnOnce(&mut StoredQueue) -> T,
     ) -> Option<T> {
         let queue = self.queues.get_mut(&id)?;
         let before = queue.bytes;
@@ -286,6 +287,6 @@ impl Queues {
             Name::Label(label) => self.labels.get(label),
             Name::Text(text) => self.names.get(text),
         };
-        id.and_then(|id| self.queues.get(id)).map_or(0, Queue::available)
+        id.and_then(|id| self.queues.get(id)).map_or(0, StoredQueue::available)
     }
 }

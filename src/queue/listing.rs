@@ -1,10 +1,11 @@
 //! The calls of `Queues` that only look.
 
-use super::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use super::work::{self, Done, State};
-use super::{Name, Queue, QueueId, Queues, Rejection};
+use super::{Queues, StoredQueue};
+use crate::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
+use crate::operation::work::{self, Done, State};
+use crate::operation::{Name, QueueId, Rejection};
 
-impl Queue {
+impl StoredQueue {
     /// The queue as callers see it.
     pub(super) fn report(&self, id: QueueId) -> work::Queue {
         let (name, settings, counts) = (self.name.clone(), self.settings(), self.counts());

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::RangeInclusive;
 
-use super::name::{Name, integer};
-use super::work::Done;
-use super::{QueueId, Queues};
+use super::Queues;
+use crate::operation::QueueId;
+use crate::operation::work::Done;
+use crate::operation::{Name, integer};
 
 /// What a replica knows of a queue's id, or of a lease.
 #[derive(Clone, Copy, Debug)]

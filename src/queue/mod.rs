@@ -11,38 +11,29 @@ mod labelled;
 mod leases;
 mod listing;
 mod lookup;
-mod name;
 mod numbers;
-mod operation;
 mod parts;
 mod records;
 mod requests;
 mod stats;
-mod upkeep;
 mod uploads;
-pub mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use digest::Digest;
-use items::Queue;
+use items::StoredQueue;
 pub(crate) use lookup::{Lookup, Pattern};
 pub(crate) use parts::MAX_STATE_PART;
 use requests::Requests;
 pub(crate) use uploads::check_of;
 
 use crate::codec::Malformed;
+use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, work};
 use crate::planted::PlantedBug;
 use crate::types::{Member, ViewNumber};
 
-pub use name::Name;
-pub use operation::{
-    Action, Answer, Command, Executed, Operation, QueueId, Rejection, Reply, RequestName,
-    decode_operations,
-};
 pub use stats::{ItemEvents, LONGEST, QueueLength, QueueStats};
-pub use upkeep::Upkeep;
 
 /// How much the queues and the table of requests may hold. Part of the state machine: a replica with other limits would reject what its peers
 /// execute and so differ from them for ever. Hence constants of the program, not settings of a replica.
@@ -85,8 +76,8 @@ pub struct Queues {
     /// How many items there are in all queues together, and what they count for towards [`Limits::bytes`].
     items: u64,
     bytes: u64,
-    queues: BTreeMap<QueueId, Queue>,
-    /// The queue of each name: the inverse of `Queue::name`. Those that are labels, and the others.
+    queues: BTreeMap<QueueId, StoredQueue>,
+    /// The queue of each name: the inverse of `StoredQueue::name`. Those that are labels, and the others.
     labels: BTreeMap<i64, QueueId>,
     names: BTreeMap<Arc<str>, QueueId>,
 
@@ -112,7 +103,7 @@ pub struct Queues {
     uploads: uploads::Uploads,
     unreadable: Option<Malformed>,
     /// Deleted queues whose memory is given back in steps. No part of the state.
-    deleted: Vec<Queue>,
+    deleted: Vec<StoredQueue>,
     /// The queues that may have more to hand out than before, for whoever asks. No part of the state.
     stirred: Option<Vec<QueueId>>,
     /// What happened to items, until somebody asks. No part of the state.
@@ -248,7 +239,7 @@ impl Queues {
         }
         self.last_id += 1;
         self.enter(self.last_id, &name);
-        self.queues.insert(self.last_id, Queue::new(name, self.first_id.max(self.least_id)));
+        self.queues.insert(self.last_id, StoredQueue::new(name, self.first_id.max(self.least_id)));
         Ok(self.last_id)
     }
 

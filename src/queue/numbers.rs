@@ -62,9 +62,10 @@ impl Queues {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::operation::work::{Content, Done, Work};
+    use crate::operation::{Operation, Reply};
     use crate::planted::PlantedBug;
-    use crate::queue::work::{Content, Done, Work};
-    use crate::queue::{Limits, Operation, Reply};
+    use crate::queue::Limits;
     use crate::types::{Incarnation, Member, ReplicaId};
 
     const ORIGIN: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::digest::Digest;
 use super::fresh::{ITEM_BYTES, Value};
-use super::name::Name;
-use super::work::{Item, Settings, State};
+use crate::operation::Name;
+use crate::operation::work::{Item, Settings, State};
 
 /// What a queue has only while workers use it.
 #[derive(Debug, Default)]
-pub(super) struct Work {
+pub(super) struct Records {
     pub(super) settings: Settings,
     /// The items that were handed out, by id.
     pub(super) records: BTreeMap<u64, Record>,
@@ -160,7 +160,7 @@ impl Record {
     }
 }
 
-impl Work {
+impl Records {
     /// Moves an item to where it stands now.
     pub(super) fn put(&mut self, id: u64, stand: Stand) {
         let Some(record) = self.records.get_mut(&id) else {

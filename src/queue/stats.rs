@@ -4,7 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Name, Queue, QueueId, Queues};
+use super::{Queues, StoredQueue};
+use crate::operation::{Name, QueueId};
 
 /// How many queues [`QueueStats`] has by name.
 pub const LONGEST: usize = 100;
@@ -78,7 +79,7 @@ impl QueueStats {
         self.longest.values().rev()
     }
 
-    fn add(&mut self, id: QueueId, queue: &Queue) {
+    fn add(&mut self, id: QueueId, queue: &StoredQueue) {
         let (items, pushed_at) = (queue.counts(), queue.next_pushed_at());
         self.last = id;
         self.queues += 1;
@@ -96,7 +97,7 @@ impl QueueStats {
     }
 }
 
-impl Queue {
+impl StoredQueue {
     /// See [`QueueLength::pushed_at`].
     fn next_pushed_at(&self) -> Option<u64> {
         self.first().map(|value| value.push_time()).filter(|time| *time >= FIRST_TIME)
@@ -125,8 +126,9 @@ impl Queues {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::queue::work::{Content, Done, Released, Work};
-    use crate::queue::{Action, Limits, Operation, Reply};
+    use crate::operation::work::{Content, Done, Released, Work};
+    use crate::operation::{Action, Operation, Reply};
+    use crate::queue::Limits;
 
     fn work(queues: &mut Queues, work: Work) -> Done {
         match queues.apply(&Operation::new(work, None)).result {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::digest::Digest;
-use super::work::limits::{MAX_ITEMS, MAX_PUSH};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::operation::work::limits::{MAX_ITEMS, MAX_PUSH};
 use crate::types::{Incarnation, Member, ReplicaId};
 
 /// The longest operation, in bytes: the longest push, whose items each get a time and lengths. Like

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::entry::{Record, Replacement};
-use crate::queue::{Executed, Operation};
+use crate::operation::{Executed, Operation};
 use crate::types::{Instant, ReplicaId};
 use crate::wire::{Chunk, CopyPlace};
 

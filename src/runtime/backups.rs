@@ -255,7 +255,8 @@ mod tests {
 
     use super::*;
     use crate::entry::{Body, Entry};
-    use crate::queue::{Action, Limits, Operation, Queues};
+    use crate::operation::{Action, Operation};
+    use crate::queue::{Limits, Queues};
     use crate::storage::{Append, BackupReader, SEGMENT_LENGTH, Storage};
     use crate::types::{Incarnation, LocalSeq, MessageName, Seq, ViewNumber};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::handle::{Departures, Stopped, WaitsSince};
-use crate::queue::Executed;
+use crate::operation::Executed;
 use crate::replica::CallId;
 use crate::types::Instant;
 

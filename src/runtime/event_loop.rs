@@ -20,7 +20,7 @@ use super::service_log::ServiceLog;
 use super::socket::{Received, RingSocket};
 use super::timer::Timer;
 use crate::entry::Record;
-use crate::queue::Executed;
+use crate::operation::Executed;
 use crate::replica::{CallId, Effect, Event, Readiness, Reason, Refusal, Replica, Unreadable};
 use crate::types::{Incarnation, Instant, ReplicaId};
 

@@ -8,7 +8,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::counters::Counters;
 use crate::callers::{Held, Screen};
-use crate::queue::{Executed, Operation, QueueStats};
+use crate::operation::{Executed, Operation};
+use crate::queue::QueueStats;
 use crate::replica::{Readiness, Refusal, Report, Unavailable};
 use crate::wire::ClusterKey;
 

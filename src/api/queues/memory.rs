@@ -9,15 +9,15 @@ use tonic::codegen::http;
 use tonic::{Request, Response};
 use tower::Service as _;
 
+use crate::api::bounds::long_answers::{self, LongAnswers, Room};
+use crate::api::bounds::long_requests::LongRequests;
 use crate::api::errors::Failure;
 use crate::api::executor::Executor;
-use crate::api::long_answers::{self, LongAnswers, Room};
-use crate::api::long_requests::LongRequests;
-use crate::api::origin::Origin;
-use crate::api::routes::Answer;
+use crate::api::transport::origin::Origin;
+use crate::api::transport::routes::Answer;
+use crate::operation::work::Item;
+use crate::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_PUSH};
 use crate::proto::queues_server::{Queues, QueuesServer};
-use crate::queue::work::Item;
-use crate::queue::work::limits::{MAX_ERROR, MAX_NAME, MAX_PUSH};
 use crate::runtime::Refusal;
 
 /// The longest request that is no push, in bytes: the error of a `Release` can be a whole stack trace.

@@ -11,9 +11,11 @@ use self::memory::Reservation;
 pub(super) use self::memory::bounded;
 use self::request::{Check, wait_of};
 use super::MAX_RECEIVES;
+use super::bounds::long_answers::LongAnswers;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
-use super::long_answers::LongAnswers;
+use crate::operation::work::{Done, Work};
+use crate::operation::{Executed, Reply};
 use crate::proto::queues_server::Queues;
 use crate::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, DeleteQueueResponse, ListItemsRequest,
@@ -22,8 +24,6 @@ use crate::proto::{
     RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
     SetQueueRequest, SetQueueResponse,
 };
-use crate::queue::work::{Done, Work};
-use crate::queue::{Executed, Reply};
 use crate::runtime::{Refusal, Wait, WaitsSince};
 
 /// The service of one replica.

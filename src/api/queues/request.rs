@@ -5,15 +5,15 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tonic::Request;
 
-use super::super::deadline::{self, Arrived};
-use super::super::request::{self, Violation};
-use crate::proto;
-use crate::queue::RequestName;
-use crate::queue::work::limits::{
+use crate::api::deadline::{self, Arrived};
+use crate::api::request::{self, Violation};
+use crate::operation::RequestName;
+use crate::operation::work::limits::{
     LEASE, MAX_BODY, MAX_DELAY, MAX_ERROR, MAX_HEADER_BYTES, MAX_HEADERS, MAX_IDS, MAX_ITEMS,
     MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
-use crate::queue::work::{Content, Released, State, Which};
+use crate::operation::work::{Content, Released, State, Which};
+use crate::proto;
 
 /// How many queues or items a page has where nobody says.
 const PAGE: u32 = 100;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use crate::operation::work::{Item, Queue, State};
 use crate::proto;
-use crate::queue::work::{Item, Queue, State};
 
 /// An item.
 pub(super) fn item(item: Item) -> proto::Item {

@@ -6,7 +6,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::history::{Entry, Recorder};
 use crate::client::{Answered, Connection, Failure};
-use crate::queue::Action;
+use crate::operation::Action;
 
 /// A caller.
 pub(super) struct Caller {

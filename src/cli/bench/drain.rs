@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::client::{Answered, Failure};
-use crate::queue::{Action, Answer, QueueId};
+use crate::operation::{Action, Answer, QueueId};
 
 /// The queues that may hold items still.
 #[derive(Default)]

@@ -7,11 +7,11 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::cli::arguments::is_stream;
-use crate::cli::record::{error, sequence};
+use crate::cli::flags::arguments::is_stream;
+use crate::cli::output::record::{error, sequence};
 use crate::client::{Answered, Endpoint, Failure, FailureCause};
 use crate::history::{Record, op_name};
-use crate::queue::Action;
+use crate::operation::Action;
 
 /// A call that ended.
 #[derive(Debug)]
@@ -142,7 +142,7 @@ fn record<'a>(entry: &'a Entry, endpoints: &'a [Endpoint]) -> Record<'a> {
 mod tests {
     use super::*;
     use crate::client::Outcome;
-    use crate::queue::Answer;
+    use crate::operation::Answer;
 
     fn entry(result: Result<Answered, Failure>) -> Entry {
         let action = Action::Push { queue: 1, item: 17 };

@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::io;
 
-use crate::cli::signals::Signals;
+use crate::cli::stop::signals::Signals;
 
 /// Ctrl-C and SIGTERM: the first ends the load, a second does not wait for answers.
 pub(super) struct Interrupt {

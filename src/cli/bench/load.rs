@@ -17,7 +17,7 @@ use super::plan::Load;
 use super::progress::Progress;
 use super::setup::Setup;
 use crate::client::{Connection, Failure};
-use crate::queue::QueueId;
+use crate::operation::QueueId;
 
 /// What came of a load.
 pub(super) struct Loaded {

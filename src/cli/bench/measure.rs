@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::client::{Answered, Failure};
 use crate::history::op_name;
-use crate::queue::Action;
+use crate::operation::Action;
 
 /// The calls of a load that ended while it was measured.
 #[derive(Default)]
@@ -140,7 +140,7 @@ fn tenths(value: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::queue::Answer;
+    use crate::operation::Answer;
 
     #[test]
     fn answers_are_timed_by_operation_and_failures_counted_by_reason() {

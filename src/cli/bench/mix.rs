@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::Serialize;
 use serde::ser::SerializeMap as _;
 
-use crate::queue::{Action, QueueId};
+use crate::operation::{Action, QueueId};
 
 /// The operations that a load may have, each with its weight: `push=50,pop=50`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -30,11 +30,11 @@ use self::plan::Load;
 use self::progress::Progress;
 use self::report::{HistoryReport, Report, Settings};
 use self::spread::spread;
-use super::arguments::{
-    ConnectionArguments, OutputArguments, duration, is_stream, positive_duration,
-};
 use super::complain;
 use super::exit::Exit;
+use super::flags::arguments::{
+    ConnectionArguments, OutputArguments, duration, is_stream, positive_duration,
+};
 use crate::client::Failure;
 
 /// The arguments of `bench`.

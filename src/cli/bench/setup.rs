@@ -9,7 +9,7 @@ use super::caller::Caller;
 use super::history::Recorder;
 use super::plan::Load;
 use crate::client::{Answered, Connection, Failure, Outcome};
-use crate::queue::{Action, Answer, QueueId};
+use crate::operation::{Action, Answer, QueueId};
 
 /// Makes and destroys a load's queues, at any endpoint.
 pub(super) struct Setup {

@@ -3,8 +3,8 @@
 use clap::{Args, Subcommand};
 
 use super::numbers::{item, label, queue_id};
-use crate::cli::arguments::{ConnectionArguments, OutputArguments};
-use crate::queue::{Action, QueueId, RequestName};
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::operation::{Action, QueueId, RequestName};
 
 /// What is asked of the queues, with further arguments: those of the command line, none at the shell's prompt.
 #[derive(Subcommand, Debug)]

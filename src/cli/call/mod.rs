@@ -15,11 +15,11 @@ pub(crate) use self::arguments::{Call, CallArguments, NameArguments};
 pub(crate) use self::people::{execute_for_people, explain, still_trying};
 pub(crate) use self::repeat::{line_to_paste, words_for_answer, words_to_repeat};
 use super::exit::Exit;
-use super::record::CallRecord;
-use super::signals::Signals;
+use super::output::record::CallRecord;
+use super::stop::signals::Signals;
 use crate::client::{Called, Client};
 use crate::history::op_name;
-use crate::queue::{Action, RequestName};
+use crate::operation::{Action, RequestName};
 use crate::text::shown_json;
 
 /// Runs the command. A signal ends it with what is known by then.

@@ -2,7 +2,7 @@
 
 use std::num::IntErrorKind;
 
-use crate::queue::QueueId;
+use crate::operation::QueueId;
 
 /// Reads a queue's id.
 ///

@@ -8,12 +8,12 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::tell;
-use crate::cli::arguments::is_dev_cluster;
+use crate::cli::flags::arguments::is_dev_cluster;
 use crate::client::{
     Answered, Called, Client, Failure, FailureCause, Location, Outcome, code_name,
 };
 use crate::history::op_name;
-use crate::queue::{Action, Answer, QueueId, RequestName};
+use crate::operation::{Action, Answer, QueueId, RequestName};
 use crate::text::shown;
 
 /// How long a person waits at most for something that he did not ask for.

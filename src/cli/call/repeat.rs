@@ -1,9 +1,9 @@
 //! How a call is repeated by its name, in words to paste: it counts once.
 
-use crate::cli::paste::{quoted, quoted_visibly, typed};
+use crate::cli::output::paste::{quoted, quoted_visibly, typed};
 use crate::client::{Called, Endpoint, Outcome};
 use crate::history::op_name;
-use crate::queue::{Action, RequestName};
+use crate::operation::{Action, RequestName};
 
 /// The words that get an answer again that could not be written, where there is no other way: an item that was popped is
 /// in no queue any more.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 use super::*;
-use crate::cli::arguments::ConnectionArguments;
+use crate::cli::flags::arguments::ConnectionArguments;
 use crate::client::Endpoint;
 use crate::client::test_replica::{Behaviour, Nobody, Queues, TestReplica};
 

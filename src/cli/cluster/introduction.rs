@@ -2,8 +2,8 @@
 
 use super::directory::Directory;
 use super::process::{Process, Starter};
-use crate::cli::arguments::DEV_CLUSTER;
-use crate::cli::paste::typed;
+use crate::cli::flags::arguments::DEV_CLUSTER;
+use crate::cli::output::paste::typed;
 
 /// How to go on from here.
 pub(super) fn introduction(

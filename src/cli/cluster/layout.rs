@@ -112,7 +112,7 @@ fn taken(id: u8, purpose: &str, address: &str, error: &std::io::Error) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::arguments::DEV_CLUSTER;
+    use crate::cli::flags::arguments::DEV_CLUSTER;
 
     #[test]
     fn ports_are_where_the_help_says() {

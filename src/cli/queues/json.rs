@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 
-use crate::cli::record::FailureRecord;
+use crate::cli::output::record::FailureRecord;
 use crate::client::{Failure, Item, Queue};
 
 /// An item.

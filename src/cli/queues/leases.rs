@@ -8,8 +8,10 @@ use serde_json::json;
 
 use super::json::ItemRecord;
 use super::{Caller, names, print, queue_name};
-use crate::cli::arguments::{ConnectionArguments, OutputArguments, duration, positive_duration};
 use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::{
+    ConnectionArguments, OutputArguments, duration, positive_duration,
+};
 use crate::client::{Item, Receive, Release};
 use crate::text::shown;
 

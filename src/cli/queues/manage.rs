@@ -7,8 +7,8 @@ use clap::builder::PossibleValuesParser;
 use serde_json::json;
 
 use super::{Caller, interruptible, items, named, names, queue_name, tables, tell};
-use crate::cli::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, ItemState, QueueSettings, Remove};
 
 /// How many items a call touches at most: where it touched as many, there may be more.

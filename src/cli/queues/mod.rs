@@ -20,12 +20,12 @@ use clap::Subcommand;
 use serde::Serialize;
 
 use self::json::FailedRecord;
-use super::arguments::{ConnectionArguments, OutputArguments};
 use super::call::{explain, still_trying};
 use super::exit::Exit;
-use super::signals::Signals;
+use super::flags::arguments::{ConnectionArguments, OutputArguments};
+use super::stop::signals::Signals;
 use crate::client::{CallError, Client};
-use crate::queue::work::limits::MAX_NAME;
+use crate::operation::work::limits::MAX_NAME;
 use crate::text::{shown, shown_json};
 
 /// The commands for work queues.

@@ -15,9 +15,9 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::guard::Guard;
-use crate::cli::unknown_variables::{HEADER, ITEM};
+use crate::cli::flags::unknown_variables::{HEADER, ITEM};
 use crate::client::Item;
-use crate::queue::work::limits::MAX_ERROR;
+use crate::operation::work::limits::MAX_ERROR;
 
 /// How long a command's standard error is read after its end: what it has started may hold it open for ever.
 const AFTER_END: Duration = Duration::from_secs(1);

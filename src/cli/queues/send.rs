@@ -10,14 +10,14 @@ use serde_json::json;
 use super::json::FailedRecord;
 use super::source::{Batch, Source};
 use super::{items, print, queue_name, tell};
-use crate::cli::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::call::{NameArguments, explain, line_to_paste, still_trying};
 use crate::cli::exit::Exit;
-use crate::cli::paste::{quoted, quoted_visibly};
-use crate::cli::signals::Signals;
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::paste::{quoted, quoted_visibly};
+use crate::cli::stop::signals::Signals;
 use crate::client::{Called, Client, Failure, Outcome, push_request};
+use crate::operation::RequestName;
 use crate::proto::PushResponse;
-use crate::queue::RequestName;
 use crate::text::shown;
 
 /// The longest line that repeats a command, in bytes.

@@ -8,8 +8,8 @@ use clap::Args;
 use super::json::QueueRecord;
 use super::manage::QueueArguments;
 use super::{named, names, tell};
-use crate::cli::arguments::positive_duration;
 use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::positive_duration;
 use crate::client::{Queue, QueueSettings};
 
 /// The arguments of `set`.
@@ -129,7 +129,7 @@ async fn set_paused(arguments: &QueueArguments, paused: bool) -> io::Result<Exit
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::arguments::duration;
+    use crate::cli::flags::arguments::duration;
 
     #[test]
     fn a_lease_is_told_as_it_can_be_typed() {

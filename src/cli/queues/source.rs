@@ -8,8 +8,8 @@ use prost::Message as _;
 use tokio::sync::mpsc;
 
 use crate::client::NewItem;
+use crate::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 use crate::proto;
-use crate::queue::work::limits::{MAX_BODY, MAX_ITEMS};
 
 /// How many bytes of items go into one call, unless a single item has more. A push above 64 KiB gives way to other calls;
 /// the rest of that is for the names.

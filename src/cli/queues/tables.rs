@@ -10,9 +10,9 @@ use tokio::time::sleep;
 
 use super::json::{ItemRecord, QueueRecord};
 use super::{Caller, named, names, print, queue_name, tell};
-use crate::cli::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::exit::Exit;
-use crate::cli::signals::Signals;
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::stop::signals::Signals;
 use crate::client::{CallError, Item, ItemState, Queue};
 use crate::text::{beginning, shown};
 

@@ -12,9 +12,9 @@ use tokio::time::timeout;
 use super::guard::Guard;
 use super::process::Process;
 use super::{failed, named, names, queue_name, tell};
-use crate::cli::arguments::{ConnectionArguments, positive_duration};
 use crate::cli::exit::Exit;
-use crate::cli::signals::Signals;
+use crate::cli::flags::arguments::{ConnectionArguments, positive_duration};
+use crate::cli::stop::signals::Signals;
 use crate::client::{CallError, Client, Endpoint, Item, Release, Trouble, Worker};
 use crate::text::shown;
 

@@ -7,9 +7,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::callers::{self, Caller, Right};
-use crate::cli::arguments::{OutputArguments, is_stream};
 use crate::cli::complain;
 use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::{OutputArguments, is_stream};
 use crate::queue::Pattern;
 use crate::text::{shown, shown_json};
 use crate::watched::File;

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::folder::Folder;
-use crate::cli::credentials::certificate_name;
 use crate::cli::exit::Exit;
-use crate::cli::paste::quoted;
+use crate::cli::flags::credentials::certificate_name;
+use crate::cli::output::paste::quoted;
 
 /// The arguments of `certs`.
 #[derive(Args, Debug)]

@@ -7,9 +7,9 @@ use std::path::{self, Path, PathBuf};
 
 use super::token::section;
 use crate::callers::{is_whole_token, new_token};
-use crate::cli::paste::quoted;
-use crate::cli::secret::{new_key, random};
-use crate::cli::whole_file::WholeFile;
+use crate::cli::backup::whole_file::WholeFile;
+use crate::cli::output::paste::quoted;
+use crate::cli::serve::secret::{new_key, random};
 use crate::client::{Credentials, Source};
 use crate::text::without_bom;
 use crate::tls::issue;

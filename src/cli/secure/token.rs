@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::callers::{TokenHash, check_name, new_token};
 use crate::cli::exit::Exit;
-use crate::cli::secret::random;
+use crate::cli::serve::secret::random;
 
 /// The arguments of `token`.
 #[derive(Args, Debug)]

@@ -12,12 +12,12 @@ use tokio::signal::unix::SignalKind;
 
 use self::line::Line;
 use self::lines::Lines;
-use super::arguments::ConnectionArguments;
 use super::call::{execute_for_people, words_for_answer, words_to_repeat};
 use super::exit::Exit;
-use super::signals::Signals;
+use super::flags::arguments::ConnectionArguments;
+use super::stop::signals::Signals;
 use crate::client::{Called, Client};
-use crate::queue::{Action, RequestName};
+use crate::operation::{Action, RequestName};
 
 /// The arguments of `shell`.
 #[derive(Args, Debug)]

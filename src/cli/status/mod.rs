@@ -16,9 +16,9 @@ use tokio::task::JoinSet;
 use tonic::Code;
 
 use self::diagnosis::diagnose;
-use super::credentials::CredentialArguments;
 use super::exit::Exit;
-use super::screen::wrapped;
+use super::flags::credentials::CredentialArguments;
+use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link, decode};
 use crate::proto::{StatusRequest, StatusResponse};
 

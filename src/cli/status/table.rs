@@ -3,7 +3,7 @@
 use comfy_table::{ContentArrangement, Table, presets};
 
 use super::Answer;
-use crate::cli::screen::WIDTH;
+use crate::cli::output::screen::WIDTH;
 use crate::proto::StatusResponse;
 
 /// What an operator needs first, in a width that every terminal has.

@@ -7,6 +7,7 @@ use prost::Message as _;
 use crate::client::ask::on_the_wire;
 use crate::client::link::{Link, decode};
 use crate::client::{Answered, Ask, Failure};
+use crate::operation::RequestName;
 use crate::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, DeleteQueueResponse, ListItemsRequest,
     ListItemsResponse, ListQueuesRequest, ListQueuesResponse, PushRequest, PushResponse,
@@ -14,7 +15,6 @@ use crate::proto::{
     RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
     SetQueueRequest, SetQueueResponse,
 };
-use crate::queue::RequestName;
 
 /// A call that has a name: however often it is sent, it is executed once.
 macro_rules! named {

@@ -7,7 +7,7 @@ use tonic::Code;
 
 use super::*;
 use crate::client::Endpoint;
-use crate::queue::Answer;
+use crate::operation::Answer;
 
 const ANSWER: Answered = Answered { answer: Answer::Pushed, sequence: 1, duplicate: false };
 

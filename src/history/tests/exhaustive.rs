@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashSet, VecDeque};
 
 use crate::history::{Call, Outcome};
-use crate::queue::{Action, Answer, Rejection};
+use crate::operation::{Action, Answer, Rejection};
 
 /// Whether the sequences must be right too.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -8,7 +8,7 @@ mod work;
 use self::exhaustive::{Model, Trust, is_possible};
 use self::random_histories::{Kind, Random, history, mutate};
 use super::{Call, Class, Outcome, Tries, patterns, witness};
-use crate::queue::{Action, Answer};
+use crate::operation::{Action, Answer};
 
 /// How many histories of each kind are tried, right and mutated.
 const HISTORIES: u64 = 20_000;

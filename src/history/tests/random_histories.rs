@@ -2,7 +2,7 @@
 
 use super::exhaustive::Model;
 use crate::history::{Call, Outcome, Tries};
-use crate::queue::{Action, Answer};
+use crate::operation::{Action, Answer};
 
 /// SplitMix64.
 pub(super) struct Random(pub(super) u64);

@@ -3,7 +3,7 @@
 use super::exhaustive::Model;
 use super::random_histories::Random;
 use crate::history::{Call, Class, Outcome, Tries, patterns, witness};
-use crate::queue::{Action, Answer, Rejection};
+use crate::operation::{Action, Answer, Rejection};
 
 /// How a request is tried, and what its lines say.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -18,7 +18,7 @@ use self::open::Open;
 use self::queue::Replayed;
 use super::order::{Both, Placed};
 use super::{Call, Class, Findings, Outcome};
-use crate::queue::{Action, Answer, QueueId, Rejection};
+use crate::operation::{Action, Answer, QueueId, Rejection};
 
 /// Checks a history that has all calls since the first of its sequences; with `partial`, some may be missing, and only
 /// what holds in spite of that is checked: sequences and real time.

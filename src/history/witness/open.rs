@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::history::Call;
 use crate::history::work::Shared;
-use crate::queue::{Action, Answer, QueueId};
+use crate::operation::{Action, Answer, QueueId};
 
 /// What may have been done and is not known to be.
 #[derive(Default)]

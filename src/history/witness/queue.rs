@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use super::gaps::Gaps;
 use super::open::Open;
 use crate::history::{Class, Findings};
-use crate::queue::QueueId;
+use crate::operation::QueueId;
 
 /// An item in the queue: where in the order it was pushed, and by which call, where that is known.
 #[derive(Clone, Copy)]

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use serde::de::{Deserialize, Deserializer, Error, Visitor};
 
 use super::Body;
-use crate::queue::Name;
+use crate::operation::Name;
 
 /// What an operation of `Queues` is called in a file, before the call's name.
 pub(super) const PREFIX: &str = "Queues/";

@@ -13,7 +13,7 @@ mod shared;
 
 pub(super) use self::record::Line;
 pub(super) use self::shared::Shared;
-use crate::queue::Name;
+use crate::operation::Name;
 
 /// A call of `Queues`. Its times are in nanoseconds.
 pub type Call = super::Call<Asked, Told>;

@@ -8,7 +8,7 @@ use super::json::{Number, PREFIX, Signed, Span};
 use super::{Asked, Back, Body, Call, Item, Queue, Told};
 use crate::history::record::tries_of;
 use crate::history::{Outcome, Tries};
-use crate::queue::Name;
+use crate::operation::Name;
 
 /// One line.
 #[derive(Deserialize)]

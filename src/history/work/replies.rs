@@ -1,8 +1,8 @@
 //! The calls as the state machine has them: tests drive it, and check what it answers.
 
 use super::{Asked, Back, Body, Item, Queue, Told};
-use crate::queue::work::{self, Done, Released, Which, Work};
-use crate::queue::{Rejection, Reply};
+use crate::operation::work::{self, Done, Released, Which, Work};
+use crate::operation::{Rejection, Reply};
 
 const SECOND: u64 = 1_000_000_000;
 

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::{Asked, Call, Told};
 use crate::history::{self, Outcome};
-use crate::queue::{Action, Answer, Name, QueueId};
+use crate::operation::{Action, Answer, Name, QueueId};
 
 /// What the calls of `Queues` mean for those of `FTQueue`.
 #[derive(Default)]

@@ -4,7 +4,7 @@
 use super::replay::{At, Replay};
 use crate::history::work::Body;
 use crate::history::{Call, Class};
-use crate::queue::{Action, Answer, Name};
+use crate::operation::{Action, Answer, Name};
 
 impl Replay<'_> {
     pub(super) fn integer_call(&mut self, at: At, call: &Call) {

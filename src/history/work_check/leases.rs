@@ -4,7 +4,7 @@ use super::queue::HandOut;
 use super::replay::{At, Replay, surely};
 use crate::history::Class;
 use crate::history::work::{Back, Item};
-use crate::queue::Name;
+use crate::operation::Name;
 
 impl Replay<'_> {
     /// Items were handed out, or none.

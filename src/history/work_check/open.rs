@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use crate::history::Outcome;
 use crate::history::order::Both;
 use crate::history::work::{Asked, Body, Told};
-use crate::queue::{Action, Name};
+use crate::operation::{Action, Name};
 
 /// When the first call of some kind began, whose outcome is not known.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

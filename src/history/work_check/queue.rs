@@ -68,7 +68,7 @@ pub(super) struct HandOut {
 
 /// What is known of a queue.
 #[derive(Debug)]
-pub(super) struct Queue {
+pub(super) struct KnownQueue {
     /// The items that exist, as far as is known, by id; and those whose ids nobody has told.
     pub(super) live: BTreeMap<u64, usize>,
     pub(super) unnamed: BTreeSet<usize>,
@@ -100,7 +100,7 @@ pub(super) struct Queue {
     pub(super) retried: u64,
 }
 
-impl Queue {
+impl KnownQueue {
     /// `before`: see there.
     pub(super) fn new(before: Option<u64>) -> Self {
         Self {

@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use super::open::{Names, Open};
-use super::queue::{Item, Mark, Queue};
+use super::queue::{Item, KnownQueue, Mark};
 use crate::history::order::{Both, Placed};
 use crate::history::work::{Asked, Body, Call, Told};
 use crate::history::{Class, Findings, Outcome};
-use crate::queue::Name;
+use crate::operation::Name;
 
 /// Leases and delays are believed to end up to a hundredth early: the clocks of callers and replicas differ.
 pub(super) const fn surely(lasts: u64) -> u64 {
@@ -31,7 +31,7 @@ pub(super) struct Replay<'a> {
     pub(super) findings: Findings,
     pub(super) names: Names,
     pub(super) open: Open,
-    pub(super) queues: Vec<Queue>,
+    pub(super) queues: Vec<KnownQueue>,
     pub(super) items: Vec<Item>,
     /// The items whose ids were told, by queue and id.
     pub(super) by_id: HashMap<(usize, u64), usize>,
@@ -249,7 +249,11 @@ impl Replay<'_> {
         for queue in self.queues.len()..=number {
             let least_id = |ids: &HashMap<usize, u64>| ids.get(&queue).copied().unwrap_or(u64::MAX);
             let before = self.least_ids.as_ref().map(least_id);
-            self.queues.push(Queue::new(if self.open.is_lost { Some(u64::MAX) } else { before }));
+            self.queues.push(KnownQueue::new(if self.open.is_lost {
+                Some(u64::MAX)
+            } else {
+                before
+            }));
         }
         number
     }

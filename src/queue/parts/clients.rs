@@ -2,7 +2,7 @@
 
 use super::{signed, unsigned};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::queue::operation::{Action, Answer, Rejection, RequestName};
+use crate::operation::{Action, Answer, Rejection, RequestName};
 use crate::queue::requests::{AnswerRecord, Asked, Came, ClientRecord};
 
 pub(super) fn encode_client(client: &ClientRecord, writer: &mut Writer<'_>) {

@@ -26,10 +26,11 @@ use std::sync::Arc;
 use self::clients::{decode_client, encode_client};
 use self::queues::{content, decode_queue, decode_record, encode_queue, encode_record, encode_run};
 use super::fresh::Value;
-use super::work::MAX_CONTENT;
-use super::work::limits::MAX_ERROR;
-use super::{Name, Queue, Queues};
+use super::{Queues, StoredQueue};
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
+use crate::operation::Name;
+use crate::operation::work::MAX_CONTENT;
+use crate::operation::work::limits::MAX_ERROR;
 
 const COUNTS: u8 = 1;
 const OLD_QUEUE: u8 = 2;
@@ -120,7 +121,7 @@ impl Queues {
             COUNTS if self.last_id == 0 && self.sequence == 0 => self.take_counts(reader)?,
             OLD_QUEUE => {
                 let (id, label) = (reader.zigzag()?, reader.zigzag()?);
-                self.add_queue(id, Queue::new(Name::Label(label), 1))?;
+                self.add_queue(id, StoredQueue::new(Name::Label(label), 1))?;
                 self.take_old_integers(reader)?;
             }
             OLD_MORE => self.take_old_integers(reader)?,
@@ -196,7 +197,7 @@ impl Queues {
         Ok(())
     }
 
-    fn add_queue(&mut self, id: i64, queue: Queue) -> Result<(), Malformed> {
+    fn add_queue(&mut self, id: i64, queue: StoredQueue) -> Result<(), Malformed> {
         let rises = self.queues.last_key_value().is_none_or(|(last, _)| *last < id);
         if !rises || id <= 0 || id > self.last_id {
             return Err(Malformed("a queue's id is out of order"));
@@ -208,7 +209,7 @@ impl Queues {
         Ok(())
     }
 
-    fn last_queue(&mut self) -> Result<&mut Queue, Malformed> {
+    fn last_queue(&mut self) -> Result<&mut StoredQueue, Malformed> {
         let last = self.queues.last_entry().ok_or(Malformed("items are of no queue"))?;
         Ok(last.into_mut())
     }

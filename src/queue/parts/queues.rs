@@ -2,11 +2,12 @@
 
 use super::{CONTENTS, Each, FULL, INTEGERS, INTEGERS_OF_PART, MOST, signed, text, unsigned};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::operation::Name;
+use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
+use crate::operation::work::{Content, MAX_CONTENT, Settings};
+use crate::queue::StoredQueue;
 use crate::queue::fresh::{Run, Value, Values};
 use crate::queue::records::{Error, Record, Stand};
-use crate::queue::work::limits::{MAX_ERROR, MAX_NAME};
-use crate::queue::work::{Content, MAX_CONTENT, Settings};
-use crate::queue::{Name, Queue};
 
 fn encode_name(name: &Name, writer: &mut Writer<'_>) {
     match name {
@@ -32,7 +33,7 @@ fn decode_name(reader: &mut Reader<'_>) -> Result<Name, Malformed> {
     }
 }
 
-pub(super) fn encode_queue(queue: &Queue, writer: &mut Writer<'_>) {
+pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
     encode_name(&queue.name, writer);
     writer.varint(queue.next_id);
     writer.bool(queue.work.is_some());
@@ -45,13 +46,13 @@ pub(super) fn encode_queue(queue: &Queue, writer: &mut Writer<'_>) {
     }
 }
 
-pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<Queue, Malformed> {
+pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malformed> {
     let name = decode_name(reader)?;
     let next_id = reader.varint()?;
     if !(1..MOST).contains(&next_id) {
         return Err(Malformed("an item's id is too great"));
     }
-    let mut queue = Queue::new(name, next_id);
+    let mut queue = StoredQueue::new(name, next_id);
     if reader.bool()? {
         let work = queue.work.get_or_insert_default();
         let paused = reader.bool()?;

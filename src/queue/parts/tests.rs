@@ -1,8 +1,9 @@
 //! What is written is read, and nothing else is.
 
 use super::*;
-use crate::queue::work::{Content, Work};
-use crate::queue::{Action, Answer, Limits, Operation, Reply, RequestName};
+use crate::operation::work::{Content, Work};
+use crate::operation::{Action, Answer, Operation, Reply, RequestName};
+use crate::queue::Limits;
 use crate::test_tools::Random;
 
 fn parts(queues: &Queues) -> Vec<Vec<u8>> {

@@ -1,8 +1,9 @@
 //! One answer that is kept for its request's name, in 40 bytes.
 
+use crate::operation::work::{Done, Work};
+use crate::operation::{Action, Answer, Command, Rejection, Reply};
+use crate::queue::Limits;
 use crate::queue::digest::Digest;
-use crate::queue::work::{Done, Work};
-use crate::queue::{Action, Answer, Command, Limits, Rejection, Reply};
 
 /// What a named request asked for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

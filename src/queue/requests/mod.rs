@@ -10,7 +10,7 @@
 //!
 //! A number that cannot be judged is not executed. A client that was forgotten as a whole looks like a new one when its
 //! number 1 comes again. Where that was asked before it was forgotten, and comes late, it is refused: it says at which
-//! sequence its client was unknown ([`super::Operation::unknown_at`]), which was before the client began, and so before it was last
+//! sequence its client was unknown ([`crate::operation::Operation::unknown_at`]), which was before the client began, and so before it was last
 //! used. One hole is left, which no bounded table closes: a client's number 1 that is asked again once the client is forgotten
 //! is executed again, and so are its others then. No client is forgotten before so many others called that they have all
 //! [`Limits::answers`], each at most [`Limits::answers_of_client`] of them.
@@ -23,9 +23,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::kept::Kept;
-use super::operation::{Executed, Rejection, RequestName};
 use super::{Digest, Limits};
 use crate::codec::Malformed;
+use crate::operation::{Executed, Rejection, RequestName};
 use crate::planted::{PlantedBug, planted};
 
 /// The answers that are kept, by client. At most [`Limits::answers`] in all: beyond, the client that was not used for

@@ -1,7 +1,8 @@
 //! The table by itself, against a model that is too simple to be wrong, and in memory.
 
 use super::*;
-use crate::queue::{Action, Answer, Operation, QueueId, Queues, Reply};
+use crate::operation::{Action, Answer, Operation, QueueId, Reply};
+use crate::queue::Queues;
 use crate::test_tools::Random;
 
 /// As few as may be: of one client 3, of all together 7.

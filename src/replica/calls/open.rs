@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::uploads::Uploads;
-use crate::queue::work::Work;
-use crate::queue::{Command, Executed, Operation, Upkeep, decode_operations};
+use crate::operation::work::Work;
+use crate::operation::{Command, Executed, Operation, Upkeep, decode_operations};
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Refusal};
 use crate::types::{Instant, LocalSeq, in_words};

@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::operation::work::Work;
+use crate::operation::work::limits::MAX_IDS;
+use crate::operation::{Command, Executed, Name, Operation, Upkeep};
 use crate::planted::planted;
-use crate::queue::work::Work;
-use crate::queue::work::limits::MAX_IDS;
-use crate::queue::{Command, Executed, Name, Operation, Upkeep};
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Refusal, Unavailable};
 use crate::types::Instant;
@@ -283,7 +283,7 @@ mod tests {
 
     use super::*;
     use crate::config::Config;
-    use crate::queue::work::Content;
+    use crate::operation::work::Content;
     use crate::replica::event::{Event, Readiness};
     use crate::types::{Incarnation, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};

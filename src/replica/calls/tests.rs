@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::open::{Call, MAX_UPLOAD_BYTES};
-use crate::queue::work::limits::MAX_IDS;
-use crate::queue::work::{Content, Work};
-use crate::queue::{Action, Command, Operation, Upkeep, decode_operations};
+use crate::operation::work::limits::MAX_IDS;
+use crate::operation::work::{Content, Work};
+use crate::operation::{Action, Command, Operation, Upkeep, decode_operations};
 use crate::replica::view::NewView;
 use crate::replica::*;
 use crate::types::ReplicaId;

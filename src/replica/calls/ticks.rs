@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use crate::operation::Upkeep;
 use crate::planted::planted;
-use crate::queue::Upkeep;
 use crate::replica::Replica;
 use crate::types::Instant;
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::queue::{Operation, Upkeep, check_of};
+use crate::operation::{Operation, Upkeep};
+use crate::queue::check_of;
 use crate::replica::event::CallId;
 use crate::types::{Instant, LocalSeq};
 

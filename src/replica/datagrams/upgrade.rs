@@ -2,8 +2,8 @@
 //! replica has shown that it speaks the new version of datagrams: now and then a heartbeat leaves in that one. Once such an
 //! operation was executed nothing else is spoken, so no replica of the release before takes part any more.
 
+use crate::operation::{Command, Operation};
 use crate::planted::planted;
-use crate::queue::{Command, Operation};
 use crate::replica::Replica;
 use crate::replica::event::Unavailable;
 use crate::types::{Incarnation, MAX_REPLICAS, Member, ReplicaId};
@@ -76,7 +76,7 @@ impl Replica {
 mod tests {
     use super::*;
     use crate::config::Config;
-    use crate::queue::work::Work;
+    use crate::operation::work::Work;
     use crate::types::Instant;
     use crate::wire::{ClusterId, ClusterKey};
 

@@ -21,8 +21,9 @@ use crate::entry::{
     Body, DiskState, Entry, Fold, MAX_PART, MAX_PAYLOAD, Record, Replacement, Replay, Salvage,
     decode_disks, decode_entry, decode_view_number,
 };
+use crate::operation::decode_operations;
 use crate::planted::PlantedBug;
-use crate::queue::{self, Limits, MAX_STATE_PART, Queues};
+use crate::queue::{Limits, MAX_STATE_PART, Queues};
 use crate::replica::Replica;
 use crate::types::{Boundary, DiskId, Incarnation, LOST_ROUNDS, Member, Seq, ViewNumber};
 use crate::wire::MAX_NUMBER;
@@ -195,7 +196,7 @@ impl Snapshot {
     /// replica that gets to it ends.
     fn deliver(&mut self) -> bool {
         let readable = |entry: &Entry| match &entry.body {
-            Body::Message { payload, .. } => queue::decode_operations(payload).ok(),
+            Body::Message { payload, .. } => decode_operations(payload).ok(),
             Body::View(_) => Some(Vec::new()),
         };
         let Some(operations) = self.undelivered.get(0).and_then(readable) else {
@@ -393,7 +394,7 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::queue::{Action, Operation};
+    use crate::operation::{Action, Operation};
     use crate::types::{Incarnation, LocalSeq, MessageName, ReplicaId};
 
     #[test]

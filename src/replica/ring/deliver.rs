@@ -2,7 +2,7 @@
 
 use crate::codec::Malformed;
 use crate::entry::{Body, Entry};
-use crate::queue::{self, Command, Operation, Upkeep};
+use crate::operation::{Command, Operation, Upkeep, decode_operations};
 use crate::replica::Replica;
 use crate::replica::event::CallId;
 use crate::replica::status::Status;
@@ -73,7 +73,7 @@ impl Replica {
 
     /// The operations of a message.
     fn read(&self, payload: &[u8]) -> Result<Vec<Operation>, Malformed> {
-        let operations = queue::decode_operations(payload)?;
+        let operations = decode_operations(payload)?;
         let is_work = |operation: &Operation| matches!(operation.command, Command::Work(_));
         if !self.config.knows_work && operations.iter().any(is_work) {
             return Err(Malformed("an operation's tag is unknown"));

@@ -13,7 +13,7 @@
 use bytes::Bytes;
 
 use crate::entry::{Body, Entry, Record};
-use crate::queue::Executed;
+use crate::operation::Executed;
 use crate::replica::Replica;
 use crate::replica::calls::open::Call;
 use crate::replica::event::{CallId, Effect};

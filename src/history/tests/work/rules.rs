@@ -4,7 +4,7 @@ use super::classes;
 use super::service::SECOND;
 use crate::history::work::{Asked, Back, Body, Call, Item, Queue, Told};
 use crate::history::{Call as IntegerCall, Checks, Class, History, Outcome, Tries};
-use crate::queue::{Action, Answer, Name};
+use crate::operation::{Action, Answer, Name};
 
 fn mail() -> Name {
     Name::from("mail")

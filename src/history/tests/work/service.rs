@@ -2,8 +2,9 @@
 
 use crate::history::work::{Asked, Call as WorkCall, Told};
 use crate::history::{Call, History, Outcome, Tries};
-use crate::queue::work::{Content, Released, State, Which, Work};
-use crate::queue::{Action, Answer, Limits, Operation, Queues, Reply, RequestName, Upkeep};
+use crate::operation::work::{Content, Released, State, Which, Work};
+use crate::operation::{Action, Answer, Operation, Reply, RequestName, Upkeep};
+use crate::queue::{Limits, Queues};
 use crate::test_tools::Random;
 use crate::types::{Incarnation, Member, ReplicaId};
 

@@ -1,0 +1,96 @@
+//! The audit log: who was refused, and who managed what. It never has tokens, keys or bodies.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tracing::{info, warn};
+
+use super::denial::Denial;
+use crate::operation::QueueId;
+use crate::text::beginning;
+
+const TARGET: &str = "ftqueue::audit";
+/// Each caller and reason gets at most one line in this time.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// How many characters are logged of a method's name, which the caller chooses.
+const MAX_CALL: usize = 32;
+
+/// A caller, if it is known, and a reason. Strangers share one key for each reason, so they cannot make the table grow.
+type Key = (Option<String>, &'static str);
+
+/// Logs and counts refusals. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct Audit(Arc<Mutex<Refusals>>);
+
+#[derive(Default)]
+struct Refusals {
+    /// Since the start, by reason.
+    totals: BTreeMap<&'static str, u64>,
+    /// The keys that had a line within the interval, and their next line.
+    recent: BTreeMap<Key, Option<Line>>,
+}
+
+/// The first of `count` refusals.
+struct Line {
+    address: SocketAddr,
+    call: String,
+    why: String,
+    count: u64,
+}
+
+impl Audit {
+    /// Logs a refusal at once, or with the next line of its caller and reason.
+    pub(in crate::api) fn refused(&self, address: SocketAddr, call: &str, denial: &Denial) {
+        let key = (denial.caller().map(str::to_owned), denial.reason());
+        let line = |count| {
+            let call = beginning(call.as_bytes(), MAX_CALL);
+            Line { address, call, why: denial.to_string(), count }
+        };
+        let mut refusals = self.lock();
+        *refusals.totals.entry(denial.reason()).or_default() += 1;
+        if let Some(next) = refusals.recent.get_mut(&key) {
+            next.get_or_insert_with(|| line(0)).count += 1;
+        } else {
+            log(&key, &line(1));
+            refusals.recent.insert(key.clone(), None);
+            tokio::spawn(self.clone().log_further(key));
+        }
+    }
+
+    async fn log_further(self, key: Key) {
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            let recent = &mut self.lock().recent;
+            match recent.get_mut(&key).and_then(Option::take) {
+                Some(line) => log(&key, &line),
+                None => return drop(recent.remove(&key)),
+            }
+        }
+    }
+
+    /// How many calls were refused since the start, by reason.
+    pub(crate) fn totals(&self) -> BTreeMap<&'static str, u64> {
+        self.lock().totals.clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Refusals> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn log((caller, reason): &Key, Line { address, call, why, count }: &Line) {
+    // Strings are logged in quotes, so a queue's name cannot pass for another field.
+    warn!(target: TARGET, caller, %address, call, reason, count, why, "audit: refused");
+}
+
+/// Logs a call that needs `manage` or `admin`, before it is executed.
+pub(in crate::api) fn requested(
+    caller: Option<&str>,
+    address: SocketAddr,
+    call: &str,
+    (queue, queue_id): (Option<&str>, Option<QueueId>),
+) {
+    info!(target: TARGET, caller, %address, call, queue, queue_id, "audit: requested");
+}

@@ -1,0 +1,242 @@
+//! So many calls in progress and no more, on all connections together: a call that was begun and not finished costs
+//! memory, and a caller may begin as many on each connection as it has streams. Streams of answers, which last for as long
+//! as their callers like, have places of their own: those who watch the health of a replica for hours take none of those
+//! who call it. And whoever looks how a replica is gets an answer when it is overloaded, too: some places are kept for that.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use http_body_util::BodyExt as _;
+use tokio::sync::Semaphore;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
+use tower::{Layer, Service};
+
+use crate::api::errors::Failure;
+use crate::api::transport::origin::Origin;
+use crate::runtime::Refusal;
+
+/// The calls that are answered by a stream that need not end. That of a backup ends, and there is one at a time.
+const STREAMS: [&str; 3] = [
+    "/grpc.health.v1.Health/Watch",
+    "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
+];
+
+/// The call whose answer the replica makes bit by bit: that it lasts need not be its caller's doing.
+const BACKUP: &str = "/ftqueue.v1.FTQueueAdmin/Backup";
+
+/// What is asked of a replica to see how it is.
+const LOOKS: [&str; 2] = ["/grpc.health.v1.Health/Check", "/ftqueue.v1.FTQueueAdmin/Status"];
+/// How many places are kept for those who look. Each is had for a moment, unless its caller reads no answer.
+const KEPT_FOR_LOOKS: usize = 64;
+
+/// Admits calls as long as there are places.
+#[derive(Clone)]
+pub(in crate::api) struct Admission {
+    calls: Places,
+    streams: Places,
+    looks: Places,
+}
+
+#[derive(Clone)]
+struct Places {
+    free: Arc<Semaphore>,
+    limit: usize,
+}
+
+impl Admission {
+    /// With so many places for calls, and so many for streams.
+    pub(in crate::api) fn new(calls: usize, streams: usize) -> Self {
+        let places = |limit| Places { free: Arc::new(Semaphore::new(limit)), limit };
+        Self { calls: places(calls), streams: places(streams), looks: places(KEPT_FOR_LOOKS) }
+    }
+}
+
+impl<S> Layer<S> for Admission {
+    type Service = Admitted<S>;
+
+    fn layer(&self, service: S) -> Admitted<S> {
+        Admitted { admission: self.clone(), service }
+    }
+}
+
+/// A service that admission guards.
+#[derive(Clone)]
+pub(in crate::api) struct Admitted<S> {
+    admission: Admission,
+    service: S,
+}
+
+impl<S> Service<Request<Body>> for Admitted<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>>,
+    S::Future: Send + 'static,
+{
+    type Response = Response<Body>;
+    type Error = S::Error;
+    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, S::Error>> + Send>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.service.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        let Admission { calls, streams, looks } = &self.admission;
+        let path = request.uri().path();
+        let is_stream = STREAMS.contains(&path);
+        let unread = match request.extensions().get::<Arc<Origin>>() {
+            Some(origin) if !is_stream && path != BACKUP => Some(Arc::clone(&origin.unread)),
+            _ => None,
+        };
+        let Places { free, limit } = if is_stream { streams } else { calls };
+        let place = Arc::clone(free).try_acquire_owned();
+        let place = match place {
+            Err(_) if LOOKS.contains(&path) => Arc::clone(&looks.free).try_acquire_owned(),
+            place => place,
+        };
+        let Ok(place) = place else {
+            let failure = if is_stream {
+                Failure::TooManyStreams { limit: *limit }
+            } else {
+                Failure::Refused(Refusal::Overloaded { limit: *limit })
+            };
+            return Box::pin(async { Ok(Status::from(failure).into_http()) });
+        };
+        let answer = self.service.call(request);
+        Box::pin(async move {
+            // The place goes with the body: an answer that its caller does not read stays in memory.
+            Ok(answer.await?.map(|body| {
+                let held = (place, unread.map(|unread| unread.add()));
+                Body::new(body.map_frame(move |frame| {
+                    let _held = &held;
+                    frame
+                }))
+            }))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use bytes::Bytes;
+    use http_body_util::StreamBody;
+    use hyper::body::Frame;
+    use tokio::sync::Notify;
+    use tonic::Code;
+    use tower::service_fn;
+
+    use super::*;
+
+    fn request(path: &'static str) -> Request<Body> {
+        Request::builder().uri(path).body(Body::default()).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_stream_has_a_place_of_its_own_until_it_ends() {
+        let mut service = Admission::new(1, 1).layer(service_fn(|_| async {
+            let nothing_yet = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
+            Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(nothing_yet))))
+        }));
+        let mut answered = async |path| {
+            let answer = service.call(request(path)).await.unwrap();
+            let refused = Status::from_header_map(answer.headers());
+            refused.map_or(Ok(answer), |status| Err(status.code()))
+        };
+        for path in STREAMS {
+            let stream = answered(path).await.unwrap();
+            assert_eq!(answered(path).await.err(), Some(Code::ResourceExhausted));
+            for _ in 0..2 {
+                assert!(answered("/grpc.health.v1.Health/Check").await.is_ok());
+            }
+            drop(stream);
+        }
+    }
+
+    #[tokio::test]
+    async fn who_looks_is_answered_when_all_places_are_taken() {
+        let mut service = Admission::new(1, 0).layer(service_fn(|_| async {
+            let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
+            Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
+        }));
+        let mut held = Vec::new();
+        let mut admitted = async |path| {
+            let answer = service.call(request(path)).await.unwrap();
+            let admitted = Status::from_header_map(answer.headers()).is_none();
+            held.push(answer);
+            admitted
+        };
+        let call = "/ftqueue.v1.FTQueue/QPop";
+        assert!(admitted(call).await && !admitted(call).await);
+        for place in 0..KEPT_FOR_LOOKS {
+            assert!(admitted(LOOKS[place % LOOKS.len()]).await);
+        }
+        assert!(!admitted(LOOKS[0]).await);
+    }
+
+    #[tokio::test]
+    async fn an_answer_that_is_not_read_keeps_its_place() {
+        let mut service = Admission::new(1, 0).layer(service_fn(|_| async {
+            let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
+            Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
+        }));
+        let mut refused = async || {
+            let answer = service.call(request("/ftqueue.v1.FTQueue/QPop")).await.unwrap();
+            (Status::from_header_map(answer.headers()).is_some(), answer)
+        };
+        let (first_refused, first) = refused().await;
+        assert!(!first_refused && refused().await.0);
+        drop(first);
+        assert!(!refused().await.0);
+    }
+
+    #[tokio::test]
+    async fn an_answer_is_unread_until_its_body_goes() {
+        let address = ([127, 0, 0, 1], 1).into();
+        let (unread, share) = (Arc::default(), crate::api::bounds::long_answers::Share::new());
+        let origin = Arc::new(Origin { address, is_tls: false, chain: None, unread, share });
+        let unread = &origin.unread;
+        let mut service = Admission::new(9, 9).layer(service_fn(|_| async {
+            let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
+            Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
+        }));
+        for (path, counts) in
+            [("/ftqueue.v1.FTQueue/QPop", true), (BACKUP, false), (STREAMS[0], false)]
+        {
+            let mut request = request(path);
+            request.extensions_mut().insert(Arc::clone(&origin));
+            let answer = service.call(request).await.unwrap();
+            assert!(!unread.has_waited_for_a_turn());
+            assert_eq!(unread.has_waited_for_a_turn(), counts, "{path}");
+            drop(answer);
+            assert!(!unread.has_waited_for_a_turn());
+        }
+    }
+
+    #[tokio::test]
+    async fn one_too_many_is_refused_until_there_is_room() {
+        let go_on = Arc::new(Notify::new());
+        let waiting = Arc::clone(&go_on);
+        let mut service = Admission::new(1, 0).layer(service_fn(move |_| {
+            let waiting = Arc::clone(&waiting);
+            async move {
+                waiting.notified().await;
+                Ok::<_, Infallible>(Response::new(Body::default()))
+            }
+        }));
+        let first = service.call(Request::new(Body::default()));
+        let second = service.call(Request::new(Body::default())).await.unwrap();
+        let status = Status::from_header_map(second.headers()).unwrap();
+        assert_eq!(status.code(), Code::ResourceExhausted);
+
+        go_on.notify_one();
+        assert!(Status::from_header_map(first.await.unwrap().headers()).is_none());
+        go_on.notify_one();
+        let third = service.call(Request::new(Body::default())).await.unwrap();
+        assert!(Status::from_header_map(third.headers()).is_none());
+    }
+}

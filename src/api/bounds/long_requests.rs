@@ -1,0 +1,151 @@
+//! The memory of long requests. Counting calls does not bound it: 16,384 pushes of 1 MiB would be 16 GiB.
+//!
+//! A request takes its room as soon as its length is known, before its message is read, and keeps it until it is answered.
+//! If there is no room it is refused. It must not wait: its unread bytes would fill the window of its connection, and stop
+//! the requests there that do have room.
+
+use std::sync::{Arc, OnceLock};
+
+use http_body_util::{BodyStream, StreamBody};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_stream::StreamExt as _;
+use tonic::Status;
+use tonic::body::Body;
+
+use super::push_fields::PushFields;
+use crate::api::errors::{Failure, Unread};
+
+/// A request of up to so many bytes needs no room.
+const SHORT: usize = 4 << 10;
+/// Requests of up to so many bytes have a room of their own, which longer ones cannot fill.
+const MEDIUM: usize = 64 << 10;
+/// The size of each of the two rooms, in bytes.
+const ROOM: usize = 32 << 20;
+/// What gRPC puts before a message: a flag, and four bytes for its length.
+const PREFIX: usize = 5;
+
+/// The room for the long requests of all connections.
+#[derive(Clone)]
+pub(in crate::api) struct LongRequests {
+    medium: Arc<Semaphore>,
+    long: Arc<Semaphore>,
+}
+
+/// The room that one request has taken, if any. Dropping it gives the room back.
+pub(in crate::api) type Taken = Arc<OnceLock<OwnedSemaphorePermit>>;
+
+impl LongRequests {
+    pub(in crate::api) fn new() -> Self {
+        Self { medium: Arc::new(Semaphore::new(ROOM)), long: Arc::new(Semaphore::new(ROOM)) }
+    }
+
+    /// Makes a body fail unless it is one message of at most `limit` bytes for which there is room.
+    pub(in crate::api) fn watch(&self, body: Body, limit: usize) -> (Body, Taken) {
+        let mut reading = self.reading(limit);
+        let taken = Arc::clone(&reading.taken);
+        let frames = BodyStream::new(body).map(move |frame| {
+            let frame = frame?;
+            frame.data_ref().map(|bytes| reading.read(bytes)).transpose()?;
+            Ok::<_, Status>(frame)
+        });
+        (Body::new(StreamBody::new(frames)), taken)
+    }
+
+    fn reading(&self, limit: usize) -> Reading {
+        Reading {
+            rooms: self.clone(),
+            limit,
+            prefix: [0; PREFIX],
+            read: 0,
+            fields: PushFields::default(),
+            taken: Taken::default(),
+        }
+    }
+}
+
+/// How far a request was read.
+struct Reading {
+    rooms: LongRequests,
+    limit: usize,
+    prefix: [u8; PREFIX],
+    read: usize,
+    fields: PushFields,
+    taken: Taken,
+}
+
+impl Reading {
+    fn read(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+        self.prefix.iter_mut().skip(self.read).zip(bytes).for_each(|(place, byte)| *place = *byte);
+        let of_message = bytes.get(PREFIX.saturating_sub(self.read)..).unwrap_or_default();
+        self.read += bytes.len();
+        if self.read < PREFIX {
+            return Ok(());
+        }
+        let [_, length @ ..] = self.prefix;
+        let announced = u32::from_be_bytes(length);
+        let length = announced as usize;
+        if length > self.limit {
+            return Err(Failure::Unread(Unread::TooLarge { limit: self.limit }));
+        }
+        if self.read > PREFIX + length {
+            let said = "the request has more than one message".to_owned();
+            return Err(Failure::Unread(Unread::Malformed { said }));
+        }
+        if length > SHORT && self.taken.get().is_none() {
+            let room = if length <= MEDIUM { &self.rooms.medium } else { &self.rooms.long };
+            let taken = Arc::clone(room).try_acquire_many_owned(announced);
+            let taken = taken.map_err(|_| Failure::TooManyBytes { limit: ROOM })?;
+            self.taken.get_or_init(|| taken);
+        }
+        // Only a push can be so long.
+        if length > MEDIUM { self.fields.read(of_message) } else { Ok(()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_tools::Random;
+
+    const LIMIT: usize = 1 << 20;
+
+    fn prefix(length: usize) -> Vec<u8> {
+        [&[0][..], &u32::try_from(length).unwrap().to_be_bytes()].concat()
+    }
+
+    #[test]
+    fn a_long_push_of_empty_items_is_refused_before_it_is_whole() {
+        let begun = [prefix(LIMIT), [0x12, 0].repeat(SHORT)].concat();
+        let read = LongRequests::new().reading(LIMIT).read(&begun);
+        assert!(matches!(read, Err(Failure::Invalid(_))));
+    }
+
+    #[test]
+    fn the_longest_requests_keep_out_only_each_other() {
+        let rooms = LongRequests::new();
+        let begin = |length| {
+            let mut reading = rooms.reading(LIMIT);
+            reading.read(&prefix(length)).map(|()| reading)
+        };
+        let mut begun: Vec<_> = (0..32).map(|_| begin(LIMIT).ok().unwrap()).collect();
+        assert!(matches!(begin(MEDIUM + 1), Err(Failure::TooManyBytes { .. })));
+        assert!(begin(MEDIUM).is_ok());
+        begun.pop();
+        assert!(begin(LIMIT).is_ok());
+        assert!(matches!(begin(LIMIT + 1), Err(Failure::Unread(Unread::TooLarge { .. }))));
+    }
+
+    #[test]
+    fn one_message_takes_its_room_once_however_it_is_cut() {
+        let (rooms, mut random) = (LongRequests::new(), Random::new(1));
+        for _ in 0..200 {
+            let length = random.index(2 * SHORT);
+            let bytes = [prefix(length), random.bytes(length)].concat();
+            let mut reading = rooms.reading(LIMIT);
+            assert!(bytes.chunks(1 + random.index(9)).all(|frame| reading.read(frame).is_ok()));
+            let taken = if length > SHORT { length } else { 0 };
+            assert_eq!(rooms.medium.available_permits(), ROOM - taken);
+            assert!(reading.read(&[0]).is_err(), "a second message would have no room");
+        }
+    }
+}

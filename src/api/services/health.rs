@@ -1,0 +1,153 @@
+//! The gRPC health service (grpc.health.v1): whether the replica can answer calls, and whether its process is alive.
+
+use std::pin::Pin;
+
+use tokio::sync::watch;
+use tokio_stream::wrappers::WatchStream;
+use tokio_stream::{Stream, StreamExt as _};
+use tonic::{Request, Response, Status};
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::health_server;
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
+
+use crate::proto::ft_queue_server::SERVICE_NAME;
+use crate::runtime::Readiness;
+
+/// The names that say whether the replica can answer calls: the server as a whole, the queue service, and what Kubernetes
+/// suggests for readiness probes.
+const READINESS: [&str; 3] = ["", SERVICE_NAME, "readiness"];
+/// The name that says whether the process is alive, as Kubernetes suggests it for liveness probes.
+const LIVENESS: &str = "liveness";
+
+/// The health service. tonic-health's own ends the watch of an unknown name, where the protocol keeps it open.
+pub(in crate::api) struct Health {
+    readiness: watch::Receiver<Readiness>,
+}
+
+/// What is asked by a name.
+#[derive(Clone, Copy)]
+enum Question {
+    Readiness,
+    Liveness,
+    /// No name that is known, now or later.
+    Unknown,
+}
+
+impl Health {
+    /// Of the replica whose readiness this is.
+    pub(in crate::api) fn new(readiness: watch::Receiver<Readiness>) -> Self {
+        Self { readiness }
+    }
+}
+
+impl Question {
+    fn named(name: &str) -> Self {
+        match name {
+            LIVENESS => Self::Liveness,
+            _ if READINESS.contains(&name) => Self::Readiness,
+            _ => Self::Unknown,
+        }
+    }
+
+    /// A replica that answers at all is alive: its calls, its ring and this service share one thread. So one that catches up,
+    /// lacks a majority, waits for its disk or is stopping is not restarted for that: it would only begin again.
+    fn answer(self, readiness: &Readiness) -> ServingStatus {
+        match (self, readiness) {
+            (Self::Liveness, _) | (Self::Readiness, Readiness::Ready) => ServingStatus::Serving,
+            (Self::Readiness, Readiness::NotReady(..)) => ServingStatus::NotServing,
+            (Self::Unknown, _) => ServingStatus::ServiceUnknown,
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl health_server::Health for Health {
+    async fn check(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<HealthCheckResponse>, Status> {
+        match Question::named(&request.get_ref().service).answer(&self.readiness.borrow()) {
+            ServingStatus::ServiceUnknown => Err(Status::not_found("no service has this name")),
+            status => Ok(Response::new(response(status))),
+        }
+    }
+
+    type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
+
+    /// Tells the status and each change of it, until the replica has stopped: nobody who watches holds that up.
+    async fn watch(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
+        let question = Question::named(&request.get_ref().service);
+        let mut told = None;
+        let changes = WatchStream::new(self.readiness.clone()).filter_map(move |readiness| {
+            let status = question.answer(&readiness);
+            (told.replace(status) != Some(status)).then(|| Ok(response(status)))
+        });
+        Ok(Response::new(Box::pin(changes)))
+    }
+}
+
+fn response(status: ServingStatus) -> HealthCheckResponse {
+    HealthCheckResponse { status: status.into() }
+}
+
+#[cfg(test)]
+mod tests {
+    use tonic::Code;
+
+    use super::health_server::Health as _;
+    use super::*;
+    use crate::runtime::Reason;
+
+    fn ask(name: &str) -> Request<HealthCheckRequest> {
+        Request::new(HealthCheckRequest { service: name.to_owned() })
+    }
+
+    /// What is told to one who watches while the replica begins to serve, and stops.
+    async fn watched(name: &str) -> Vec<ServingStatus> {
+        let not_ready = |why: &str| Readiness::NotReady(Reason::Starting, why.to_owned());
+        let (readiness, watched) = watch::channel(not_ready("starting"));
+        let mut changes = Health::new(watched).watch(ask(name)).await.unwrap().into_inner();
+        let told = tokio::spawn(async move {
+            let mut told = Vec::new();
+            while let Some(response) = changes.next().await {
+                told.push(response.unwrap().status());
+            }
+            told
+        });
+        for change in [not_ready("catching up"), Readiness::Ready, not_ready("stopping")] {
+            tokio::task::yield_now().await;
+            readiness.send_replace(change);
+        }
+        tokio::task::yield_now().await;
+        drop(readiness);
+        told.await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn each_name_has_its_own_answer() {
+        use ServingStatus::{NotServing, ServiceUnknown, Serving};
+        for name in READINESS {
+            assert_eq!(watched(name).await, [NotServing, Serving, NotServing], "{name}");
+        }
+        assert_eq!(watched(LIVENESS).await, [Serving]);
+        // The watch goes on all the same.
+        assert_eq!(watched("another").await, [ServiceUnknown]);
+    }
+
+    #[tokio::test]
+    async fn a_replica_that_cannot_answer_calls_is_alive() {
+        let (_readiness, watched) =
+            watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
+        let health = Health::new(watched);
+        let status =
+            async |name| health.check(ask(name)).await.map(|told| told.into_inner().status());
+        assert_eq!(status(LIVENESS).await.unwrap(), ServingStatus::Serving);
+        for name in READINESS {
+            assert_eq!(status(name).await.unwrap(), ServingStatus::NotServing, "{name}");
+        }
+        assert_eq!(status("another").await.unwrap_err().code(), Code::NotFound);
+    }
+}

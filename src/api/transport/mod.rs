@@ -1,0 +1,7 @@
+//! Connections and HTTP/2: what happens before a call reaches its service.
+
+pub(super) mod compression;
+pub(super) mod connections;
+pub(super) mod origin;
+pub(super) mod refusals;
+pub(super) mod routes;

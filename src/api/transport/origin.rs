@@ -1,0 +1,26 @@
+//! What each call knows of the connection that it came on.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use crate::api::bounds::long_answers::Share;
+use crate::api::bounds::unread::Unread;
+use crate::tls::{Chain, Stream};
+
+/// A caller's connection.
+pub(crate) struct Origin {
+    pub(in crate::api) address: SocketAddr,
+    pub(in crate::api) is_tls: bool,
+    /// The caller's certificates, not verified yet.
+    pub(in crate::api) chain: Option<Chain>,
+    pub(in crate::api) unread: Arc<Unread>,
+    pub(in crate::api) share: Share,
+}
+
+impl Origin {
+    /// Of a connection from this address whose handshake, if any, is over.
+    pub(crate) fn of(stream: &Stream, address: SocketAddr) -> Self {
+        let is_tls = matches!(stream, Stream::Tls(_));
+        Self { address, is_tls, chain: stream.chain(), unread: Arc::default(), share: Share::new() }
+    }
+}

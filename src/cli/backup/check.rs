@@ -1,0 +1,43 @@
+//! Whether what came is a backup, and why there is none.
+
+use std::io::{self, Read};
+use std::path::Path;
+
+use super::summary::Summary;
+use crate::client::Failure;
+use crate::storage::{self, BackupHeader, BackupReader};
+
+/// Why there is no backup.
+pub(super) enum NotMade {
+    /// By a replica, or on the way to one.
+    Call(Failure),
+    /// By this side, for people.
+    Here(String),
+    /// What came, or what this side's disk made of it, is no backup: why, for people.
+    Damaged(String),
+}
+
+impl From<io::Error> for NotMade {
+    fn from(error: io::Error) -> Self {
+        Self::Here(error.to_string())
+    }
+}
+
+/// Reads what was written from beginning to end, and says what it is.
+pub(super) fn check<R: Read>(
+    written: Result<(BackupReader<R>, BackupHeader), storage::Error>,
+    file: &Path,
+) -> Result<Summary, NotMade> {
+    let read = || {
+        let (mut backup, header) = written?;
+        while backup.part()?.is_some() {}
+        Ok(Summary { file: file.to_owned(), header, bytes: backup.bytes(), check: backup.check() })
+    };
+    read().map_err(|error: storage::Error| {
+        let why = format!("what came is no backup: {error}");
+        match error {
+            storage::Error::Damaged { .. } => NotMade::Damaged(why),
+            _ => NotMade::Here(why),
+        }
+    })
+}

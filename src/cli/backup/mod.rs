@@ -1,0 +1,430 @@
+//! `ftqueue backup`: all queues of a running cluster, in a file.
+
+mod check;
+mod stream;
+pub(super) mod summary;
+pub(super) mod whole_file;
+
+use std::fs;
+use std::io::{self, IsTerminal as _, Write};
+use std::os::fd::AsFd as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+use prost::Message as _;
+use serde_json::{Value, json};
+
+use self::check::{NotMade, check};
+use self::stream::pass_on;
+use self::summary::Summary;
+use self::whole_file::WholeFile;
+use super::exit::Exit;
+use super::flags::arguments::{OutputArguments, ReplicaArguments, is_stream, positive_duration};
+use super::stop::signals::Signals;
+use crate::client::{Answers, Failure, FailureCause, Link, code_name};
+use crate::proto::{BackupRequest, BackupResponse};
+use crate::storage::BackupReader;
+
+/// The arguments of `backup`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+A backup has all queues, and the answers to the latest named requests, as of one place in the order of all operations. It \
+includes every operation that was answered before the backup was requested. The replica reads it from its own files while \
+it serves calls, and needs memory for a second copy of the queues until it is done. A replica that does not reach a \
+majority refuses.
+
+FILE appears once it is complete, durable and checked; until then it is called FILE.ftqueue-unfinished. `-` writes the backup \
+to standard output and the summary to standard error. The other end of a pipe cannot see whether the backup is complete: \
+check the exit code (in a shell with `set -o pipefail`), or check the result with `ftqueue inspect`.
+
+Keep a backup as safe as the data itself: it is not encrypted. `ftqueue restore --help` describes how to start a new \
+cluster from it.
+
+Examples:
+  ftqueue backup monday.backup
+  ftqueue backup monday.backup --endpoint q2:7001 --force --json
+  ftqueue backup - | gzip > monday.backup.gz")]
+pub(crate) struct BackupArguments {
+    /// The file to write, or `-` for standard output
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+
+    #[command(flatten)]
+    replica: ReplicaArguments,
+
+    /// How long the replica may take to start the backup, at most 60s; there is no limit for the rest
+    #[arg(
+        long,
+        env = "FTQUEUE_TIMEOUT",
+        value_name = "TIME",
+        default_value = "5s",
+        value_parser = positive_duration
+    )]
+    timeout: Duration,
+
+    /// Overwrite FILE if it exists
+    #[arg(long)]
+    force: bool,
+
+    #[command(flatten)]
+    output: OutputArguments,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// When its output cannot be written.
+pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
+    let mut signals = Signals::new()?;
+    // What it has written so far goes with it.
+    let made = tokio::select! {
+        made = back_up(&arguments) => made,
+        _ = signals.next() => Err(NotMade::Here("interrupted".to_owned())),
+    };
+    let mut out: Box<dyn Write> = match is_stream(&arguments.file) {
+        true => Box::new(io::stderr()),
+        false => Box::new(io::stdout().lock()),
+    };
+    let (exit, told) = match made {
+        Ok(summary) if arguments.output.json => (Exit::Ok, summary.object()),
+        Ok(summary) => {
+            writeln!(out, "{}", summary.text())?;
+            return Ok(Exit::Ok);
+        }
+        Err(not_made) if arguments.output.json => {
+            let error = object(&not_made);
+            let endpoint = arguments.replica.endpoint.as_str();
+            let file = arguments.file.to_string_lossy();
+            let object = json!({ "file": file, "endpoint": endpoint, "error": error });
+            (not_made.exit(), object)
+        }
+        Err(not_made) => {
+            // Whoever reads the exit code need not read this.
+            writeln!(io::stderr(), "{}", text(&not_made, &arguments)).unwrap_or_default();
+            return Ok(not_made.exit());
+        }
+    };
+    writeln!(out, "{told}")?;
+    Ok(exit)
+}
+
+async fn back_up(arguments: &BackupArguments) -> Result<Summary, NotMade> {
+    let BackupArguments { file, replica, timeout, force, output } = arguments;
+    let progress = || if output.json { ProgressBar::hidden() } else { bar() };
+    if is_stream(file) {
+        if io::stdout().is_terminal() {
+            let why = "a backup is not text for a terminal: name a file, or send it to a pipe";
+            return Err(NotMade::Here(why.to_owned()));
+        }
+        let pieces = call(replica, *timeout).await.map_err(NotMade::Call)?;
+        let out = io::stdout().as_fd().try_clone_to_owned()?.into();
+        let progress = progress();
+        let passed = pass_on(pieces, out, &progress).await;
+        progress.finish_and_clear();
+        return passed;
+    }
+    must_be_free(file, *force)?;
+    // Before a replica is troubled.
+    let mut unfinished = WholeFile::create(file)?;
+    let pieces = call(replica, *timeout).await.map_err(NotMade::Call)?;
+    let progress = progress();
+    let taken = take(pieces, &mut unfinished, &progress).await;
+    progress.finish_and_clear();
+    taken?;
+    unfinished.sync()?;
+    let summary = check(BackupReader::open(unfinished.unfinished()), file)?;
+    unfinished.keep(*force)?;
+    Ok(summary)
+}
+
+/// Whether there is nothing in the way of a new file that may be replaced.
+fn must_be_free(file: &Path, replace: bool) -> Result<(), NotMade> {
+    let there = match fs::symlink_metadata(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        there => there?,
+    };
+    if !there.is_file() {
+        // A device would be gone for everybody, and a link may be somebody else's.
+        let why = "it is a link, or no file: name the file itself, or a new one";
+        return Err(NotMade::Here(why.to_owned()));
+    }
+    if !replace {
+        return Err(NotMade::Here("the file is there; --force replaces it".to_owned()));
+    }
+    Ok(())
+}
+
+/// Asks for a backup, whose pieces come once the replica has begun.
+async fn call(replica: &ReplicaArguments, patience: Duration) -> Result<Answers, Failure> {
+    let asking = async {
+        let link = Link::connect(&replica.endpoint, &replica.credentials.get(), patience).await?;
+        let request = BackupRequest {}.encode_to_vec();
+        link.stream("/ftqueue.v1.FTQueueAdmin/Backup", request, patience).await
+    };
+    tokio::time::timeout(patience, asking).await.unwrap_or_else(|_| Err(Failure::no_answer()))
+}
+
+/// Writes the pieces as they come.
+async fn take(
+    mut pieces: Answers,
+    file: &mut WholeFile,
+    progress: &ProgressBar,
+) -> Result<(), NotMade> {
+    while let Some(BackupResponse { piece }) = pieces.next().await.map_err(NotMade::Call)? {
+        file.write_all(&piece)?;
+        progress.inc(piece.len() as u64);
+    }
+    Ok(())
+}
+
+/// Shows on a terminal that something is going on; how much is to come is not known.
+fn bar() -> ProgressBar {
+    let style = ProgressStyle::with_template("{spinner} {bytes} written, {bytes_per_sec}");
+    let bar = ProgressBar::new_spinner().with_style(style.expect("the template is sound"));
+    bar.enable_steady_tick(Duration::from_millis(200));
+    bar
+}
+
+impl NotMade {
+    fn exit(&self) -> Exit {
+        match self {
+            Self::Call(failure) => match failure.cause {
+                FailureCause::NotConnected | FailureCause::NotSent => Exit::Unreachable,
+                // Whether the read was executed makes no difference to anybody.
+                _ => Exit::Refused,
+            },
+            Self::Here(_) => Exit::Unreachable,
+            Self::Damaged(_) => Exit::Damaged,
+        }
+    }
+}
+
+fn text(not_made: &NotMade, arguments: &BackupArguments) -> String {
+    let file = arguments.file.display();
+    let fate = match is_stream(&arguments.file) {
+        true => "output   what was written is not a complete backup".to_owned(),
+        false => format!("file     {file} was not written"),
+    };
+    match not_made {
+        NotMade::Here(why) | NotMade::Damaged(why) => format!("backup failed: {file}: {why}"),
+        NotMade::Call(Failure { message, reason, code, .. }) => {
+            let (code, endpoint) = (code_name(*code), &arguments.replica.endpoint);
+            format!(
+                "backup failed: {message}\n  reason   {reason} ({code}), {endpoint} was called\n  {fate}"
+            )
+        }
+    }
+}
+
+fn object(not_made: &NotMade) -> Value {
+    match not_made {
+        NotMade::Here(why) | NotMade::Damaged(why) => json!({ "message": why }),
+        NotMade::Call(Failure { code, reason, message, metadata, .. }) => json!({
+            "code": code_name(*code),
+            "reason": reason,
+            "message": message,
+            "metadata": metadata,
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+    use std::io::Read as _;
+    use std::io::{Seek as _, SeekFrom};
+    use std::os::fd::OwnedFd;
+
+    use tokio::net::TcpListener;
+    use tokio::task::JoinHandle;
+    use tokio_stream::wrappers::TcpListenerStream;
+    use tonic::transport::{Error, Server};
+    use tonic::{Request, Response, Status};
+
+    use super::*;
+    use crate::client::Endpoint;
+    use crate::proto::ft_queue_admin_server::{FtQueueAdmin, FtQueueAdminServer};
+    use crate::proto::{StatusRequest, StatusResponse};
+    use crate::storage::BackupHeader;
+    use crate::storage::BackupWriter;
+    use crate::types::ReplicaId;
+
+    type Piece = Result<BackupResponse, Status>;
+
+    /// A replica that sends these pieces, whatever they are.
+    struct Sends(Vec<Piece>);
+
+    #[tonic::async_trait]
+    impl FtQueueAdmin for Sends {
+        type BackupStream = tokio_stream::Iter<std::vec::IntoIter<Piece>>;
+
+        async fn status(
+            &self,
+            _: Request<StatusRequest>,
+        ) -> Result<Response<StatusResponse>, Status> {
+            Err(Status::unimplemented("it only makes backups"))
+        }
+
+        async fn backup(
+            &self,
+            _: Request<BackupRequest>,
+        ) -> Result<Response<Self::BackupStream>, Status> {
+            Ok(Response::new(tokio_stream::iter(self.0.clone())))
+        }
+    }
+
+    fn pieces(bytes: &[u8]) -> Vec<Piece> {
+        bytes.chunks(10).map(|piece| Ok(BackupResponse { piece: piece.to_vec() })).collect()
+    }
+
+    /// Starts a replica that sends these pieces.
+    async fn replica_with(sent: Vec<Piece>) -> (Endpoint, JoinHandle<Result<(), Error>>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = listener.local_addr().unwrap().to_string().parse().unwrap();
+        let server = Server::builder().add_service(FtQueueAdminServer::new(Sends(sent)));
+        let served = tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+        (endpoint, served)
+    }
+
+    /// What comes of a backup of these pieces, and of the file.
+    async fn back_up_from(sent: Vec<Piece>) -> (Result<Summary, NotMade>, Vec<Vec<u8>>) {
+        let (endpoint, served) = replica_with(sent).await;
+        let directory = tempfile::tempdir().unwrap();
+        let arguments = BackupArguments {
+            file: directory.path().join("backup"),
+            replica: ReplicaArguments { endpoint, credentials: Default::default() },
+            timeout: Duration::from_secs(30),
+            force: false,
+            output: OutputArguments { json: true },
+        };
+        let made = back_up(&arguments).await;
+        served.abort();
+        let files = fs::read_dir(directory.path()).unwrap();
+        (made, files.map(|file| fs::read(file.unwrap().path()).unwrap()).collect())
+    }
+
+    /// What comes of a backup of these pieces that is written to `out`.
+    async fn pass_on_from(sent: Vec<Piece>, out: File) -> Result<Summary, NotMade> {
+        let (endpoint, served) = replica_with(sent).await;
+        let pieces = call(
+            &ReplicaArguments { endpoint, credentials: Default::default() },
+            Duration::from_secs(30),
+        )
+        .await
+        .map_err(NotMade::Call)?;
+        let passed = pass_on(pieces, out, &ProgressBar::hidden()).await;
+        served.abort();
+        passed
+    }
+
+    #[tokio::test]
+    async fn what_passes_is_checked() {
+        let good = whole();
+        let mut out = tempfile::tempfile().unwrap();
+        let summary = pass_on_from(pieces(&good), out.try_clone().unwrap()).await;
+        assert!(summary.is_ok_and(|summary| summary.bytes == good.len() as u64));
+        let mut written = Vec::new();
+        out.seek(SeekFrom::Start(0)).unwrap();
+        out.read_to_end(&mut written).unwrap();
+        assert_eq!(written, good);
+
+        let further = [&good[..], b"x"].concat();
+        for bad in [&good[..good.len() - 1], &further, &[]] {
+            let passed = pass_on_from(pieces(bad), tempfile::tempfile().unwrap()).await;
+            assert!(matches!(passed, Err(NotMade::Damaged(_))), "{bad:?} became a backup");
+        }
+        let mut ends_badly = pieces(&good);
+        ends_badly.push(Err(Status::unavailable("its disk is gone")));
+        let passed = pass_on_from(ends_badly, tempfile::tempfile().unwrap()).await;
+        assert!(matches!(passed, Err(NotMade::Call(_))), "it became a backup");
+    }
+
+    #[tokio::test]
+    async fn a_backup_that_nobody_reads_to_its_end_is_none() {
+        let (reader, writer) = io::pipe().unwrap();
+        drop(reader);
+        let passed = pass_on_from(pieces(&whole()), OwnedFd::from(writer).into()).await;
+        let Err(NotMade::Here(why)) = passed else { panic!("it became a backup") };
+        assert!(why.contains("Broken pipe"), "{why}");
+        let full = File::options().write(true).open("/dev/full").unwrap();
+        let Err(NotMade::Here(why)) = pass_on_from(pieces(&whole()), full).await else {
+            panic!("it became a backup")
+        };
+        assert!(why.contains("No space left"), "{why}");
+    }
+
+    fn whole() -> Vec<u8> {
+        let header = BackupHeader {
+            cluster: "queues".to_owned(),
+            replica: ReplicaId(2),
+            unix_milliseconds: 7,
+            sequence: 300,
+            queues: 2,
+            items: 5,
+        };
+        let mut bytes = Vec::new();
+        let mut backup = BackupWriter::begin(&mut bytes, &header).unwrap();
+        backup.part(b"some of the state").unwrap();
+        backup.end().unwrap();
+        bytes
+    }
+
+    #[tokio::test]
+    async fn only_what_came_whole_becomes_a_file() {
+        let good = whole();
+        let (made, files) = back_up_from(pieces(&good)).await;
+        assert!(made.is_ok_and(|summary| summary.bytes == good.len() as u64));
+        assert_eq!(files, std::slice::from_ref(&good));
+
+        let mut flipped = good.clone();
+        flipped[good.len() / 2] ^= 1;
+        let further = [&good[..], b"x"].concat();
+        for bad in [&good[..good.len() - 1], &good[..good.len() - 20], &[], &flipped, &further] {
+            let (made, files) = back_up_from(pieces(bad)).await;
+            let Err(NotMade::Damaged(why)) = made else { panic!("{bad:?} became a backup") };
+            assert!(why.starts_with("what came is no backup: "), "{why}");
+            assert!(files.is_empty());
+        }
+
+        // An error in the middle, or when all has come but the word that this was all.
+        for sent in [20, good.len()] {
+            let mut ends_badly = pieces(&good[..sent]);
+            ends_badly.push(Err(Status::unavailable("its disk is gone")));
+            let (made, files) = back_up_from(ends_badly).await;
+            let Err(NotMade::Call(failure)) = made else { panic!("it became a backup") };
+            assert_eq!(failure.message, "its disk is gone");
+            assert!(files.is_empty());
+        }
+    }
+
+    #[test]
+    fn what_is_there_is_replaced_only_if_it_is_a_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let (file, link) = (directory.path().join("backup"), directory.path().join("latest"));
+        let free = |path: &Path, replace| must_be_free(path, replace).is_ok();
+        assert!(free(&file, false));
+        std::os::unix::fs::symlink(&file, &link).unwrap();
+        assert!(!free(&link, true), "it leads to nothing");
+        fs::write(&file, "an earlier one").unwrap();
+        assert!(!free(&file, false) && free(&file, true));
+        for other in [&link, directory.path(), Path::new("/dev/null")] {
+            assert!(!free(other, true), "{}", other.display());
+        }
+    }
+
+    #[test]
+    fn what_is_no_backup_is_told_from_what_is_not_there() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("backup");
+        let exit = || check(BackupReader::open(&file), &file).err().unwrap().exit();
+        assert_eq!(exit(), Exit::Unreachable);
+        fs::write(&file, "no backup").unwrap();
+        assert_eq!(exit(), Exit::Damaged);
+        // Each read of it fails as one of a bad sector does.
+        fs::remove_file(&file).unwrap();
+        std::os::unix::fs::symlink("/proc/self/mem", &file).unwrap();
+        assert_eq!(exit(), Exit::Damaged);
+    }
+}

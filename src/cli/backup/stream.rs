@@ -1,0 +1,96 @@
+//! A backup on its way to standard output. It cannot be read back there, so it is checked as it passes.
+
+use std::fs::File;
+use std::io::{self, Cursor, Read, Write as _};
+use std::path::Path;
+use std::thread;
+
+use indicatif::ProgressBar;
+use tokio::sync::{mpsc, oneshot};
+
+use super::check::{NotMade, check};
+use super::summary::Summary;
+use crate::client::Answers;
+use crate::proto::BackupResponse;
+use crate::storage::BackupReader;
+
+/// How many pieces may wait for whoever reads the output.
+const WAITING: usize = 2;
+
+/// Writes the pieces of a backup as they come, and says what it is.
+///
+/// # Errors
+/// When the replica breaks off, the output fails, or what was written is no backup.
+pub(super) async fn pass_on(
+    mut pieces: Answers,
+    out: File,
+    progress: &ProgressBar,
+) -> Result<Summary, NotMade> {
+    let (send, received) = mpsc::channel(WAITING);
+    let (tell, passed) = oneshot::channel();
+    // Whoever reads the output may stall. A thread of its own lets signals end the command nevertheless.
+    thread::Builder::new().spawn(move || tell.send(pass(Passing::new(received, out))))?;
+    while let Some(BackupResponse { piece }) = pieces.next().await.map_err(NotMade::Call)? {
+        progress.inc(piece.len() as u64);
+        if send.send(piece).await.is_err() {
+            // The thread says why it wants no more.
+            break;
+        }
+    }
+    drop(send);
+    passed
+        .await
+        .unwrap_or_else(|_| Err(NotMade::Here("the thread that writes it has ended".to_owned())))
+}
+
+/// Writes and checks all pieces.
+fn pass(mut passing: Passing) -> Result<Summary, NotMade> {
+    let file = Path::new("-");
+    let checked = check(BackupReader::begin(&mut passing, file), file);
+    match passing.failed.map_or_else(|| sync(&passing.out), Err) {
+        Ok(()) => checked,
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Makes durable what was written, if it went to a file.
+fn sync(out: &File) -> io::Result<()> {
+    match out.sync_all() {
+        // A pipe.
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+        synced => synced,
+    }
+}
+
+/// Pieces that are written before they can be read.
+struct Passing {
+    pieces: mpsc::Receiver<Vec<u8>>,
+    /// The last piece that was written.
+    written: Cursor<Vec<u8>>,
+    out: File,
+    /// Why no more can be written.
+    failed: Option<io::Error>,
+}
+
+impl Passing {
+    fn new(pieces: mpsc::Receiver<Vec<u8>>, out: File) -> Self {
+        Self { pieces, written: Cursor::default(), out, failed: None }
+    }
+}
+
+impl Read for Passing {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let read = self.written.read(buffer)?;
+            if read > 0 || buffer.is_empty() {
+                return Ok(read);
+            }
+            let Some(piece) = self.pieces.blocking_recv() else { return Ok(0) };
+            if let Err(error) = self.out.write_all(&piece) {
+                self.failed = Some(error);
+                return Err(io::Error::other("the output failed"));
+            }
+            self.written = Cursor::new(piece);
+        }
+    }
+}

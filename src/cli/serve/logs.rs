@@ -1,0 +1,183 @@
+//! The log of a replica: lines on standard error, written by a thread of its own. Whoever reads them may stall, as a log
+//! collector does that hangs, and no replica waits for that: past so many lines the rest is lost.
+
+use std::io::{self, IsTerminal as _, Write as _};
+use std::sync::{OnceLock, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
+use tracing_subscriber::util::SubscriberInitExt as _;
+
+/// How many lines may wait to be written.
+const MOST_LINES: usize = 8_192;
+
+/// How long the last line may take.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The way to the thread that writes, once there is a log.
+static LINES: OnceLock<Lines> = OnceLock::new();
+
+/// For the thread that writes.
+enum Told {
+    Line(Vec<u8>),
+    /// All lines before this are written.
+    End(mpsc::Sender<()>),
+}
+
+/// Takes lines, and never waits: without room for a line, it is lost.
+#[derive(Clone)]
+struct Lines(mpsc::SyncSender<Told>);
+
+impl io::Write for Lines {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        self.0.try_send(Told::Line(line.to_vec())).ok();
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Writes lines to standard error for as long as the process runs.
+fn write_lines(told: &mpsc::Receiver<Told>) {
+    for told in told {
+        match told {
+            Told::Line(line) => drop(io::stderr().write_all(&line)),
+            Told::End(written) => drop(written.send(())),
+        }
+    }
+}
+
+/// Other words for levels, as people know them from other programs.
+const OTHER_NAMES: [(&str, &str); 2] = [("warning", "warn"), ("err", "error")];
+
+/// The crates that log something. A filter may have their modules without a level, which means all levels.
+const CRATES: [&str; 5] = ["ftqueue", "h2", "hyper_util", "tonic", "tower"];
+
+/// Reads a filter: levels, with or without a module, separated by commas.
+///
+/// # Errors
+/// Names what is neither a level nor a module.
+pub(in crate::cli) fn filter(text: &str) -> Result<String, String> {
+    let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
+    let parts = parts.map(filter_part).collect::<Result<Vec<_>, _>>()?;
+    if parts.is_empty() { Err("it is empty".to_owned()) } else { Ok(parts.join(",")) }
+}
+
+fn filter_part(part: &str) -> Result<String, String> {
+    let (module, word) = match part.rsplit_once('=') {
+        _ if names_span(part) => (None, part),
+        Some((module, word)) => (Some(module.trim_end()), word.trim_start()),
+        None => (None, part),
+    };
+    let other = OTHER_NAMES.iter().find(|(other, _)| other.eq_ignore_ascii_case(word));
+    let word = other.map_or(word, |(_, level)| level);
+    let is_module =
+        names_span(word) || CRATES.iter().any(|name| word.split("::").next() == Some(name));
+    if word.parse::<LevelFilter>().is_err() && (module.is_some() || !is_module) {
+        return Err(format!(
+            "'{word}' is not a level: off, error, warn, info, debug or trace, also by module, as in info,ftqueue=debug"
+        ));
+    }
+    Ok(module.map_or_else(|| word.to_owned(), |module| format!("{module}={word}")))
+}
+
+/// Whether a part is for what happens in a span, such as `ftqueue[span{field=1}]=debug`. FTQueue has no spans, so such a part shows
+/// nothing.
+fn names_span(part: &str) -> bool {
+    part.contains('[')
+}
+
+/// Logs from now on what passes the filter. A line that cannot be written, since the disk is full or whoever read it is
+/// gone, is lost, and nothing else is: to say so on standard error would fail as the line did, and end the replica.
+///
+/// # Errors
+/// Says what is wrong with the filter, or that there is a log already.
+pub(in crate::cli) fn begin(filter: &str) -> Result<(), String> {
+    let parts: Vec<&str> = filter.split(',').filter(|part| !names_span(part)).collect();
+    let filter: Targets = parts.join(",").parse().map_err(|error| format!("{error}"))?;
+    let (lines, told) = mpsc::sync_channel(MOST_LINES);
+    let writer = thread::Builder::new().name("log".to_owned()).spawn(move || write_lines(&told));
+    writer.map_err(|error| format!("no log: {error}"))?;
+    let lines = LINES.get_or_init(|| Lines(lines));
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(|| lines.clone())
+        // Which module wrote a line helps nobody who operates a replica.
+        .with_target(false)
+        .with_ansi(io::stderr().is_terminal())
+        .log_internal_errors(false);
+    tracing_subscriber::registry()
+        .with(lines.with_filter(filter))
+        .try_init()
+        .map_err(|error| format!("no log: {error}"))
+}
+
+/// Waits until all lines are written, a second at most: before the process ends.
+pub(in crate::cli) fn end() {
+    let Some(Lines(lines)) = LINES.get() else {
+        return;
+    };
+    let deadline = Instant::now() + PATIENCE;
+    let (tell, written) = mpsc::channel();
+    // The thread has room again once whoever reads the log goes on.
+    while lines.try_send(Told::End(tell.clone())).is_err() {
+        if Instant::now() >= deadline {
+            return;
+        }
+        thread::sleep(Duration::from_millis(10));
+    }
+    written.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok();
+}
+
+/// Writes a line without the log, before the process ends. Nobody may be there to read it; the exit code tells it, too.
+pub(in crate::cli) fn say_last(line: String) {
+    let (tell, written) = mpsc::channel();
+    let writing = thread::Builder::new().spawn(move || {
+        drop(writeln!(io::stderr(), "{line}"));
+        tell.send(()).ok();
+    });
+    if writing.is_ok() {
+        written.recv_timeout(PATIENCE).ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn levels_are_known_as_people_type_them() {
+        for (typed, read) in [
+            ("warning", "warn"),
+            ("Warning", "warn"),
+            ("err", "error"),
+            ("WARN", "WARN"),
+            ("off", "off"),
+            ("info,ftqueue=debug", "info,ftqueue=debug"),
+            (" info , ftqueue::runtime = WARNING,", "info,ftqueue::runtime=warn"),
+            ("info,h2", "info,h2"),
+            ("ftqueue[span{field=1}]=debug", "ftqueue[span{field=1}]=debug"),
+            ("ftqueue[span{field=1}]", "ftqueue[span{field=1}]"),
+            ("2", "2"),
+        ] {
+            assert_eq!(filter(typed).as_deref(), Ok(read), "{typed}");
+        }
+    }
+
+    #[test]
+    fn what_is_no_level_is_named() {
+        for (typed, wrong) in [
+            ("verbose", "verbose"),
+            ("warnin", "warnin"),
+            ("info,ftqueue=loud", "loud"),
+            ("info;ftqueue=debug,x", "x"),
+        ] {
+            let error = filter(typed).unwrap_err();
+            assert!(error.starts_with(&format!("'{wrong}' is not a level: off, ")), "{error}");
+        }
+        assert!(filter(" , ").is_err());
+    }
+}

@@ -1,0 +1,112 @@
+//! The flags of `ftqueue serve` that protect a replica, and the files that they name.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use clap::Args;
+use tokio::sync::watch;
+use tracing::warn;
+
+use super::secret::{self, Secrets};
+use crate::api::Gate;
+use crate::callers;
+use crate::cli::flags::settings;
+use crate::tls::{Acceptor, ClientCa, Identity};
+use crate::watched::{File, Watched, Watcher};
+use crate::wire::{ClusterId, ClusterKey};
+
+/// What protects a replica.
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Security (files are read again when they change)")]
+pub(super) struct SecurityArguments {
+    /// The file with the cluster's key
+    #[arg(long, env = "FTQUEUE_CLUSTER_KEY_FILE", value_name = "FILE")]
+    cluster_key_file: Option<PathBuf>,
+
+    /// Serve gRPC and metrics over TLS with this certificate (PEM), followed by any intermediate ones
+    #[arg(long, env = "FTQUEUE_TLS_CERT", value_name = "FILE", requires = "tls_key")]
+    tls_cert: Option<PathBuf>,
+
+    /// The private key of --tls-cert (PEM)
+    #[arg(long, env = "FTQUEUE_TLS_KEY", value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<PathBuf>,
+
+    /// The CAs that sign callers' certificates, and their revocation lists (PEM). Without --callers, every caller needs such a
+    /// certificate
+    #[arg(long, env = "FTQUEUE_TLS_CLIENT_CA", value_name = "FILE", requires = "tls_cert")]
+    tls_client_ca: Option<PathBuf>,
+
+    /// Also accept calls without TLS, while clients move to TLS
+    #[arg(long, env = "FTQUEUE_TLS_OPTIONAL", requires = "tls_cert")]
+    tls_optional: bool,
+
+    /// Who may do what (TOML): see `ftqueue callers --help`. By default, everybody may do everything
+    #[arg(long, env = "FTQUEUE_CALLERS", value_name = "FILE")]
+    callers: Option<PathBuf>,
+}
+
+/// The cluster key as it changes.
+pub(super) struct Keys {
+    pub key: watch::Receiver<ClusterKey>,
+    /// None for the well-known key.
+    pub fingerprints: Option<Watched<Vec<String>>>,
+}
+
+impl SecurityArguments {
+    /// Reads the certificates and the callers, and has `files` watch them.
+    ///
+    /// # Errors
+    /// Names the file or the flags, and what is wrong with them.
+    pub(super) fn gate(&self, files: &mut Watcher) -> Result<Gate, String> {
+        let asks_callers = self.tls_client_ca.is_some();
+        if self.tls_optional && asks_callers && self.callers.is_none() {
+            let why = "--tls-optional with --tls-client-ca needs --callers: callers without TLS have no certificate, so \
+                       [anonymous] must say what they may do";
+            return Err(why.to_owned());
+        }
+        let mut gate = Gate { tls_optional: self.tls_optional, ..Gate::default() };
+        if let (Some(chain), Some(key)) = (&self.tls_cert, &self.tls_key) {
+            let parse = move |read: &[File]| {
+                let identity = Identity::parse(&read[0], &read[1], asks_callers)?;
+                identity.warning().inspect(|warning| warn!("{warning}"));
+                Ok(identity)
+            };
+            gate.tls = Some(Acceptor::new(files.watch(&[chain, key], parse)?));
+        }
+        if let Some(path) = &self.tls_client_ca {
+            gate.client_ca = Some(files.watch(&[path], |read| ClientCa::parse(&read[0]))?);
+        }
+        if let Some(path) = &self.callers {
+            let parse = |file: &File| callers::parse(&file.bytes).map_err(|why| file.error(&why));
+            gate.callers = Some(files.watch(&[path], move |read| parse(&read[0]))?);
+        }
+        Ok(gate)
+    }
+
+    /// Takes the cluster key from its file, which `files` then watches, or from the environment.
+    ///
+    /// # Errors
+    /// If both are given, or there is no key in it.
+    pub(super) fn keys(&self, cluster: ClusterId, files: &mut Watcher) -> Result<Keys, String> {
+        let (change, key) = watch::channel(Secrets::WELL_KNOWN.key(cluster));
+        let take = move |text: &[u8], source: &str| {
+            let secrets = Secrets::parse(text, source)?;
+            change.send_replace(secrets.key(cluster));
+            Ok(secrets.fingerprints())
+        };
+        let variable = settings::variable(secret::VARIABLE).map(OsString::into_encoded_bytes);
+        let fingerprints = match (&self.cluster_key_file, variable) {
+            (Some(_), Some(_)) => {
+                let variable = secret::VARIABLE;
+                return Err(format!("--cluster-key-file and {variable} exclude each other"));
+            }
+            (Some(path), None) => {
+                let source = path.display().to_string();
+                Some(files.watch(&[path], move |read| take(&read[0].bytes, &source))?)
+            }
+            (None, Some(text)) => Some(Watched::fixed(take(&text, secret::VARIABLE)?)),
+            (None, None) => None,
+        };
+        Ok(Keys { key, fingerprints })
+    }
+}

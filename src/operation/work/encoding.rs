@@ -1,0 +1,273 @@
+//! The bytes of what the calls of `Queues` ask. They are in logs on disks and in messages between replicas.
+
+use super::limits::{
+    LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
+};
+use super::{Content, MAX_CONTENT, Released, State, Which, Work};
+use crate::codec::{Malformed, Reader, Writer};
+
+const PUSH: u8 = 8;
+const RECEIVE: u8 = 9;
+const ACK: u8 = 10;
+const RENEW: u8 = 11;
+const RELEASE: u8 = 12;
+const SET: u8 = 13;
+const DELETE: u8 = 14;
+const LIST_QUEUES: u8 = 15;
+const LIST_ITEMS: u8 = 16;
+const REMOVE: u8 = 17;
+const RETRY: u8 = 18;
+
+const FAILED: u8 = 0;
+const UNTRIED: u8 = 1;
+const DEAD: u8 = 2;
+
+/// Whether an operation with this tag is one of these.
+pub(crate) fn is_work(tag: u8) -> bool {
+    (PUSH..=RETRY).contains(&tag)
+}
+
+impl Work {
+    /// Its tag among all operations.
+    pub(crate) fn tag(&self) -> u8 {
+        match self {
+            Self::Push { .. } => PUSH,
+            Self::Receive { .. } => RECEIVE,
+            Self::Ack { .. } => ACK,
+            Self::Renew { .. } => RENEW,
+            Self::Release { .. } => RELEASE,
+            Self::Set { .. } => SET,
+            Self::Delete { .. } => DELETE,
+            Self::ListQueues { .. } => LIST_QUEUES,
+            Self::ListItems { .. } => LIST_ITEMS,
+            Self::Remove { .. } => REMOVE,
+            Self::Retry { .. } => RETRY,
+        }
+    }
+
+    /// Appends all but the tag.
+    pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
+        match self {
+            Self::Push { queue, items } => {
+                text(queue, writer);
+                writer.count(items.len());
+                for item in items {
+                    writer.count(item.len());
+                    writer.bytes(item.bytes());
+                }
+            }
+            Self::Receive { queues, most, lease } => {
+                writer.count(queues.len());
+                queues.iter().for_each(|queue| text(queue, writer));
+                writer.varint((*most).into());
+                optional(*lease, writer);
+            }
+            Self::Ack { leases } => number_list(leases, writer),
+            Self::Renew { leases, lease } => {
+                number_list(leases, writer);
+                optional(*lease, writer);
+            }
+            Self::Release { leases, as_what, error } => {
+                number_list(leases, writer);
+                match as_what {
+                    Released::Failed(delay) => {
+                        writer.u8(FAILED);
+                        optional(*delay, writer);
+                    }
+                    Released::Untried(delay) => {
+                        writer.u8(UNTRIED);
+                        writer.varint((*delay).into());
+                    }
+                    Released::Dead => writer.u8(DEAD),
+                }
+                text(error, writer);
+            }
+            Self::Set { queue, paused, lease, max_attempts } => {
+                text(queue, writer);
+                optional(paused.map(u32::from), writer);
+                optional(*lease, writer);
+                optional(*max_attempts, writer);
+            }
+            Self::Delete { queue } => text(queue, writer),
+            Self::ListQueues { prefix, after, most } => {
+                text(prefix, writer);
+                writer.bool(after.is_some());
+                if let Some(after) = after {
+                    text(after, writer);
+                }
+                writer.varint((*most).into());
+            }
+            Self::ListItems { queue, state, after, most } => {
+                text(queue, writer);
+                writer.u8(state.map_or(0, state_tag));
+                writer.varint(*after);
+                writer.varint((*most).into());
+            }
+            Self::Remove { queue, which } => {
+                text(queue, writer);
+                match which {
+                    Which::Ids(ids) => {
+                        writer.u8(0);
+                        number_list(ids, writer);
+                    }
+                    Which::State(state) => writer.u8(state_tag(*state)),
+                }
+            }
+            Self::Retry { queue, ids } => {
+                text(queue, writer);
+                number_list(ids, writer);
+            }
+        }
+    }
+
+    /// Reads what [`Self::encode`] wrote after this tag.
+    pub(crate) fn decode(tag: u8, reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(match tag {
+            PUSH => {
+                let queue = name(reader)?;
+                let mut items = Vec::new();
+                for _ in 0..at_least_one(reader.count(MAX_ITEMS)?)? {
+                    let length = reader.count(MAX_CONTENT)?;
+                    items.push(Content::read(reader.take(length)?)?);
+                }
+                Self::Push { queue, items }
+            }
+            RECEIVE => {
+                let count = at_least_one(reader.count(MAX_NAMES)?)?;
+                let queues = (0..count).map(|_| name(reader)).collect::<Result<_, _>>()?;
+                let most = page(reader, MAX_ITEMS)?;
+                Self::Receive { queues, most, lease: lease(reader)? }
+            }
+            ACK => Self::Ack { leases: leases(reader)? },
+            RENEW => Self::Renew { leases: leases(reader)?, lease: lease(reader)? },
+            RELEASE => {
+                let leases = leases(reader)?;
+                let as_what = match reader.u8()? {
+                    FAILED => Released::Failed(read_optional(reader, 0..=MAX_DELAY)?),
+                    UNTRIED => Released::Untried(number(reader, 0..=MAX_DELAY)?),
+                    DEAD => Released::Dead,
+                    _ => return Err(Malformed("a release's kind is unknown")),
+                };
+                Self::Release { leases, as_what, error: read_text(reader, MAX_ERROR)? }
+            }
+            SET => Self::Set {
+                queue: name(reader)?,
+                paused: read_optional(reader, 0..=1)?.map(|paused| paused == 1),
+                lease: lease(reader)?,
+                max_attempts: read_optional(reader, 0..=u32::MAX - 1)?,
+            },
+            DELETE => Self::Delete { queue: name(reader)? },
+            LIST_QUEUES => {
+                let prefix = read_text(reader, MAX_NAME)?;
+                let after = if reader.bool()? { Some(name(reader)?) } else { None };
+                Self::ListQueues { prefix, after, most: page(reader, MAX_TOUCHED)? }
+            }
+            LIST_ITEMS => {
+                let queue = name(reader)?;
+                let state = match reader.u8()? {
+                    0 => None,
+                    tag => Some(state_of(tag)?),
+                };
+                let after = reader.varint()?;
+                Self::ListItems { queue, state, after, most: page(reader, MAX_TOUCHED)? }
+            }
+            REMOVE => {
+                let queue = name(reader)?;
+                let which = match reader.u8()? {
+                    0 => Which::Ids(leases(reader)?),
+                    tag => Which::State(state_of(tag)?),
+                };
+                Self::Remove { queue, which }
+            }
+            RETRY => Self::Retry { queue: name(reader)?, ids: list_of_numbers(reader, MAX_IDS)? },
+            _ => return Err(Malformed("an operation's tag is unknown")),
+        })
+    }
+}
+
+/// The byte of a state: 1 to 4.
+pub(crate) fn state_tag(state: State) -> u8 {
+    match state {
+        State::Ready => 1,
+        State::Leased => 2,
+        State::Delayed => 3,
+        State::Dead => 4,
+    }
+}
+
+fn state_of(tag: u8) -> Result<State, Malformed> {
+    match tag {
+        1 => Ok(State::Ready),
+        2 => Ok(State::Leased),
+        3 => Ok(State::Delayed),
+        4 => Ok(State::Dead),
+        _ => Err(Malformed("an item's state is unknown")),
+    }
+}
+
+fn text(text: &str, writer: &mut Writer<'_>) {
+    writer.count(text.len());
+    writer.bytes(text.as_bytes());
+}
+
+fn read_text(reader: &mut Reader<'_>, longest: usize) -> Result<Box<str>, Malformed> {
+    let length = reader.count(longest)?;
+    let text = str::from_utf8(reader.take(length)?);
+    text.map(Into::into).map_err(|_| Malformed("a text is not UTF-8"))
+}
+
+fn name(reader: &mut Reader<'_>) -> Result<Box<str>, Malformed> {
+    let name = read_text(reader, MAX_NAME)?;
+    if name.is_empty() { Err(Malformed("a queue has no name")) } else { Ok(name) }
+}
+
+/// Appends how many there are, and each.
+pub(crate) fn number_list(numbers: &[u64], writer: &mut Writer<'_>) {
+    writer.count(numbers.len());
+    numbers.iter().for_each(|number| writer.varint(*number));
+}
+
+/// Reads what [`number_list`] wrote.
+pub(crate) fn list_of_numbers(reader: &mut Reader<'_>, most: usize) -> Result<Vec<u64>, Malformed> {
+    (0..reader.count(most)?).map(|_| reader.varint()).collect()
+}
+
+fn leases(reader: &mut Reader<'_>) -> Result<Vec<u64>, Malformed> {
+    let leases = list_of_numbers(reader, MAX_IDS)?;
+    at_least_one(leases.len())?;
+    Ok(leases)
+}
+
+fn at_least_one(count: usize) -> Result<usize, Malformed> {
+    if count == 0 { Err(Malformed("an operation asks for nothing")) } else { Ok(count) }
+}
+
+/// 0 for none, or one more than the number.
+fn optional(number: Option<u32>, writer: &mut Writer<'_>) {
+    writer.varint(number.map_or(0, |number| u64::from(number) + 1));
+}
+
+type Range = std::ops::RangeInclusive<u32>;
+
+fn read_optional(reader: &mut Reader<'_>, range: Range) -> Result<Option<u32>, Malformed> {
+    let number = reader.varint()?.checked_sub(1);
+    number.map(|number| within(number, range)).transpose()
+}
+
+fn number(reader: &mut Reader<'_>, range: Range) -> Result<u32, Malformed> {
+    within(reader.varint()?, range)
+}
+
+fn within(number: u64, range: Range) -> Result<u32, Malformed> {
+    let number = u32::try_from(number).ok().filter(|number| range.contains(number));
+    number.ok_or(Malformed("a number is out of its range"))
+}
+
+fn lease(reader: &mut Reader<'_>) -> Result<Option<u32>, Malformed> {
+    read_optional(reader, LEASE)
+}
+
+/// How many are asked for: 1 to `most`.
+fn page(reader: &mut Reader<'_>, most: usize) -> Result<u32, Malformed> {
+    number(reader, 1..=u32::try_from(most).unwrap_or(u32::MAX))
+}

@@ -1,0 +1,108 @@
+//! What operations are in logs and messages.
+
+use super::*;
+use crate::codec::Writer;
+use crate::operation::{Command, decode_operations};
+use crate::test_tools::Random;
+
+fn random_work(random: &mut Random) -> Work {
+    let name = |random: &mut Random| format!("queue {}", random.below(5)).into();
+    let ids =
+        |random: &mut Random| (0..=random.below(5)).map(|_| random.of_any_length(64)).collect();
+    let lease = |random: &mut Random| (random.below(2) == 0).then(|| 1 + random.below(99) as u32);
+    let state = [State::Ready, State::Leased, State::Delayed, State::Dead][random.index(4)];
+    let after = random.of_any_length(64);
+    match random.below(13) {
+        0 => Work::Push { queue: name(random), items: vec![content("a"), content("")] },
+        1 => Work::Receive {
+            queues: vec![name(random), name(random)],
+            most: 7,
+            lease: lease(random),
+        },
+        2 => Work::Ack { leases: ids(random) },
+        3 => Work::Renew { leases: ids(random), lease: lease(random) },
+        4 => {
+            let as_what = [
+                Released::Failed(None),
+                Released::Failed(Some(0)),
+                Released::Untried(9),
+                Released::Dead,
+            ][random.index(4)];
+            Work::Release { leases: ids(random), as_what, error: "é".into() }
+        }
+        5 => Work::Set {
+            queue: name(random),
+            paused: [None, Some(true), Some(false)][random.index(3)],
+            lease: lease(random),
+            max_attempts: Some(0),
+        },
+        6 => Work::Delete { queue: name(random) },
+        7 => Work::ListQueues { prefix: "".into(), after: Some(name(random)), most: 1_000 },
+        8 => Work::ListQueues { prefix: "q".into(), after: None, most: 1 },
+        9 => Work::ListItems { queue: name(random), state: Some(state), after, most: 5 },
+        10 => Work::Remove { queue: name(random), which: Which::Ids(ids(random)) },
+        11 => Work::Remove { queue: name(random), which: Which::State(state) },
+        _ => Work::Retry { queue: name(random), ids: ids(random) },
+    }
+}
+
+#[test]
+fn what_is_written_is_read_and_junk_never_panics() {
+    let mut random = Random::new(1);
+    let mut queues = Queues::new(Limits::DEFAULT);
+    let mut accepted = 0;
+    for _ in 0..20_000 {
+        let operation = Operation::new(random_work(&mut random), None);
+        let mut bytes = Vec::new();
+        operation.encode(&mut bytes);
+        assert_eq!(decode_operations(&bytes), Ok(vec![operation]));
+        if let Ok(operations) = decode_operations(&random.mutated(&bytes)) {
+            accepted += 1;
+            for operation in operations {
+                queues.deliver(ORIGIN, &operation);
+            }
+        }
+    }
+    again(&queues);
+    assert!(accepted > 1_000, "the mutations are too wild to test anything: {accepted}");
+}
+
+/// These bytes are in logs on disks and in messages between replicas of two versions.
+#[test]
+fn operations_have_these_bytes() {
+    let queue: Box<str> = "q".into();
+    let operations: [(Command, &str); 8] = [
+        (
+            Work::Push { queue: queue.clone(), items: vec![content("b")] }.into(),
+            "08 0171 01 03 010062",
+        ),
+        (
+            Work::Receive { queues: vec![queue.clone()], most: 3, lease: Some(60) }.into(),
+            "09 01 0171 03 3d",
+        ),
+        (Work::Ack { leases: vec![300] }.into(), "0a 01 ac02"),
+        (
+            Work::Release { leases: vec![1], as_what: Released::Untried(0), error: "".into() }
+                .into(),
+            "0c 01 01 01 00 00",
+        ),
+        (
+            Work::Remove { queue: queue.clone(), which: Which::State(State::Dead) }.into(),
+            "11 0171 04",
+        ),
+        (Work::Retry { queue, ids: Vec::new() }.into(), "12 0171 00"),
+        (Upkeep::Tick { from: 9 }.into(), "20 09"),
+        (Upkeep::Whole { upload: 1, length: 2, check: 3 }.into(), "24 01 02 0300000000000000"),
+    ];
+    for (command, bytes) in operations {
+        let operation = Operation::new(command, None);
+        let mut encoded = Vec::new();
+        operation.encode(&mut encoded);
+        let bytes = crate::test_tools::unhex(bytes);
+        assert_eq!(encoded, bytes, "{operation:?}");
+        assert_eq!(decode_operations(&bytes), Ok(vec![operation]));
+    }
+    let mut text = Vec::new();
+    Writer::new(&mut text).u8(19);
+    assert!(decode_operations(&text).is_err());
+}
