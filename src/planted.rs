@@ -1,7 +1,7 @@
 //! Bugs that are planted on purpose, to see that the simulator's checks catch them. They exist only in builds with the
 //! feature `planted-bugs`, which nothing but the test suite turns on.
 //!
-//! For some rules of docs/protocol.md there is none: hundreds of seeds did not catch them when they were planted. Unit tests hold them:
+//! For some rules of docs/internals/protocol.md there is none: hundreds of seeds did not catch them when they were planted. Unit tests hold them:
 //! that a promise below a fence does not count (`replica/views/choice.rs`), and that a lost disk is answered only from a view that
 //! names no earlier life of it, and whose beginning is delivered (`replica/disk/lost.rs`). That a view names its members'
 //! present lives has neither: who starts anew is in no view, and cannot get to where that would matter.

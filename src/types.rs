@@ -1,4 +1,4 @@
-//! The vocabulary as types. The words are those of the glossary, docs/glossary.md.
+//! The vocabulary as types. The words are those of the glossary, docs/internals/glossary.md.
 
 use std::fmt;
 use std::ops::{Add, Sub};
@@ -70,7 +70,7 @@ impl LocalSeq {
     }
 }
 
-/// An entry number (k in docs/protocol.md): the position of a message in the total order: 1, 2, 3 …
+/// An entry number (k in docs/internals/protocol.md): the position of a message in the total order: 1, 2, 3 …
 /// 0 stands for "none yet". Callers never see it: the sequence that they see counts operations.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Seq(pub u64);

@@ -29,7 +29,7 @@ pub struct Entry {
     /// Its entry number, from 1.
     pub seq: Seq,
     /// The view in which it was numbered. Two entries with the same number and view are the same entry, and so is all
-    /// before them (docs/protocol.md, V5).
+    /// before them (docs/internals/protocol.md, V5).
     pub view: ViewNumber,
     /// What it says.
     pub body: Body,

@@ -20,7 +20,7 @@ pub struct View {
 }
 
 impl View {
-    /// The member that gives out `seq`: `members[seq mod m]`, and no other (docs/protocol.md, R2).
+    /// The member that gives out `seq`: `members[seq mod m]`, and no other (docs/internals/protocol.md, R2).
     pub fn sequencer_of(&self, seq: Seq) -> ReplicaId {
         let count = self.members.len() as u64;
         let index = usize::try_from(seq.0 % count).expect("below the number of members");

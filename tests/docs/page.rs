@@ -29,7 +29,7 @@ pub(crate) struct Block {
 /// All pages.
 pub(crate) fn pages() -> Vec<Page> {
     let mut paths = Vec::new();
-    for folder in ["", "docs"] {
+    for folder in ["", "docs", "docs/internals"] {
         let files = fs::read_dir(root().join(folder)).unwrap();
         paths.extend(files.map(|file| Path::new(folder).join(file.unwrap().file_name())));
     }

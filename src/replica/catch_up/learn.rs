@@ -1,5 +1,5 @@
 //! Catching up from outside: a replica in no view learns what the members delivered, and nothing else, until it is near
-//! enough to be added (docs/protocol.md, V7).
+//! enough to be added (docs/internals/protocol.md, V7).
 
 use super::learner::{Fetch, Learner};
 use crate::planted::planted;

@@ -1,4 +1,4 @@
-//! Whether a member is suspected, as a function of the evidence (docs/protocol.md, V1).
+//! Whether a member is suspected, as a function of the evidence (docs/internals/protocol.md, V1).
 
 use std::fmt;
 use std::time::Duration;

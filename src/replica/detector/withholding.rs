@@ -1,6 +1,6 @@
 //! Replicas whose messages and entries do not get out, though all that is short does: a tunnel or a wrong MTU on the way
 //! drops long datagrams. Such a one seems whole. Its log may be the greatest, since nobody else can get its last entries, and
-//! each view that is to begin after that log fails (docs/protocol.md, V8).
+//! each view that is to begin after that log fails (docs/internals/protocol.md, V8).
 
 use crate::replica::Replica;
 use crate::replica::ids::ReplicaSet;

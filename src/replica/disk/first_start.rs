@@ -1,4 +1,4 @@
-//! The first start of a cluster (docs/protocol.md, D2). A new disk draws an id. Once all replicas say that
+//! The first start of a cluster (docs/internals/protocol.md, D2). A new disk draws an id. Once all replicas say that
 //! their disks are new, and which, each notes these disks and takes part. A replica with a new disk that comes later is told which
 //! disks those were: if its own is not among them, what was on it is lost.
 //!

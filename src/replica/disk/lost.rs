@@ -1,4 +1,4 @@
-//! A lost disk (docs/protocol.md, D3). A replica that may lack what it once said it has takes no part until it
+//! A lost disk (docs/internals/protocol.md, D3). A replica that may lack what it once said it has takes no part until it
 //! has asked the others. Who answers lets nothing of the asker's earlier incarnations count any more, durably, before it does.
 //! So many are asked that each majority of which the asker was a part has one that answers: what the asker can have
 //! promised, one of them has promised, and the greatest log among theirs has all that the asker's acks can have

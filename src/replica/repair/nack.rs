@@ -1,4 +1,4 @@
-//! Repair, the receiver's half: what is missing, whom to ask for it, when to ask again (docs/protocol.md, R6).
+//! Repair, the receiver's half: what is missing, whom to ask for it, when to ask again (docs/internals/protocol.md, R6).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Which promises count, and which replicas become members (docs/protocol.md, V4).
+//! Which promises count, and which replicas become members (docs/internals/protocol.md, V4).
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! Checks a NEWVIEW, and compares this replica's log with the chosen one (docs/protocol.md, V5).
+//! Checks a NEWVIEW, and compares this replica's log with the chosen one (docs/internals/protocol.md, V5).
 
 use crate::entry::Record;
 use crate::planted::planted;

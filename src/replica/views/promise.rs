@@ -1,4 +1,4 @@
-//! Which proposals a replica ignores, and how it writes a promise (docs/protocol.md, V3).
+//! Which proposals a replica ignores, and how it writes a promise (docs/internals/protocol.md, V3).
 
 use crate::entry::Record;
 use crate::planted::planted;

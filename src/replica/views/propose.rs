@@ -1,4 +1,4 @@
-//! The proposer's checks and timers: which promises it takes, and how long it waits for more (docs/protocol.md, V3 and V4).
+//! The proposer's checks and timers: which promises it takes, and how long it waits for more (docs/internals/protocol.md, V3 and V4).
 
 use std::time::Duration;
 

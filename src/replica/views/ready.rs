@@ -1,5 +1,5 @@
 //! After many failed views, a replica appends a view's first entry only once a majority is ready: it has the chosen log
-//! (docs/protocol.md, V5).
+//! (docs/internals/protocol.md, V5).
 
 use crate::replica::Replica;
 use crate::replica::event::Effect;

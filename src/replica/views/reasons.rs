@@ -1,4 +1,4 @@
-//! Why a replica wants another view, in each status (docs/protocol.md, V2).
+//! Why a replica wants another view, in each status (docs/internals/protocol.md, V2).
 
 use crate::replica::Replica;
 use crate::replica::catch_up::copying::Copying;

@@ -1,4 +1,4 @@
-//! Which replica proposes a view that is wanted, and when (docs/protocol.md, V2).
+//! Which replica proposes a view that is wanted, and when (docs/internals/protocol.md, V2).
 
 use std::time::Duration;
 

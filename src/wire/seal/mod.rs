@@ -16,7 +16,7 @@
 //! * The nonce is the counter, which never repeats within an incarnation; and an incarnation never repeats, because
 //!   it rises (durably, before anything is sent) with every start. **Two running replicas with one id, or a replica
 //!   put back to an old copy of its disk whose clock also went back, would break this**: the rule for incarnations
-//!   (docs/protocol.md, D1) is a rule of secrecy, too.
+//!   (docs/internals/protocol.md, D1) is a rule of secrecy, too.
 //!
 //! The receiver takes each counter once (see [`Window`]), and remembers the highest incarnation of each sender. It
 //! believes nothing before the tag verified: forged datagrams move no window, raise no incarnation, and neither put
