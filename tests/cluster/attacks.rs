@@ -17,9 +17,9 @@ use tonic_health::pb::health_client::HealthClient;
 use tonic_types::StatusExt as _;
 use tower::ServiceExt as _;
 
+use super::raw::{self, begin_call, cancel, empty_call, frame, message};
+use super::victim::{Bystander, answers_a_newcomer, assert_flat, resident, target};
 use crate::cluster::{Cluster, LIMIT};
-use crate::raw::{self, begin_call, cancel, empty_call, frame, message};
-use crate::victim::{Bystander, answers_a_newcomer, assert_flat, resident, target};
 
 /// A call of `QId`, but for what is said otherwise.
 struct Hostile {

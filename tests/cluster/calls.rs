@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::SIZES;
+use super::SIZES;
 use crate::cluster::Cluster;
 
 type Client = FtQueueClient<Channel>;

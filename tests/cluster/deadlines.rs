@@ -9,9 +9,9 @@ use tokio::io::AsyncWriteExt as _;
 use tonic::{Code, Request};
 use tonic_types::StatusExt as _;
 
+use super::raw;
+use super::victim::target;
 use crate::cluster::Cluster;
-use crate::raw;
-use crate::victim::target;
 
 #[tokio::test]
 async fn deadlines_pass_while_a_majority_is_paused() {

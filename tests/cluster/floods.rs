@@ -7,8 +7,8 @@ use ftqueue::testing::{ClusterId, ClusterKey, Incarnation, ReplicaId, Sealer};
 use rustix::process::Signal;
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::victim::{Bystander, assert_flat, resident};
 use crate::cluster::{Cluster, LIMIT};
-use crate::victim::{Bystander, assert_flat, resident};
 
 /// How many rounds; in each, some dozens of datagrams for each replica.
 const ROUNDS: usize = 1_500;

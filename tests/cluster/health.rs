@@ -7,7 +7,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 use tonic_types::StatusExt as _;
 
-use crate::SIZES;
+use super::SIZES;
 use crate::cluster::Cluster;
 
 const SERVICE: &str = "ftqueue.v1.FTQueue";

@@ -12,7 +12,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Code, Request, Status};
 use tonic_types::StatusExt as _;
 
-use crate::SIZES;
+use super::SIZES;
 use crate::cluster::{Cluster, LIMIT};
 
 /// Sends requests that are any bytes.

@@ -12,7 +12,7 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 use tonic_types::StatusExt as _;
 
-use crate::SIZES;
+use super::SIZES;
 use crate::cluster::{Cluster, LIMIT};
 
 /// The bound that `serve --help` states.

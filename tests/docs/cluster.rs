@@ -24,7 +24,7 @@ impl Cluster {
     /// Starts it, with its data in `folder`.
     pub(crate) fn start(folder: &Path) -> Self {
         // Below the ports that the system gives out, and elsewhere for each process.
-        let first = 27_100 + u16::try_from(std::process::id() % 40).unwrap() * 120;
+        let first = 28_100 + u16::try_from(std::process::id() % 36).unwrap() * 120;
         (0..20)
             .find_map(|attempt| Self::start_at(first + attempt * 4, folder))
             .expect("no ports are free")

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::cluster::{Cluster, PROGRAM, without_settings};
-use crate::page::{Block, Page};
+use super::cluster::{Cluster, PROGRAM, without_settings};
+use super::page::{Block, Page};
 
 /// Stands in a page for output that is not shown, of any length.
 const LEFT_OUT: &str = "…";

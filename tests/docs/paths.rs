@@ -1,6 +1,6 @@
 //! Links between pages, and the paths that pages name.
 
-use crate::page::{Page, root};
+use super::page::{Page, root};
 
 /// The folders whose files pages name from the project's folder.
 const FOLDERS: [&str; 9] =

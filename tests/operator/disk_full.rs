@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::tmpfs::Tmpfs;
 use crate::calls::Call;
 use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
 use crate::load::{Load, now, tell};
-use crate::tmpfs::Tmpfs;
 use crate::tool::{call, call_within, endpoints, run, serving, until_status, wait_for};
 
 const SIZE: usize = 3;

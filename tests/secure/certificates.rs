@@ -4,10 +4,10 @@ use ftqueue::ClientOptions;
 use rcgen::{ExtendedKeyUsagePurpose, KeyPair, date_time_ymd};
 use rustls::version::{TLS12, TLS13};
 
+use super::line::{Line, STATUS, tls, tls_with};
+use super::pki::{Authority, Pair, named};
+use super::site::{IN_FORCE, Site, change, client};
 use crate::cluster::Cluster;
-use crate::line::{Line, STATUS, tls, tls_with};
-use crate::pki::{Authority, Pair, named};
-use crate::site::{IN_FORCE, Site, change, client};
 
 const BILLING: &str = "spiffe://example.org/billing";
 

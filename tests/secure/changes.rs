@@ -7,10 +7,10 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 use rustix::process::Signal;
 use serde_json::json;
 
+use super::line::{Line, scrape, tls};
+use super::load::Load;
+use super::site::{IN_FORCE, Site, change, client, until};
 use crate::cluster::{Cluster, free_ports};
-use crate::line::{Line, scrape, tls};
-use crate::load::Load;
-use crate::site::{IN_FORCE, Site, change, client, until};
 
 #[tokio::test]
 async fn a_file_that_is_broken_empty_or_gone_changes_nothing() {

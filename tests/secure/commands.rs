@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use rustls::pki_types::UnixTime;
 
+use super::pki::{Authority, named};
+use super::site::{Site, until};
 use crate::cluster::{Cluster, ftqueue};
-use crate::pki::{Authority, named};
-use crate::site::{Site, until};
 use crate::tool::{endpoints, run};
 
 #[test]

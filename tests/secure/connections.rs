@@ -5,10 +5,10 @@ use rustls::ClientConnection;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use super::line::{Line, STATUS, tls};
+use super::load::Load;
+use super::site::{Site, client, until};
 use crate::cluster::Cluster;
-use crate::line::{Line, STATUS, tls};
-use crate::load::Load;
-use crate::site::{Site, client, until};
 use crate::tool::{endpoints, run};
 
 #[tokio::test]

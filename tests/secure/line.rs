@@ -14,7 +14,7 @@ use tokio_rustls::TlsConnector;
 use tonic::Status;
 use tonic_types::StatusExt as _;
 
-use crate::site::Site;
+use super::site::Site;
 
 /// A call that every known caller may make.
 pub(crate) const STATUS: &str = "ftqueue.v1.FTQueueAdmin/Status";

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use ftqueue::Client;
 use tokio::task::JoinHandle;
 
-use crate::site::until;
+use super::site::until;
 
 pub(crate) struct Load {
     pushed: Arc<AtomicU64>,

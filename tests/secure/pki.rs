@@ -9,7 +9,7 @@ use rcgen::{
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 
-use crate::site::Site;
+use super::site::Site;
 
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,

@@ -5,9 +5,9 @@ use std::time::Instant;
 use ftqueue::{Client, Receive, RequestName};
 use rustix::process::Signal;
 
+use super::line::{Line, STATUS, scrape, tls};
+use super::site::{IN_FORCE, Site, change, client, until};
 use crate::cluster::{LIMIT, free_ports};
-use crate::line::{Line, STATUS, scrape, tls};
-use crate::site::{IN_FORCE, Site, change, client, until};
 
 #[tokio::test]
 async fn a_bad_token_is_never_taken_for_none() {

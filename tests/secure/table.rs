@@ -9,8 +9,8 @@ use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use tonic::Status;
 
-use crate::line::{Line, reason, tls};
-use crate::site::{Site, client};
+use super::line::{Line, reason, tls};
+use super::site::{Site, client};
 
 const RIGHTS: [&str; 4] = ["push", "work", "read", "manage"];
 

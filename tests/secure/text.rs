@@ -2,9 +2,9 @@
 
 use ftqueue::{Receive, Release};
 
+use super::line::{scrape, tls};
+use super::site::{Site, client, until};
 use crate::cluster::free_ports;
-use crate::line::{scrape, tls};
-use crate::site::{Site, client, until};
 use crate::tool::run;
 
 /// It clears the screen in two ways, reverses and hides text, ends a quote and begins a line.

@@ -7,10 +7,10 @@ use ftqueue::testing::Action;
 use ftqueue::testing::proto::{QCreateRequest, QSizeRequest};
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::{rounds, wait_for};
 use crate::cluster::{Cluster, LIMIT};
 use crate::load::Load;
 use crate::long_log::{LongLog, payload, stop};
-use crate::{rounds, wait_for};
 
 const SIZE: usize = 3;
 /// The shortest that there are, so that snapshots come soon.
@@ -36,7 +36,7 @@ async fn one_that_was_away_for_long_copies_what_a_member_holds() {
     let mut load = Load::start(&cluster).await;
     for round in 0..rounds() {
         let away = round % SIZE;
-        let present = crate::others(SIZE, away);
+        let present = super::others(SIZE, away);
         cluster.replicas[away].kill().await;
         let last: Vec<_> = present.iter().map(|id| log_of(&cluster, *id).0).collect();
         let began = Instant::now();

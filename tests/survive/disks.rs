@@ -6,10 +6,10 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use super::{others, rounds, wait_for};
 use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
 use crate::load::Load;
 use crate::random::Random;
-use crate::{others, rounds, wait_for};
 
 const SIZE: usize = 3;
 /// The shortest that there are, so that there are snapshots.

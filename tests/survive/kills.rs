@@ -2,9 +2,9 @@
 
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::{others, rounds};
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
-use crate::{others, rounds};
 
 const SIZE: usize = 3;
 

@@ -1,11 +1,11 @@
 //! Replicas whose datagrams do not reach each other. A majority goes on, the others say that they cannot, and when all
 //! reach each other again there is one history, without anybody's help.
 
+use super::{others, rounds};
 use crate::behind::start;
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
 use crate::relay::{Faults, Relay};
-use crate::{others, rounds};
 
 /// Long after a cut, in nanoseconds: all have noticed whom they do not hear. Until then neighbours pass on what is lacking.
 const NOTICED: u64 = 2_000_000_000;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tokio::time::sleep;
 
+use super::{others, rounds};
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
-use crate::{others, rounds};
 
 const SIZE: usize = 3;
 

@@ -6,10 +6,10 @@ use ftqueue::testing::proto::QCreateRequest;
 use rustix::process::Signal;
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::{others, wait_for};
 use crate::cluster::{Cluster, Replica};
 use crate::load::{Load, now};
 use crate::long_log::{LongLog, pushes_and_pops, stop};
-use crate::{others, wait_for};
 
 const SIZE: usize = 3;
 

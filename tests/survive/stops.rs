@@ -2,10 +2,10 @@
 
 use rustix::process::Signal;
 
+use super::{others, rounds};
 use crate::calls::Call;
 use crate::cluster::Cluster;
 use crate::load::{Load, now, tell};
-use crate::{others, rounds};
 
 const SIZE: usize = 3;
 

@@ -16,10 +16,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 use tonic_health::pb::health_check_response::ServingStatus;
 
+use super::rounds;
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::load::tell;
 use crate::random::Random;
-use crate::rounds;
 
 const QUEUE: &str = "jobs";
 /// How many workers there are: `ftqueue work`, and programs that use the client.
@@ -71,7 +71,12 @@ impl Workers {
             command
         } else {
             let mut command = Command::new(std::env::current_exe().unwrap());
-            command.args(["--exact", "workers::works_on_jobs", "--ignored", "--nocapture"]);
+            command.args([
+                "--exact",
+                "survive::workers::works_on_jobs",
+                "--ignored",
+                "--nocapture",
+            ]);
             command.env("LINES_FILE", &self.lines);
             command
         };

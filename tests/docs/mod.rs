@@ -8,7 +8,7 @@ mod examples;
 mod page;
 mod paths;
 
-use crate::page::{Page, pages};
+use self::page::{Page, pages};
 
 /// What a reader takes in before the first click.
 const README_LINES: usize = 100;

@@ -2,23 +2,14 @@
 //!
 //! Each replica's data are on a file system of its own (disk.rs). Needs root, loop devices, ext4 and Python.
 
-#[path = "../survive/calls.rs"]
-#[allow(dead_code, reason = "shared with the tests of processes")]
-mod calls;
-#[allow(dead_code, reason = "shared with the tests of calm clusters, which use more of it")]
-#[path = "../cluster/cluster.rs"]
-mod cluster;
 mod disk;
-#[path = "../survive/load.rs"]
-#[allow(dead_code, reason = "shared with the tests of processes")]
-mod load;
 
 use std::path::Path;
 
 use rustix::process::Signal;
 
+use self::disk::Disk;
 use crate::cluster::{Cluster, STORAGE_FAILED};
-use crate::disk::Disk;
 use crate::load::{Load, tell};
 
 const SIZE: usize = 3;

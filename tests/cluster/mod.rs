@@ -2,7 +2,7 @@
 
 mod attacks;
 mod calls;
-#[allow(dead_code, reason = "shared with the tests of clusters that break, which use more of it")]
+#[allow(clippy::module_inception, reason = "the benchmarks include this file by itself")]
 mod cluster;
 mod deadlines;
 mod flags;
@@ -20,6 +20,8 @@ mod rivals;
 mod stopping;
 mod victim;
 mod work;
+
+pub(crate) use cluster::*;
 
 /// The sizes of cluster for which what holds for any size is tested.
 const SIZES: [usize; 2] = [1, 3];

@@ -4,28 +4,14 @@
 //!
 //! `FTQ_ROUNDS` says how often each test does what it does; 20 before a release.
 
-#[path = "../lossy/behind.rs"]
-mod behind;
-mod calls;
+pub(crate) mod calls;
 mod client;
-#[allow(dead_code, reason = "shared with the tests of calm clusters, which use more of it")]
-#[path = "../cluster/cluster.rs"]
-mod cluster;
 mod copies;
 mod disks;
 mod kills;
-mod load;
-#[allow(dead_code, reason = "shared with the benchmarks, which use more of it")]
-#[path = "../../benches/support/long_log.rs"]
-mod long_log;
+pub(crate) mod load;
 mod partitions;
 mod pauses;
-#[allow(dead_code, reason = "shared with the simulator and with examples/relay.rs")]
-#[path = "../sim/random.rs"]
-mod random;
-#[allow(dead_code, reason = "shared with the tests of bad networks and examples/relay.rs")]
-#[path = "../lossy/relay.rs"]
-mod relay;
 mod starts;
 mod stops;
 mod workers;

@@ -110,8 +110,8 @@ impl Cluster {
         (0..20)
             .find_map(|_| {
                 let this = TRIES.fetch_add(1, Ordering::Relaxed);
-                let spread = (std::process::id() % 37 * 307 + this * 509) % 15_000;
-                let base_port = 12_000 + u16::try_from(spread).unwrap();
+                let spread = (std::process::id() % 37 * 307 + this * 509) % 4_800;
+                let base_port = 22_000 + u16::try_from(spread).unwrap();
                 let (base, replicas) = (base_port.to_string(), replicas.to_string());
                 let words = ["cluster", "--base-port", &base, "--replicas", &replicas];
                 let mut command = under(before, ftqueue(&words).args(further));
