@@ -1,10 +1,43 @@
-//! Finds out the version.
+//! Generates the gRPC code, chooses the system calls, and finds out the version.
 
-use std::path::Path;
+use std::error::Error;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, fs};
 
-fn main() {
-    println!("cargo:rerun-if-changed=build.rs");
+fn main() -> Result<(), Box<dyn Error>> {
+    choose_system_calls();
+    set_version();
+    generate_grpc()
+}
+
+/// Writes what `src/proto.rs` includes. protox compiles the protos, so a build needs no `protoc`.
+fn generate_grpc() -> Result<(), Box<dyn Error>> {
+    println!("cargo:rerun-if-changed=proto");
+    let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
+    let mut compiler = protox::Compiler::new(["proto"])?;
+    compiler.include_imports(true).include_source_info(true);
+    compiler.open_files(["ftqueue/v1/ftqueue.proto", "ftqueue/v1/queues.proto"])?;
+    fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
+    tonic_prost_build::configure()
+        .build_transport(false)
+        .build_server(env::var_os("CARGO_FEATURE_SERVER").is_some())
+        .compile_fds(compiler.file_descriptor_set())?;
+    Ok(())
+}
+
+/// Sets `cfg(linux_calls)`, which guards every call that only Linux has. `FTQ_PORTABLE=1` leaves it off, so that the
+/// paths for other systems can be tested on Linux. As a feature, `--all-features` would turn the Linux paths off.
+fn choose_system_calls() {
+    println!("cargo:rustc-check-cfg=cfg(linux_calls)");
+    println!("cargo:rerun-if-env-changed=FTQ_PORTABLE");
+    let is = |name, value| env::var(name).is_ok_and(|set| set == value);
+    if is("CARGO_CFG_TARGET_OS", "linux") && !is("FTQ_PORTABLE", "1") {
+        println!("cargo:rustc-cfg=linux_calls");
+    }
+}
+
+fn set_version() {
     let version = env!("CARGO_PKG_VERSION");
     match commit() {
         Some(commit) => println!("cargo:rustc-env=FTQUEUE_VERSION={version} ({commit})"),
