@@ -93,11 +93,12 @@ fn make(disk: &mut Folder, owner: u64, below: u64) -> Result<Made, Error> {
 
 /// How far the priority is lowered, of 19: where nothing is idle the thread still gets a tenth of a core. With less the log
 /// could grow faster than snapshots let go of it.
+#[cfg(linux_calls)]
 const NICE: i32 = 10;
 
-/// Others of this process go first.
+/// Lets the other threads of this process go first. Only Linux has a priority for each thread: elsewhere the call would
+/// slow the whole replica down, so the thread keeps its priority.
 pub(super) fn yield_to_others() {
-    // On Linux a priority is a thread's own. Where it cannot be lowered the thread works as it is.
-    let thread = rustix::thread::gettid();
-    rustix::process::setpriority_process(Some(thread), NICE).ok();
+    #[cfg(linux_calls)]
+    rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICE).ok();
 }

@@ -1,11 +1,11 @@
 //! The one timer of the event loop. Tokio's own timers count in milliseconds, which is ten round trips of the ring.
 
-#[cfg(target_os = "linux")]
+#[cfg(linux_calls)]
 pub(crate) use linux::Timer;
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(linux_calls))]
 pub(crate) use portable::Timer;
 
-#[cfg(target_os = "linux")]
+#[cfg(linux_calls)]
 mod linux {
     use std::io;
     use std::os::fd::OwnedFd;
@@ -89,7 +89,7 @@ mod linux {
     }
 }
 
-#[cfg_attr(target_os = "linux", cfg(test))]
+#[cfg_attr(linux_calls, cfg(test))]
 mod portable {
     use std::io;
     use std::time::Duration;
@@ -174,11 +174,11 @@ mod tests {
     }
 
     contract!(portable_timer, super::portable::Timer);
-    #[cfg(target_os = "linux")]
+    #[cfg(linux_calls)]
     contract!(linux_timer, super::linux::Timer);
 
     /// The reason for a timer of our own.
-    #[cfg(target_os = "linux")]
+    #[cfg(linux_calls)]
     #[tokio::test]
     async fn a_linux_timer_is_finer_than_a_millisecond() {
         let clock = Clock::start();
