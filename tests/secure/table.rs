@@ -119,7 +119,7 @@ fn seen(by: By, target: Target, answer: Result<Bytes, Status>) -> String {
 
 fn methods() -> Vec<String> {
     let sets = [
-        ftqueue::testing::proto::DESCRIPTORS,
+        DESCRIPTORS,
         tonic_health::pb::FILE_DESCRIPTOR_SET,
         tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET,
         tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
