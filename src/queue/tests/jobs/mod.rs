@@ -5,6 +5,7 @@
 mod encoding;
 mod memory;
 mod model;
+mod released;
 
 use crate::codec::Reader;
 use crate::operation::Name;

@@ -1,0 +1,117 @@
+//! The operations of release 0.2.0 keep their bytes and their effects.
+//!
+//! The expected hashes come from running this file on that release. If one differs, old logs replay differently.
+
+use super::*;
+use crate::operation::{Command, decode_operations};
+use crate::queue::digest::Digest;
+use crate::test_tools::Random;
+
+fn random_command(random: &mut Random, queues: &Queues) -> Command {
+    let letter = b"7ab"[random.index(3)];
+    let queue: Box<str> = char::from(letter).to_string().into();
+    let id = queues.find(&queue).unwrap_or(1);
+    let leases = (0..2).map(|_| queues.last_lease.saturating_sub(random.below(8))).collect();
+    let seconds = [None, Some(1), Some(3)][random.index(3)];
+    let state = [State::Ready, State::Leased, State::Delayed, State::Dead][random.index(4)];
+    let work = match random.below(50) {
+        0..6 => {
+            let items = vec![Content::new(9, vec![("kind", "é")], b"body"), content("12")];
+            Work::Push { queue, items }
+        }
+        6..15 => Work::Receive { queues: vec![queue, "7".into()], most: 3, lease: seconds },
+        15..21 => Work::Ack { leases },
+        21..23 => Work::Renew { leases, lease: seconds },
+        23..30 => {
+            let delay = random.below(2) as u32;
+            let failed = Released::Failed(seconds.and(Some(delay)));
+            let as_what = [failed, Released::Untried(delay), Released::Dead][random.index(3)];
+            Work::Release { leases, as_what, error: "e".repeat(random.index(3) * 150).into() }
+        }
+        30..33 => {
+            // From bytes, which are the same in each release. Each setting is absent, its default, or another.
+            let [paused, lease, attempts] =
+                [[0, 1, 1, 2], [0, 61, 61, 3], [0, 21, 21, 3]].map(|of| of[random.index(4)]);
+            let set = decode_operations(&[13, 1, letter, paused, lease, attempts]);
+            return set.unwrap().remove(0).command;
+        }
+        33 if random.below(8) == 0 => Work::Delete { queue },
+        33 => Work::ListQueues { prefix: "".into(), after: None, most: 2 },
+        34 => Work::ListItems { queue, state: seconds.and(Some(state)), after: 0, most: 9 },
+        35..38 => Work::Remove { queue, which: Which::State(state) },
+        38 => Work::Retry { queue, ids: Vec::new() },
+        39..42 => return Action::Push { queue: id, item: -5 }.into(),
+        42 => return Action::Pop { queue: id }.into(),
+        43 => return Upkeep::GiveBack { leases }.into(),
+        _ => return Upkeep::Tick { from: queues.clock() }.into(),
+    };
+    work.into()
+}
+
+/// An answer, with the fields that the release had.
+fn in_words(result: &Result<Reply, Rejection>) -> String {
+    let item = |it: &Item| {
+        let (content, error) = (it.content.bytes(), &it.last_error);
+        format!("{:?}", (it.id, it.lease, content, it.attempts, error, it.state, it.time_left))
+    };
+    let queue = |it: &Queue| {
+        let Settings { paused, lease, max_attempts, .. } = it.settings;
+        format!("{:?}", (it.id, it.counts, paused, lease, max_attempts))
+    };
+    match result {
+        Ok(Reply::Done(Done::Received(items) | Done::Items(items, _))) => {
+            items.iter().map(item).collect()
+        }
+        Ok(Reply::Done(Done::Queues(queues, _))) => queues.iter().map(queue).collect(),
+        Ok(Reply::Done(Done::Settings(it))) => queue(it),
+        other => format!("{other:?}"),
+    }
+}
+
+#[test]
+fn logs_answers_snapshots_and_digests_are_those_of_the_release() {
+    let [mut log, mut answers, mut snapshots, mut digests, mut totals] =
+        [(); 5].map(|()| Digest::new());
+    let mut random = Random::new(1);
+    for (items, bytes) in [(1_000, 1 << 20), (12, 3_000)] {
+        let mut queues = Queues::new(Limits { items, bytes, ..Limits::DEFAULT });
+        for step in 0..5_000 {
+            let command = random_command(&mut random, &queues);
+            // Snapshots keep the hashes of named requests.
+            let name = RequestName { client: format!("c{step}").into(), number: 1 };
+            let is_named = step % 50 == 1 && !matches!(command, Command::Upkeep(_));
+            let operation = Operation::new(command, is_named.then_some(name));
+            let mut bytes = Vec::new();
+            operation.encode(&mut bytes);
+            log.add_bytes(&bytes);
+            if let Some(executed) = queues.deliver(ORIGIN, &operation) {
+                answers.add_bytes(in_words(&executed.result).as_bytes());
+            }
+            let events = queues.take_events();
+            let events =
+                [events.pushed, events.done, events.failed, events.leases_ended, events.died];
+            let sums = [queues.items, queues.bytes, queues.leases.len() as u64];
+            let due = queues.due.iter().map(|(due, _)| *due);
+            events.into_iter().chain(sums).chain(due).for_each(|word| totals.add(word));
+            if step % 10 == 9 {
+                digests.add(again(&queues).digest());
+                let mut add = |part: &[u8]| {
+                    snapshots.add_bytes(part);
+                    Ok::<_, ()>(())
+                };
+                queues.encode(&mut add).unwrap();
+            }
+        }
+    }
+    let hashes = [log, answers, snapshots, digests, totals];
+    assert_eq!(
+        hashes.map(|hash| format!("{:016x}", hash.finish())),
+        [
+            "7e7196bfc4ac13f9",
+            "f4b735060238d7de",
+            "45ed735a7fe78e10",
+            "14862ff78f7ed82c",
+            "c1286f316a9d45ab"
+        ]
+    );
+}
