@@ -94,18 +94,11 @@ impl Queues {
         }
         let id = self.find_or_make(Name::from(name))?;
         let least_id = self.least_id;
-        let pushed = self.change(id, |queue| {
-            queue.next_id = queue.next_id.max(least_id);
-            let first = queue.next_id;
-            for item in items {
-                queue.push(Value::Content(item.clone()));
-            }
-            first
+        let first = self.change(id, |queue, _| {
+            items.iter().map(|item| queue.push(Value::Content(item.clone()), least_id)).min()
         });
-        let first = pushed.ok_or(Rejection::NameNotFound)?;
-        self.items += items.len() as u64;
+        let first = first.flatten().ok_or(Rejection::NameNotFound)?;
         self.events.pushed += items.len() as u64;
-        self.stir(id);
         Ok(Done::Pushed { first })
     }
 

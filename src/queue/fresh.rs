@@ -201,14 +201,9 @@ impl Fresh {
         (last.len() > 0).then(|| last.first + last.len() - 1)
     }
 
-    /// Whether the first item is one of `QPush`.
-    pub(super) fn starts_with_integer(&self) -> bool {
-        self.head.len() > 0 && matches!(self.head.values, Values::Integers(_))
-    }
-
-    /// The first item.
-    pub(super) fn first(&self) -> Option<Value> {
-        self.head.get(0)
+    /// All ids, rising.
+    pub(super) fn ids(&self) -> impl Iterator<Item = u64> {
+        self.runs().flat_map(|run| run.first..run.first + run.len())
     }
 
     /// The item of this id.
@@ -219,7 +214,7 @@ impl Fresh {
     }
 
     /// Takes the first item.
-    pub(super) fn pop_front(&mut self) -> Option<(u64, Value)> {
+    fn pop_front(&mut self) -> Option<(u64, Value)> {
         let id = self.head.first;
         let value = self.head.pop_front()?;
         self.count -= 1;
@@ -333,7 +328,7 @@ mod tests {
             }
             assert_eq!(fresh.len(), model.len() as u64);
             assert_eq!(fresh.first_id(), model.first_key_value().map(|(id, _)| *id));
-            assert_eq!(fresh.first(), model.first_key_value().map(|(_, value)| value.clone()));
+            assert!(fresh.ids().take(50).eq(model.keys().copied().take(50)));
             if random.below(50) == 0 {
                 let after = random.below(next + 1);
                 let expected = model.range(after + 1..).map(|(id, value)| (*id, value.clone()));

@@ -3,48 +3,55 @@
 //! Items that were never handed out stand in the line by their ids, and are nowhere else. Any other has a record until it is
 //! done, removed or deleted. So a queue of integers that the seven calls use has no records.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::digest::Digest;
-use super::fresh::{Fresh, ITEM_BYTES, Value};
-use super::records::{Error, NO_PLACE, Record, Records, Stand, Wait, end_of};
-use crate::operation::Name;
+use super::fresh::{ITEM_BYTES, Value};
+use super::line::{Line, NO_PLACE};
+use super::records::{Error, Record, Records, Stand, Wait, end_of};
+use crate::codec::Malformed;
 use crate::operation::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
 use crate::operation::work::{Item, Released, Settings, State};
+use crate::operation::{Name, QueueId};
+
+/// The queue and the item of each hand-out that was the last of its item.
+pub(super) type Leases = BTreeMap<u64, (QueueId, u64)>;
 
 /// A queue.
 #[derive(Debug)]
 pub(super) struct StoredQueue {
     pub(super) name: Name,
-    /// Ids below this one were given out.
-    pub(super) next_id: u64,
-    pub(super) fresh: Fresh,
-    /// What all its items count for towards [`super::Limits::bytes`].
-    pub(super) bytes: u64,
-    pub(super) work: Option<Box<Records>>,
-    /// When the next lease or delay ends, as far as [`super::Queues`] has written it down.
-    pub(super) noted_due: Option<u64>,
-}
-
-/// An item that has left its queue: the lease of its last hand-out, if there was one.
-pub(super) struct Gone {
-    pub(super) lease: Option<u64>,
+    line: Line,
+    bytes: u64,
+    work: Option<Box<Records>>,
 }
 
 impl StoredQueue {
     /// An empty queue whose first item has this id.
     pub(super) fn new(name: Name, next_id: u64) -> Self {
-        Self { name, next_id, fresh: Fresh::default(), bytes: 0, work: None, noted_due: None }
+        Self { name, line: Line::new(next_id, 0), bytes: 0, work: None }
     }
 
-    /// Appends an item; gives its id.
-    pub(super) fn push(&mut self, value: Value) -> u64 {
-        let id = self.next_id;
-        self.next_id += 1;
+    /// Appends an item. Gives its id, which is at least `least_id`.
+    pub(super) fn push(&mut self, value: Value, least_id: u64) -> u64 {
         self.bytes += value.bytes();
-        self.fresh.push(id, value);
-        id
+        self.line.push(value, least_id)
+    }
+
+    /// The ready items.
+    pub(super) fn line(&self) -> &Line {
+        &self.line
+    }
+
+    /// What it has only while workers use it.
+    pub(super) fn records(&self) -> Option<&Records> {
+        self.work.as_deref()
+    }
+
+    /// What all its items count for towards [`super::Limits::bytes`].
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
     }
 
     pub(super) fn settings(&self) -> Settings {
@@ -59,9 +66,8 @@ impl StoredQueue {
 
     /// How many items are ready, leased, delayed and dead.
     pub(super) fn counts(&self) -> [u64; 4] {
-        let fresh = self.fresh.len();
-        self.work.as_ref().map_or([fresh, 0, 0, 0], |work| {
-            let ready = fresh + work.line.len() as u64;
+        let ready = self.line.len();
+        self.work.as_ref().map_or([ready, 0, 0, 0], |work| {
             let [leased, delayed] = [&work.leased, &work.delayed].map(|set| set.len() as u64);
             [ready, leased, delayed, work.dead.len() as u64]
         })
@@ -69,86 +75,67 @@ impl StoredQueue {
 
     /// How many items can be handed out now.
     pub(super) fn available(&self) -> u64 {
-        let [ready, ..] = self.counts();
-        if self.settings().paused { 0 } else { ready }
+        if self.settings().paused { 0 } else { self.line.len() }
     }
 
-    /// The record of the line's first item; none where that was never handed out, or there is none.
-    fn first_record(&self) -> Option<u64> {
-        let (place, id) = self.work.as_ref()?.line.first_key_value()?;
-        self.fresh.first_id().is_none_or(|fresh| *place < (fresh, 0)).then_some(*id)
+    /// The id of the line's first item, and what it holds.
+    pub(super) fn first(&self) -> Option<(u64, Value)> {
+        let id = self.line.first()?;
+        let value = self.line.fresh().get(id).or_else(|| Some(self.record(id)?.value.clone()))?;
+        Some((id, value))
     }
 
-    /// What the line's first item holds.
-    pub(super) fn first(&self) -> Option<Value> {
-        match self.first_record() {
-            Some(id) => Some(self.work.as_ref()?.records.get(&id)?.value.clone()),
-            None => self.fresh.first(),
+    /// What a ready item counts for once it is handed out, besides what it counts for now.
+    pub(super) fn needs(&self, id: u64, value: &Value) -> u64 {
+        if matches!(value, Value::Integer(_)) && self.record(id).is_none() { ITEM_BYTES } else { 0 }
+    }
+
+    /// Frees any item of a deleted queue, whichever is the least work. False if none is left.
+    pub(super) fn free_any(&mut self, leases: &mut Leases) -> bool {
+        if let Some((_, record)) = self.work.as_mut().and_then(|work| work.records.pop_first()) {
+            leases.remove(&record.lease);
+            return true;
         }
+        self.line.fresh().first_id().and_then(|id| self.line.take_fresh(id)).is_some()
     }
 
-    /// What the line's first item counts for once it is handed out, besides what it counts for now.
-    pub(super) fn first_needs(&self) -> u64 {
-        match self.first_record() {
-            None if self.fresh.starts_with_integer() => ITEM_BYTES,
-            _ => 0,
-        }
-    }
-
-    /// Takes the line's first item.
-    pub(super) fn pop(&mut self) -> Option<Gone> {
-        match self.first_record() {
-            Some(id) => self.remove(id),
-            None => {
-                let (_, value) = self.fresh.pop_front()?;
-                self.bytes -= value.bytes();
-                Some(Gone { lease: None })
-            }
-        }
-    }
-
-    /// Takes any item, whichever is the least work.
-    pub(super) fn pop_any(&mut self) -> Option<Gone> {
-        let record = self.work.as_mut().and_then(|work| work.records.pop_first());
-        record
-            .map(|(_, record)| Gone { lease: Some(record.lease) })
-            .or_else(|| self.fresh.pop_front().map(|_| Gone { lease: None }))
-    }
-
-    /// Hands out the line's first item; gives it, and the lease of its hand-out before.
+    /// Hands out a ready item. The lease of its hand-out before no longer counts.
     pub(super) fn hand_out(
         &mut self,
-        lease: u64,
+        (id, lease): (u64, u64),
         seconds: Option<u32>,
         clock: u64,
-    ) -> Option<(Item, Option<u64>)> {
+        leases: &mut Leases,
+    ) -> Option<Item> {
         let seconds = seconds.unwrap_or_else(|| self.settings().lease);
         let until = end_of(clock, seconds);
         let stand = Stand::Leased { until };
-        if let Some(id) = self.first_record() {
+        let Some((place, value)) = self.line.take_fresh(id) else {
             let work = self.work.as_mut()?;
-            work.put(id, stand);
+            work.put(&mut self.line, id, stand);
             let record = work.records.get_mut(&id)?;
-            let before = std::mem::replace(&mut record.lease, lease);
+            leases.remove(&std::mem::replace(&mut record.lease, lease));
             record.seconds = seconds;
             record.attempts = record.attempts.saturating_add(1);
-            return Some((record.item(self.name.clone(), id, clock), Some(before)));
-        }
-        let (id, value) = self.fresh.pop_front()?;
+            return Some(record.item(self.name.clone(), id, clock));
+        };
         self.bytes -= value.bytes();
-        let (attempts, place, error) = (1, (id, 0), Error::None);
-        let record = Record { value, lease, seconds, attempts, place, stand, error };
-        self.bytes += record.bytes();
+        let record =
+            Record { value, lease, seconds, attempts: 1, place, stand, error: Error::None };
         let item = record.item(self.name.clone(), id, clock);
-        let work = self.work.get_or_insert_default();
-        work.records.insert(id, record);
-        work.leased.insert((until, id));
-        Some((item, None))
+        self.add_record(id, record).then_some(item)
     }
 
-    /// An item is done. None where the lease does not count any more.
-    pub(super) fn ack(&mut self, id: u64, lease: u64) -> Option<Gone> {
-        self.claimed(id, lease).then(|| self.remove(id)).flatten()
+    /// Adds an item with a record. False if another item has its id or its place.
+    pub(super) fn add_record(&mut self, id: u64, record: Record) -> bool {
+        self.bytes += record.bytes();
+        let work = self.work.get_or_insert_default();
+        work.records.insert(id, record).is_none() && work.enter(&mut self.line, id)
+    }
+
+    /// An item is done. False where the lease does not count any more.
+    pub(super) fn ack(&mut self, id: u64, lease: u64, leases: &mut Leases) -> bool {
+        self.claimed(id, lease) && self.remove(id, leases)
     }
 
     /// A lease starts again. False where it does not count any more.
@@ -159,7 +146,7 @@ impl StoredQueue {
         {
             record.seconds = seconds.unwrap_or(record.seconds);
             let until = end_of(clock, record.seconds);
-            work.put(id, Stand::Leased { until });
+            work.put(&mut self.line, id, Stand::Leased { until });
         }
         claimed
     }
@@ -173,7 +160,7 @@ impl StoredQueue {
         (error, room): (&str, u64),
         clock: u64,
     ) -> bool {
-        let (claimed, last) = (self.claimed(id, lease), self.next_id - 1);
+        let claimed = self.claimed(id, lease);
         let Some(work) = self.work.as_mut().filter(|_| claimed) else {
             return false;
         };
@@ -188,18 +175,20 @@ impl StoredQueue {
         match as_what {
             Released::Untried(0) => {
                 record.attempts = record.attempts.saturating_sub(1);
-                work.put(id, Stand::Ready { claimed: false });
+                work.put(&mut self.line, id, Stand::Ready { claimed: false });
             }
             Released::Untried(delay) => {
                 record.attempts = record.attempts.saturating_sub(1);
-                work.put(id, Stand::Delayed { until: end_of(clock, delay) });
+                work.put(&mut self.line, id, Stand::Delayed { until: end_of(clock, delay) });
             }
-            Released::Dead => work.put(id, Stand::Dead),
-            Released::Failed(Some(0)) => work.fail(id, last, Wait::Not { claimed: false }),
+            Released::Dead => work.put(&mut self.line, id, Stand::Dead),
+            Released::Failed(Some(0)) => {
+                work.fail(&mut self.line, id, Wait::Not { claimed: false })
+            }
             Released::Failed(delay) => {
                 let doubled = 1 << record.attempts.saturating_sub(1).min(30);
                 let delay = delay.unwrap_or_else(|| LONGEST_DEFAULT_DELAY.min(doubled));
-                work.fail(id, last, Wait::Until(end_of(clock, delay)));
+                work.fail(&mut self.line, id, Wait::Until(end_of(clock, delay)));
             }
         }
         true
@@ -214,7 +203,6 @@ impl StoredQueue {
 
     /// Ends the lease or delay that ends next.
     pub(super) fn end_next(&mut self) {
-        let last = self.next_id - 1;
         let Some(work) = &mut self.work else {
             return;
         };
@@ -225,42 +213,43 @@ impl StoredQueue {
                     self.bytes -= record.error.bytes();
                     record.error = Error::LeaseEnded;
                 }
-                work.fail(id, last, Wait::Not { claimed: true });
+                work.fail(&mut self.line, id, Wait::Not { claimed: true });
             }
             (_, Some((_, id))) => {
                 let place = work.records.get(&id).map(|record| record.place);
                 if place == Some(NO_PLACE) {
-                    work.join(id, last, false);
+                    work.join(&mut self.line, id, false);
                 } else {
-                    work.put(id, Stand::Ready { claimed: false });
+                    work.put(&mut self.line, id, Stand::Ready { claimed: false });
                 }
             }
             _ => {}
         }
     }
 
-    /// Takes an item away, wherever it stands.
-    pub(super) fn remove(&mut self, id: u64) -> Option<Gone> {
-        let record = self.work.as_mut().and_then(|work| work.take(id));
-        self.tidy();
-        let (bytes, lease) = match record {
-            Some(record) => (record.bytes(), Some(record.lease)),
-            None => (self.fresh.remove(id)?.bytes(), None),
-        };
-        self.bytes -= bytes;
-        Some(Gone { lease })
+    /// Takes an item away, wherever it stands. False if there is none.
+    pub(super) fn remove(&mut self, id: u64, leases: &mut Leases) -> bool {
+        if let Some(record) = self.work.as_mut().and_then(|work| work.take(&mut self.line, id)) {
+            self.bytes -= record.bytes();
+            leases.remove(&record.lease);
+            self.tidy();
+        } else if let Some((_, value)) = self.line.take_fresh(id) {
+            self.bytes -= value.bytes();
+        } else {
+            return false;
+        }
+        true
     }
 
     /// A dead item gets ready, and its attempts count from 0 again. False where it is not dead.
     pub(super) fn retry(&mut self, id: u64) -> bool {
-        let last = self.next_id - 1;
         let Some(work) = self.work.as_mut().filter(|work| work.dead.contains(&id)) else {
             return false;
         };
         if let Some(record) = work.records.get_mut(&id) {
             record.attempts = 0;
         }
-        work.join(id, last, false);
+        work.join(&mut self.line, id, false);
         true
     }
 
@@ -272,17 +261,7 @@ impl StoredQueue {
             set.iter().map(|(_, id)| *id).take(MAX_TOUCHED).collect::<Vec<_>>()
         };
         match state {
-            State::Ready => {
-                let line = work.into_iter().flat_map(|work| &work.line);
-                let mut line = line.map(|(place, id)| (*place, *id)).peekable();
-                let mut fresh = self.fresh.after(0).map(|(id, _)| ((id, 0), id)).peekable();
-                let next = || match (line.peek(), fresh.peek()) {
-                    (Some((place, _)), Some((other, _))) if place < other => line.next(),
-                    (Some(_), None) => line.next(),
-                    _ => fresh.next(),
-                };
-                std::iter::from_fn(next).map(|(_, id)| id).take(MAX_TOUCHED).collect()
-            }
+            State::Ready => self.line.ids().take(MAX_TOUCHED).collect(),
             State::Leased => work.map(|work| of(&work.leased)).unwrap_or_default(),
             State::Delayed => work.map(|work| of(&work.delayed)).unwrap_or_default(),
             State::Dead => work
@@ -297,7 +276,7 @@ impl StoredQueue {
         let work = self.work.as_ref();
         let records = work.into_iter().flat_map(|work| work.records.range(from..));
         let records = records.map(|(id, record)| (*id, record.state()));
-        let fresh = self.fresh.after(after).map(|(id, _)| (id, State::Ready));
+        let fresh = self.line.fresh().after(after).map(|(id, _)| (id, State::Ready));
         let mut seen: Vec<(u64, State)> = match state {
             // There may be many others before the next dead one.
             Some(State::Dead) => {
@@ -322,8 +301,8 @@ impl StoredQueue {
     /// An item as callers see it.
     pub(super) fn item(&self, id: u64, clock: u64) -> Option<Item> {
         let queue = self.name.clone();
-        let Some(record) = self.work.as_ref().and_then(|work| work.records.get(&id)) else {
-            let content = self.fresh.get(id)?.content();
+        let Some(record) = self.record(id) else {
+            let content = self.line.fresh().get(id)?.content();
             let (lease, attempts, last_error, state) = (0, 0, None, State::Ready);
             return Some(Item {
                 queue,
@@ -341,8 +320,26 @@ impl StoredQueue {
 
     /// The items, which are integers that were never handed out, get the ids from 1 on.
     pub(super) fn renumber(&mut self) {
-        self.fresh.renumber();
-        self.next_id = self.fresh.len() + 1;
+        self.line.renumber();
+    }
+
+    /// A queue from a snapshot that workers use. Its items follow.
+    pub(super) fn restored(name: Name, line: Line, settings: Settings) -> Self {
+        Self {
+            name,
+            line,
+            bytes: 0,
+            work: Some(Box::new(Records { settings, ..Records::default() })),
+        }
+    }
+
+    /// Appends an item from a snapshot that was never handed out.
+    ///
+    /// # Errors
+    /// Those of [`Line::restore`].
+    pub(super) fn restore(&mut self, id: u64, value: Value) -> Result<(), Malformed> {
+        self.bytes += value.bytes();
+        self.line.restore(id, value)
     }
 
     /// Adds all of it; `with_ids`: also the items' ids.
@@ -351,23 +348,23 @@ impl StoredQueue {
             Name::Label(label) => digest.add(label.cast_unsigned()),
             Name::Text(text) => digest.add_bytes(text.as_bytes()),
         }
-        digest.add(self.fresh.len());
+        digest.add(self.line.fresh().len());
         let (mut next, mut is_plain) = (1, true);
-        for (id, value) in self.fresh.after(0) {
+        for (id, value) in self.line.fresh().after(0) {
             is_plain &= id == next;
             next = id + 1;
             value.add_to(digest);
         }
-        if !with_ids || is_plain && next == self.next_id && self.work.is_none() {
+        if !with_ids || is_plain && next == self.line.next_id() && self.work.is_none() {
             return;
         }
-        digest.add(self.next_id);
-        self.fresh.after(0).for_each(|(id, _)| digest.add(id));
+        digest.add(self.line.next_id());
+        self.line.fresh().after(0).for_each(|(id, _)| digest.add(id));
         let Some(work) = &self.work else {
             return;
         };
         let Settings { paused, lease, max_attempts } = work.settings;
-        let settings = [u64::from(paused), lease.into(), max_attempts.into(), work.joined];
+        let settings = [u64::from(paused), lease.into(), max_attempts.into(), self.line.joined()];
         settings.into_iter().for_each(|word| digest.add(word));
         for (id, record) in &work.records {
             digest.add(*id);
@@ -375,15 +372,19 @@ impl StoredQueue {
         }
     }
 
+    fn record(&self, id: u64) -> Option<&Record> {
+        self.work.as_ref()?.records.get(&id)
+    }
+
     fn claimed(&self, id: u64, lease: u64) -> bool {
-        let record = self.work.as_ref().and_then(|work| work.records.get(&id));
-        record.is_some_and(|record| record.is_claimed_by(lease))
+        self.record(id).is_some_and(|record| record.is_claimed_by(lease))
     }
 
     /// A queue that no worker uses any more takes no more than one that none ever used.
     fn tidy(&mut self) {
         if self.work.as_ref().is_some_and(|work| work.is_unused()) {
             self.work = None;
+            self.line.forget_places();
         }
     }
 }

@@ -15,7 +15,7 @@ impl Queues {
             Action::Pop { queue } => self.pop_integer(queue),
             Action::Top { queue } => {
                 let first = self.queue(queue)?.first();
-                first.map(|value| integer(queue, &value)).transpose().map(Answer::Item)
+                first.map(|(_, value)| integer(queue, &value)).transpose().map(Answer::Item)
             }
             Action::Size { queue } => self.queue(queue).map(|queue| {
                 let [ready, ..] = queue.counts();
@@ -25,42 +25,30 @@ impl Queues {
     }
 
     fn push_integer(&mut self, id: QueueId, item: i64) -> Result<Answer, Rejection> {
-        let (full, least_id) = (self.items >= self.limits.items, self.least_id);
-        let queue = self.queue_mut(id)?;
-        if full {
+        if self.items >= self.limits.items {
+            self.queue(id)?;
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        queue.next_id = queue.next_id.max(least_id);
-        queue.push(Value::Integer(item));
-        self.items += 1;
+        let least_id = self.least_id;
+        self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))
+            .ok_or(Rejection::QueueNotFound { queue: id })?;
         self.events.pushed += 1;
-        self.stir(id);
         Ok(Answer::Pushed)
     }
 
     fn pop_integer(&mut self, id: QueueId) -> Result<Answer, Rejection> {
-        let queue = self.queue_mut(id)?;
-        if queue.settings().paused {
-            return Ok(Answer::Item(None));
-        }
-        let Some(first) = queue.first() else {
+        let queue = self.queue(id)?;
+        let Some((first, value)) = queue.first().filter(|_| queue.available() > 0) else {
             return Ok(Answer::Item(None));
         };
-        let item = integer(id, &first)?;
-        if let Some(gone) = self.change(id, StoredQueue::pop).flatten() {
-            self.forget(&gone);
-            self.events.done += 1;
-            self.note_due(id);
-        }
+        let item = integer(id, &value)?;
+        self.change(id, |queue, leases| queue.remove(first, leases));
+        self.events.done += 1;
         Ok(Answer::Item(Some(item)))
     }
 
     fn queue(&self, id: QueueId) -> Result<&StoredQueue, Rejection> {
         self.queues.get(&id).ok_or(Rejection::QueueNotFound { queue: id })
-    }
-
-    fn queue_mut(&mut self, id: QueueId) -> Result<&mut StoredQueue, Rejection> {
-        self.queues.get_mut(&id).ok_or(Rejection::QueueNotFound { queue: id })
     }
 }
 

@@ -9,6 +9,7 @@ mod fresh;
 mod items;
 mod labelled;
 mod leases;
+mod line;
 mod listing;
 mod lookup;
 mod numbers;
@@ -16,16 +17,18 @@ mod parts;
 mod records;
 mod requests;
 mod stats;
+mod totals;
 mod uploads;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use digest::Digest;
-use items::StoredQueue;
+use items::{Leases, StoredQueue};
 pub(crate) use lookup::{Lookup, Pattern};
 pub(crate) use parts::MAX_STATE_PART;
 use requests::Requests;
+use totals::Tally;
 pub(crate) use uploads::check_of;
 
 use crate::codec::Malformed;
@@ -85,8 +88,8 @@ pub struct Queues {
     clock: u64,
     /// The number of the last hand-out.
     last_lease: u64,
-    /// The item of each hand-out that was the last of its item. What is of a deleted queue goes in steps.
-    leases: BTreeMap<u64, (QueueId, u64)>,
+    /// The leases of a deleted queue go in steps.
+    leases: Leases,
     /// When the next lease or delay ends of each queue that has any.
     due: BTreeSet<(u64, QueueId)>,
     /// The items of a new queue have ids from here on: no deleted queue had these. And those of any queue, from here on:
@@ -261,12 +264,8 @@ impl Queues {
             Name::Text(text) => self.names.remove(text),
         };
         assert_eq!(named, Some(id), "{} named another queue", queue.name);
-        if let Some(due) = queue.noted_due {
-            self.due.remove(&(due, id));
-        }
-        self.items -= queue.counts().iter().sum::<u64>();
-        self.bytes -= queue.bytes;
-        self.first_id = self.first_id.max(queue.next_id);
+        self.settle(id, Tally::of(&queue), Tally::default());
+        self.first_id = self.first_id.max(queue.line().next_id());
         self.deleted.push(queue);
         true
     }
@@ -277,12 +276,9 @@ impl Queues {
             return;
         };
         for _ in 0..work::limits::MAX_TOUCHED {
-            let Some(gone) = queue.pop_any() else {
+            if !queue.free_any(&mut self.leases) {
                 self.deleted.pop();
                 return;
-            };
-            if let Some(lease) = gone.lease {
-                self.leases.remove(&lease);
             }
         }
     }

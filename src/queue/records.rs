@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::digest::Digest;
 use super::fresh::{ITEM_BYTES, Value};
+use super::line::{Line, NO_PLACE, Place};
 use crate::operation::Name;
 use crate::operation::work::{Item, Settings, State};
 
@@ -13,24 +14,13 @@ use crate::operation::work::{Item, Settings, State};
 #[derive(Debug, Default)]
 pub(super) struct Records {
     pub(super) settings: Settings,
-    /// The items that were handed out, by id.
+    /// The items that were handed out, by id. Those that are ready again have their places in the [`Line`].
     pub(super) records: BTreeMap<u64, Record>,
-    /// Those that are ready again, by their places in the line.
-    pub(super) line: BTreeMap<Place, u64>,
     /// Those that are leased, and those whose retry is delayed: by the time at which that ends, and id.
     pub(super) leased: BTreeSet<(u64, u64)>,
     pub(super) delayed: BTreeSet<(u64, u64)>,
     pub(super) dead: BTreeSet<u64>,
-    /// How many items have joined the end of the line again.
-    pub(super) joined: u64,
 }
-
-/// A place in the line: behind the item with this id that was never handed out, and those that joined behind it before. That
-/// item itself has the place 0 there.
-pub(super) type Place = (u64, u64);
-
-/// That of a delayed item which joins the end of the line.
-pub(super) const NO_PLACE: Place = (0, 0);
 
 /// An item that was handed out.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -162,19 +152,19 @@ impl Record {
 
 impl Records {
     /// Moves an item to where it stands now.
-    pub(super) fn put(&mut self, id: u64, stand: Stand) {
+    pub(super) fn put(&mut self, line: &mut Line, id: u64, stand: Stand) {
         let Some(record) = self.records.get_mut(&id) else {
             return;
         };
         let (before, place) = (std::mem::replace(&mut record.stand, stand), record.place);
-        self.leave(id, before, place);
-        self.enter(id);
+        self.leave(line, id, before, place);
+        self.enter(line, id);
     }
 
     /// Takes an item out of the list in which it stood.
-    fn leave(&mut self, id: u64, stand: Stand, place: Place) {
+    fn leave(&mut self, line: &mut Line, id: u64, stand: Stand, place: Place) {
         match stand {
-            Stand::Ready { .. } => drop(self.line.remove(&place)),
+            Stand::Ready { .. } => line.leave(place),
             Stand::Leased { until } => drop(self.leased.remove(&(until, id))),
             Stand::Delayed { until } => drop(self.delayed.remove(&(until, id))),
             Stand::Dead => drop(self.dead.remove(&id)),
@@ -182,12 +172,12 @@ impl Records {
     }
 
     /// Notes where a record's item stands. False where another one has its place.
-    pub(super) fn enter(&mut self, id: u64) -> bool {
+    pub(super) fn enter(&mut self, line: &mut Line, id: u64) -> bool {
         let Some(record) = self.records.get(&id) else {
             return false;
         };
         match record.stand {
-            Stand::Ready { .. } => self.line.insert(record.place, id).is_none(),
+            Stand::Ready { .. } => line.enter(record.place, id),
             Stand::Leased { until } => self.leased.insert((until, id)),
             Stand::Delayed { until } => self.delayed.insert((until, id)),
             Stand::Dead => self.dead.insert(id),
@@ -195,38 +185,37 @@ impl Records {
     }
 
     /// Takes an item away.
-    pub(super) fn take(&mut self, id: u64) -> Option<Record> {
+    pub(super) fn take(&mut self, line: &mut Line, id: u64) -> Option<Record> {
         let record = self.records.remove(&id)?;
-        self.leave(id, record.stand, record.place);
+        self.leave(line, id, record.stand, record.place);
         Some(record)
     }
 
-    /// The item joins the end of the line, behind the item with the id `last` and all that joined it before.
-    pub(super) fn join(&mut self, id: u64, last: u64, claimed: bool) {
+    /// The item joins the end of the line.
+    pub(super) fn join(&mut self, line: &mut Line, id: u64, claimed: bool) {
         // Out of the line first, by the old place.
-        self.put(id, Stand::Dead);
-        self.joined += 1;
+        self.put(line, id, Stand::Dead);
         if let Some(record) = self.records.get_mut(&id) {
-            record.place = (last, self.joined);
+            record.place = line.place_at_end();
         }
-        self.put(id, Stand::Ready { claimed });
+        self.put(line, id, Stand::Ready { claimed });
     }
 
     /// An attempt has failed: the item is dead after its last one, waits, or joins the line.
-    pub(super) fn fail(&mut self, id: u64, last: u64, wait: Wait) {
+    pub(super) fn fail(&mut self, line: &mut Line, id: u64, wait: Wait) {
         let Some(record) = self.records.get(&id) else {
             return;
         };
         let most = self.settings.max_attempts;
         match wait {
-            _ if most > 0 && record.attempts >= most => self.put(id, Stand::Dead),
+            _ if most > 0 && record.attempts >= most => self.put(line, id, Stand::Dead),
             Wait::Until(until) => {
-                self.put(id, Stand::Delayed { until });
+                self.put(line, id, Stand::Delayed { until });
                 if let Some(record) = self.records.get_mut(&id) {
                     record.place = NO_PLACE;
                 }
             }
-            Wait::Not { claimed } => self.join(id, last, claimed),
+            Wait::Not { claimed } => self.join(line, id, claimed),
         }
     }
 

@@ -100,7 +100,7 @@ impl QueueStats {
 impl StoredQueue {
     /// See [`QueueLength::pushed_at`].
     fn next_pushed_at(&self) -> Option<u64> {
-        self.first().map(|value| value.push_time()).filter(|time| *time >= FIRST_TIME)
+        self.first().map(|(_, value)| value.push_time()).filter(|time| *time >= FIRST_TIME)
     }
 }
 

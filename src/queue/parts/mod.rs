@@ -26,11 +26,12 @@ use std::sync::Arc;
 use self::clients::{decode_client, encode_client};
 use self::queues::{content, decode_queue, decode_record, encode_queue, encode_record, encode_run};
 use super::fresh::Value;
+use super::items::Leases;
 use super::{Queues, StoredQueue};
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
-use crate::operation::Name;
 use crate::operation::work::MAX_CONTENT;
 use crate::operation::work::limits::MAX_ERROR;
+use crate::operation::{Name, QueueId};
 
 const COUNTS: u8 = 1;
 const OLD_QUEUE: u8 = 2;
@@ -85,10 +86,10 @@ impl Queues {
             writer.zigzag(*id);
             encode_queue(queue, &mut writer);
             each(&part)?;
-            for run in queue.fresh.runs() {
+            for run in queue.line().fresh().runs() {
                 encode_run(run, &mut part, each)?;
             }
-            for (id, record) in queue.work.iter().flat_map(|work| &work.records) {
+            for (id, record) in queue.records().into_iter().flat_map(|work| &work.records) {
                 part.clear();
                 part.push(RECORD);
                 encode_record(*id, record, &mut Writer::new(&mut part));
@@ -156,8 +157,8 @@ impl Queues {
         if std::mem::take(&mut self.announced) != present {
             return Err(Malformed("parts of the state are missing"));
         }
-        let ids: Vec<_> = self.queues.keys().copied().collect();
-        ids.into_iter().for_each(|id| self.note_due(id));
+        // The dead items of a snapshot did not die now.
+        self.take_events();
         Ok(())
     }
 
@@ -209,71 +210,60 @@ impl Queues {
         Ok(())
     }
 
-    fn last_queue(&mut self) -> Result<&mut StoredQueue, Malformed> {
-        let last = self.queues.last_entry().ok_or(Malformed("items are of no queue"))?;
-        Ok(last.into_mut())
+    /// Adds items to the queue that was read last.
+    fn fill_last(
+        &mut self,
+        fill: impl FnOnce(QueueId, &mut StoredQueue, &mut Leases) -> Result<(), Malformed>,
+    ) -> Result<(), Malformed> {
+        let last = self.queues.last_key_value().map(|(id, _)| *id);
+        let filled = last.and_then(|id| self.change(id, |queue, leases| fill(id, queue, leases)));
+        filled.ok_or(Malformed("items are of no queue"))?
     }
 
     fn take_old_integers(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        let (mut count, queue) = (0, self.last_queue()?);
-        while !reader.is_empty() {
-            queue.push(Value::Integer(reader.zigzag()?));
-            count += 1;
-        }
-        self.items += count;
-        Ok(())
+        self.fill_last(|_, queue, _| {
+            while !reader.is_empty() {
+                queue.push(Value::Integer(reader.zigzag()?), 1);
+            }
+            Ok(())
+        })
     }
 
     fn take_run(
         &mut self,
-        first: u64,
+        mut id: u64,
         reader: &mut Reader<'_>,
         value: impl Fn(&mut Reader<'_>) -> Result<Value, Malformed>,
     ) -> Result<(), Malformed> {
-        let (mut id, mut bytes, queue) = (first, 0, self.last_queue()?);
-        if queue.fresh.last_id().is_some_and(|last| last >= first) || first == 0 {
-            return Err(Malformed("items are out of order"));
-        }
-        while !reader.is_empty() {
-            if id >= queue.next_id {
-                return Err(Malformed("an item's id was not given out"));
-            }
-            let value = value(reader)?;
-            bytes += value.bytes();
-            queue.fresh.push(id, value);
-            id += 1;
-        }
-        if id == first {
+        if reader.is_empty() {
             return Err(Malformed("a part has no items"));
         }
-        queue.bytes += bytes;
-        self.bytes += bytes;
-        self.items += id - first;
-        Ok(())
+        self.fill_last(|_, queue, _| {
+            while !reader.is_empty() {
+                queue.restore(id, value(reader)?)?;
+                id += 1;
+            }
+            Ok(())
+        })
     }
 
     fn take_record(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         let (id, record) = decode_record(reader)?;
-        let (lease, bytes) = (record.lease, record.bytes());
-        let (queue_id, last_lease) =
-            (self.queues.last_key_value().map(|(id, _)| *id), self.last_lease);
-        let queue = self.last_queue()?;
-        let known = queue.fresh.get(id).is_some();
-        if known || !(1..queue.next_id).contains(&id) || !(1..=last_lease).contains(&lease) {
-            return Err(Malformed("an item that was handed out has impossible numbers"));
-        }
-        let work = queue.work.get_or_insert_default();
-        if work.records.insert(id, record).is_some() || !work.enter(id) {
-            return Err(Malformed("an item is there twice"));
-        }
-        queue.bytes += bytes;
-        self.bytes += bytes;
-        self.items += 1;
-        let item = queue_id.map(|queue| (queue, id)).ok_or(Malformed("an item has no queue"))?;
-        if self.leases.insert(lease, item).is_some() {
-            return Err(Malformed("two items have one lease"));
-        }
-        Ok(())
+        let (lease, last_lease) = (record.lease, self.last_lease);
+        self.fill_last(|queue_id, queue, leases| {
+            let line = queue.line();
+            let known = line.fresh().get(id).is_some();
+            if known || !(1..line.next_id()).contains(&id) || !(1..=last_lease).contains(&lease) {
+                return Err(Malformed("an item that was handed out has impossible numbers"));
+            }
+            if !queue.add_record(id, record) {
+                return Err(Malformed("an item is there twice"));
+            }
+            if leases.insert(lease, (queue_id, id)).is_some() {
+                return Err(Malformed("two items have one lease"));
+            }
+            Ok(())
+        })
     }
 }
 

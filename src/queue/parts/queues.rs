@@ -7,6 +7,7 @@ use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
 use crate::operation::work::{Content, MAX_CONTENT, Settings};
 use crate::queue::StoredQueue;
 use crate::queue::fresh::{Run, Value, Values};
+use crate::queue::line::Line;
 use crate::queue::records::{Error, Record, Stand};
 
 fn encode_name(name: &Name, writer: &mut Writer<'_>) {
@@ -35,14 +36,14 @@ fn decode_name(reader: &mut Reader<'_>) -> Result<Name, Malformed> {
 
 pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
     encode_name(&queue.name, writer);
-    writer.varint(queue.next_id);
-    writer.bool(queue.work.is_some());
-    if let Some(work) = &queue.work {
+    writer.varint(queue.line().next_id());
+    writer.bool(queue.records().is_some());
+    if let Some(work) = queue.records() {
         let Settings { paused, lease, max_attempts } = work.settings;
         writer.bool(paused);
         writer.varint(lease.into());
         writer.varint(max_attempts.into());
-        writer.varint(work.joined);
+        writer.varint(queue.line().joined());
     }
 }
 
@@ -52,18 +53,16 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
     if !(1..MOST).contains(&next_id) {
         return Err(Malformed("an item's id is too great"));
     }
-    let mut queue = StoredQueue::new(name, next_id);
-    if reader.bool()? {
-        let work = queue.work.get_or_insert_default();
-        let paused = reader.bool()?;
-        let (lease, max_attempts) = (small(reader)?, small(reader)?);
-        work.settings = Settings { paused, lease, max_attempts };
-        work.joined = reader.varint()?;
-        if work.joined >= MOST {
-            return Err(Malformed("too many items have joined the line again"));
-        }
+    if !reader.bool()? {
+        return Ok(StoredQueue::new(name, next_id));
     }
-    Ok(queue)
+    let settings =
+        Settings { paused: reader.bool()?, lease: small(reader)?, max_attempts: small(reader)? };
+    let joined = reader.varint()?;
+    if joined >= MOST {
+        return Err(Malformed("too many items have joined the line again"));
+    }
+    Ok(StoredQueue::restored(name, Line::new(next_id, joined), settings))
 }
 
 fn small(reader: &mut Reader<'_>) -> Result<u32, Malformed> {

@@ -320,5 +320,7 @@ fn again(queues: &Queues) -> Queues {
     built.parts_end().unwrap();
     assert_eq!(built.digest(), queues.digest());
     assert_eq!(built.bytes, queues.bytes, "else one of them has room that the other has not");
+    assert_eq!((built.items, &built.due), (queues.items, &queues.due));
+    assert_eq!(built.take_events().died, 0);
     built
 }

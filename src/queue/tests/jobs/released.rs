@@ -115,3 +115,21 @@ fn logs_answers_snapshots_and_digests_are_those_of_the_release() {
         ]
     );
 }
+
+#[test]
+fn receivers_hear_of_each_queue_that_has_more_to_hand_out() {
+    let (mut random, mut queues) = (Random::new(2), Queues::new(Limits::DEFAULT));
+    queues.watch();
+    let (name, mut rises) = (Name::Label(7), 0);
+    for _ in 0..5_000 {
+        let before = queues.available(&name);
+        let operation = Operation::new(random_command(&mut random, &queues), None);
+        queues.deliver(ORIGIN, &operation);
+        let (after, stirred) = (queues.available(&name), queues.take_stirred());
+        if after > before {
+            rises += 1;
+            assert!(stirred.contains(&(name.clone(), after)), "{operation:?}");
+        }
+    }
+    assert!(rises > 100, "only {rises} operations made items available");
+}

@@ -1,0 +1,135 @@
+//! The order in which a queue hands out its ready items. Nothing else decides it.
+//!
+//! The line has two stores. Items that were never handed out stand in [`Fresh`], by their ids. Items that came back have
+//! a record, so the line keeps only their places. [`Line::ids`] merges the two.
+
+use std::collections::BTreeMap;
+
+use super::fresh::{Fresh, Value};
+use crate::codec::Malformed;
+
+/// A place in the line. A new item has (its id, 0). An item that joins the end again has the last id that was given out,
+/// and a number that rises.
+pub(super) type Place = (u64, u64);
+
+/// The place of a delayed item that will join the end of the line.
+pub(super) const NO_PLACE: Place = (0, 0);
+
+/// The ready items of a queue.
+#[derive(Debug)]
+pub(super) struct Line {
+    /// Ids below this one were given out.
+    next_id: u64,
+    fresh: Fresh,
+    /// Boxed, because queues of integers never need it.
+    returned: Option<Box<Returned>>,
+}
+
+#[derive(Debug, Default)]
+struct Returned {
+    ids: BTreeMap<Place, u64>,
+    /// How many items have joined the end again.
+    joined: u64,
+}
+
+impl Line {
+    /// An empty line. Its next item gets this id, and so many items have joined its end again.
+    pub(super) fn new(next_id: u64, joined: u64) -> Self {
+        let returned = (joined > 0).then(|| Box::new(Returned { ids: BTreeMap::new(), joined }));
+        Self { next_id, fresh: Fresh::default(), returned }
+    }
+
+    /// How many items stand in it.
+    pub(super) fn len(&self) -> u64 {
+        self.fresh.len() + self.returned.as_ref().map_or(0, |returned| returned.ids.len() as u64)
+    }
+
+    /// The ids of its items, in the order in which they are handed out.
+    pub(super) fn ids(&self) -> impl Iterator<Item = u64> {
+        let mut returned = self.returned.iter().flat_map(|returned| &returned.ids).peekable();
+        let mut fresh = self.fresh.ids().peekable();
+        std::iter::from_fn(move || {
+            let earlier =
+                returned.next_if(|(place, _)| fresh.peek().is_none_or(|id| **place < (*id, 0)));
+            earlier.map(|(_, id)| *id).or_else(|| fresh.next())
+        })
+    }
+
+    /// The id of the item that is handed out next.
+    pub(super) fn first(&self) -> Option<u64> {
+        if self.returned.is_none() { self.fresh.first_id() } else { self.ids().next() }
+    }
+
+    /// Appends a new item. Gives its id, which is at least `least_id`.
+    pub(super) fn push(&mut self, value: Value, least_id: u64) -> u64 {
+        let id = self.next_id.max(least_id);
+        self.next_id = id + 1;
+        self.fresh.push(id, value);
+        id
+    }
+
+    /// Takes out an item that was never handed out. Gives the place that it had, too.
+    pub(super) fn take_fresh(&mut self, id: u64) -> Option<(Place, Value)> {
+        self.fresh.remove(id).map(|value| ((id, 0), value))
+    }
+
+    /// A new place behind all others.
+    pub(super) fn place_at_end(&mut self) -> Place {
+        let returned = self.returned.get_or_insert_default();
+        returned.joined += 1;
+        (self.next_id - 1, returned.joined)
+    }
+
+    /// An item with a record takes a place. False if another item had it.
+    pub(super) fn enter(&mut self, place: Place, id: u64) -> bool {
+        self.returned.get_or_insert_default().ids.insert(place, id).is_none()
+    }
+
+    /// An item with a record leaves its place.
+    pub(super) fn leave(&mut self, place: Place) {
+        if let Some(returned) = &mut self.returned {
+            returned.ids.remove(&place);
+        }
+    }
+
+    /// No record remembers a place any more, so places count from the start again.
+    pub(super) fn forget_places(&mut self) {
+        self.returned = None;
+    }
+
+    /// The items, which are integers that were never handed out, get the ids from 1 on.
+    pub(super) fn renumber(&mut self) {
+        self.fresh.renumber();
+        self.next_id = self.fresh.len() + 1;
+    }
+
+    /// The items that were never handed out, to be read by id.
+    pub(super) fn fresh(&self) -> &Fresh {
+        &self.fresh
+    }
+
+    /// Ids below this one were given out.
+    pub(super) fn next_id(&self) -> u64 {
+        self.next_id
+    }
+
+    /// How many items have joined the end again.
+    pub(super) fn joined(&self) -> u64 {
+        self.returned.as_ref().map_or(0, |returned| returned.joined)
+    }
+
+    /// Appends an item from a snapshot.
+    ///
+    /// # Errors
+    /// If its id was not given out, or does not rise.
+    pub(super) fn restore(&mut self, id: u64, value: Value) -> Result<(), Malformed> {
+        if id <= self.fresh.last_id().unwrap_or(0) {
+            return Err(Malformed("items are out of order"));
+        }
+        if id >= self.next_id {
+            return Err(Malformed("an item's id was not given out"));
+        }
+        self.fresh.push(id, value);
+        Ok(())
+    }
+}
