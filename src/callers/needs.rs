@@ -58,9 +58,7 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
             Work::Release { leases, as_what: _, error: _ } => {
                 ("Release", Right::Work, Leases(leases))
             }
-            Work::Set { queue, paused: _, lease: _, max_attempts: _ } => {
-                ("SetQueue", Manage, name(queue))
-            }
+            Work::Set { queue, changes: _ } => ("SetQueue", Manage, name(queue)),
             Work::Delete { queue } => ("DeleteQueue", Manage, name(queue)),
             Work::ListQueues { prefix, after, most } => {
                 ("ListQueues", Any, Page { prefix, after: after.as_deref(), most: *most })

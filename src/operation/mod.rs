@@ -7,6 +7,7 @@
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
 mod name;
+pub(crate) mod options;
 mod upkeep;
 pub mod work;
 
@@ -243,7 +244,8 @@ impl Operation {
     pub fn level(&self) -> Level {
         match &self.command {
             Command::Action(_) => Level::INTEGERS,
-            Command::Work(_) | Command::Upkeep(_) => Level::WORK,
+            Command::Work(work) => work.level(),
+            Command::Upkeep(_) => Level::WORK,
         }
     }
 

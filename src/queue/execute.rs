@@ -63,9 +63,9 @@ impl Queues {
             Work::Ack { leases } => Ok(self.ack(leases)),
             Work::Renew { leases, lease } => Ok(self.renew(leases, *lease)),
             Work::Release { leases, as_what, error } => Ok(self.release(leases, *as_what, error)),
-            Work::Set { queue, paused, lease, max_attempts } => {
+            Work::Set { queue, changes } => {
                 let id = self.find_or_make(Name::from(&**queue))?;
-                self.set(id, (*paused, *lease, *max_attempts))
+                self.set(id, changes)
             }
             Work::Delete { queue } => {
                 let id = self.find(queue).ok_or(Rejection::NameNotFound)?;

@@ -10,7 +10,8 @@ use super::digest::Digest;
 use super::fresh::{ITEM_BYTES, Value};
 use super::line::{Line, NO_PLACE};
 use super::records::{Error, Record, Records, Stand, Wait, end_of};
-use crate::codec::Malformed;
+use crate::codec::{Malformed, Writer};
+use crate::operation::options::Options as _;
 use crate::operation::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
 use crate::operation::work::{Item, Released, Settings, State};
 use crate::operation::{Name, QueueId};
@@ -363,9 +364,15 @@ impl StoredQueue {
         let Some(work) = &self.work else {
             return;
         };
-        let Settings { paused, lease, max_attempts } = work.settings;
-        let settings = [u64::from(paused), lease.into(), max_attempts.into(), self.line.joined()];
-        settings.into_iter().for_each(|word| digest.add(word));
+        let changes = work.settings.changes();
+        if changes.needs_tags() {
+            let mut bytes = Vec::new();
+            changes.encode_tagged(&mut Writer::new(&mut bytes));
+            digest.add_bytes(&bytes);
+        } else {
+            work.settings.untagged().into_iter().for_each(|word| digest.add(word));
+        }
+        digest.add(self.line.joined());
         for (id, record) in &work.records {
             digest.add(*id);
             record.add_to(digest);

@@ -2,7 +2,7 @@
 
 use super::Queues;
 use crate::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use crate::operation::work::{Done, Released, Settings, State, Which};
+use crate::operation::work::{Done, Released, SettingChanges, State, Which};
 use crate::operation::{QueueId, Rejection};
 use crate::planted::planted;
 
@@ -105,18 +105,9 @@ impl Queues {
         self.release(leases, Released::Untried(0), "");
     }
 
-    pub(super) fn set(
-        &mut self,
-        id: QueueId,
-        (paused, lease, max_attempts): (Option<bool>, Option<u32>, Option<u32>),
-    ) -> Result<Done, Rejection> {
+    pub(super) fn set(&mut self, id: QueueId, changes: &SettingChanges) -> Result<Done, Rejection> {
         let report = self.change(id, |queue, _| {
-            let before = queue.settings();
-            queue.set(Settings {
-                paused: paused.unwrap_or(before.paused),
-                lease: lease.unwrap_or(before.lease),
-                max_attempts: max_attempts.unwrap_or(before.max_attempts),
-            });
+            queue.set(queue.settings().with(changes));
             queue.report(id)
         });
         report.map(Done::Settings).ok_or(Rejection::NameNotFound)

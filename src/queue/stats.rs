@@ -126,7 +126,7 @@ impl Queues {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operation::work::{Content, Done, Released, Work};
+    use crate::operation::work::{Content, Done, Released, SettingChanges, Work};
     use crate::operation::{Action, Operation, Reply};
     use crate::queue::Limits;
 
@@ -208,8 +208,10 @@ mod tests {
     #[test]
     fn what_happens_to_items_is_counted_once() {
         let mut queues = Queues::new(Limits::DEFAULT);
-        let set =
-            Work::Set { queue: "mail".into(), paused: None, lease: None, max_attempts: Some(2) };
+        let set = Work::Set {
+            queue: "mail".into(),
+            changes: SettingChanges { max_attempts: Some(2), ..Default::default() },
+        };
         work(&mut queues, set);
         push(&mut queues, "mail", &[1, 2, 3]);
         let leases = [60, 60, 1].map(|lease| receive(&mut queues, "mail", lease));

@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ftqueue::testing::work::{Content, Done, Item, Released, State, Which, Work, limits};
+use ftqueue::testing::work::{
+    Content, Done, Item, Released, SettingChanges, State, Which, Work, limits,
+};
 use ftqueue::testing::{Executed, Reply, RequestName};
 
 use crate::options::{MILLISECOND, SECOND};
@@ -169,12 +171,9 @@ impl Workers {
                 Work::Receive { queues: QUEUES.map(Into::into).to_vec(), most, lease }
             }
             Next::Finish(leases) => finish(random, leases.clone(), healed.is_some()),
-            Next::Count(queue) => Work::Set {
-                queue: QUEUES[*queue].into(),
-                paused: None,
-                lease: None,
-                max_attempts: None,
-            },
+            Next::Count(queue) => {
+                Work::Set { queue: QUEUES[*queue].into(), changes: SettingChanges::default() }
+            }
         };
         let all: Vec<usize> = (0..self.replicas).collect();
         let node = random.pick(healed.unwrap_or(&all));
@@ -264,7 +263,7 @@ fn operate(random: &mut Random) -> Work {
         10..13 => Work::ListQueues { prefix: "".into(), after: None, most },
         13..16 => Work::ListItems { queue, state: None, after: random.below(20), most },
         16 => Work::Delete { queue: "mail".into() },
-        _ => Work::Set { queue, paused: None, lease: None, max_attempts: None },
+        _ => Work::Set { queue, changes: SettingChanges::default() },
     }
 }
 

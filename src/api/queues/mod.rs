@@ -153,11 +153,7 @@ impl Queues for QueuesService {
     ) -> Result<Response<SetQueueResponse>, Status> {
         let call = Call::of(&request);
         let mut check = Check::default();
-        let SetQueueRequest { queue, paused, lease_duration, max_attempts } = request.into_inner();
-        let queue = check.queue("queue", queue);
-        let lease = check.lease(lease_duration);
-        let max_attempts = check.attempts(max_attempts);
-        let work = Work::Set { queue, paused, lease, max_attempts };
+        let work = check.set(request.into_inner());
         let answered = self.execute(call, check, work).await?;
         let Answered { done: Done::Settings(queue), sequence, .. } = answered else {
             unanswerable(&answered.done)

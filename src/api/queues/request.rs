@@ -8,11 +8,12 @@ use tonic::Request;
 use crate::api::deadline::{self, Arrived};
 use crate::api::request::{self, Violation};
 use crate::operation::RequestName;
+use crate::operation::options::Options;
 use crate::operation::work::limits::{
     LEASE, MAX_BODY, MAX_DELAY, MAX_ERROR, MAX_HEADER_BYTES, MAX_HEADERS, MAX_IDS, MAX_ITEMS,
     MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
-use crate::operation::work::{Content, Released, State, Which};
+use crate::operation::work::{Content, ItemOptions, Released, SettingChanges, State, Which, Work};
 use crate::proto;
 
 /// How many queues or items a page has where nobody says.
@@ -82,6 +83,7 @@ impl Check {
 
     fn item(&mut self, place: usize, item: &proto::NewItem, now: u64) -> Option<Content> {
         let proto::NewItem { body, headers } = item;
+        let options = ItemOptions::default();
         let bytes: usize = headers.iter().map(|(key, value)| key.len() + value.len()).sum();
         let field = |name| format!("items[{place}].{name}");
         if body.len() > MAX_BODY {
@@ -94,9 +96,9 @@ impl Check {
         } else if bytes > MAX_HEADER_BYTES {
             let allowed = format!("has {bytes} bytes, but may have up to {MAX_HEADER_BYTES}");
             self.wrong(field("headers"), allowed);
-        } else {
+        } else if self.in_range(&options, field) {
             let headers = headers.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-            return Some(Content::new(now, headers.collect(), body));
+            return Some(Content::with_options(now, &options, headers.collect(), body));
         }
         None
     }
@@ -130,13 +132,28 @@ impl Check {
         seconds
     }
 
-    /// After how many attempts an item is dead.
-    pub(super) fn attempts(&mut self, attempts: Option<u32>) -> Option<u32> {
-        const MOST: u32 = 1_000_000;
-        if attempts.is_some_and(|attempts| attempts > MOST) {
-            self.wrong("max_attempts", format!("is more than {MOST}; 0 stands for no limit"));
-        }
-        attempts
+    /// Changes to a queue's settings.
+    pub(super) fn set(&mut self, request: proto::SetQueueRequest) -> Work {
+        let proto::SetQueueRequest { queue, paused, lease_duration, max_attempts } = request;
+        let queue = self.queue("queue", queue);
+        // A duration that is negative or far too long stays out of range.
+        let lease = lease_duration.map(|lease| seconds(lease).unwrap_or(u32::MAX));
+        let changes = SettingChanges {
+            paused,
+            lease,
+            max_attempts,
+            #[cfg(test)]
+            test_count: None,
+        };
+        self.in_range(&changes, str::to_owned);
+        Work::Set { queue, changes }
+    }
+
+    /// Whether all options are in their ranges. `path` says where a field is in the request.
+    fn in_range(&mut self, options: &impl Options, path: impl Fn(&'static str) -> String) -> bool {
+        let before = self.violations.len();
+        options.out_of_range().for_each(|row| self.wrong(path(row.field), row.refusal));
+        self.violations.len() == before
     }
 
     /// How long a receive is to wait.

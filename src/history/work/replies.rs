@@ -35,8 +35,8 @@ impl Asked {
                 };
                 Self::Release { leases: leases.clone(), back }
             }
-            Work::Set { queue, paused, .. } => {
-                Self::Set { queue: (&**queue).into(), pauses: paused.is_some() }
+            Work::Set { queue, changes } => {
+                Self::Set { queue: (&**queue).into(), pauses: changes.paused.is_some() }
             }
             Work::Delete { queue } => Self::Delete { queue: (&**queue).into() },
             Work::ListQueues { .. } => Self::ListQueues,

@@ -4,18 +4,24 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::limits::{MAX_BODY, MAX_HEADER_BYTES, MAX_HEADERS};
+use super::tables::ItemOptions;
 use crate::codec::{Malformed, Reader, Writer};
+use crate::operation::options::{Options as _, longest};
 
-/// An item's push time, headers and body, in one piece of memory that never changes. Cheap to clone.
+/// An item's push time, options, headers and body, in one piece of memory that never changes. Cheap to clone.
 ///
 /// ```text
-/// push time | how many headers | key, value of each: length, bytes | body, to the end
+/// push time | how many headers | tagged options, if any | key, value of each: length, bytes | body, to the end
 /// ```
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Content(Arc<[u8]>);
 
 /// The longest content, in bytes.
-pub(crate) const MAX_CONTENT: usize = 16 + MAX_HEADERS * 4 + MAX_HEADER_BYTES + MAX_BODY;
+pub(crate) const MAX_CONTENT: usize =
+    16 + MAX_HEADERS * 4 + MAX_HEADER_BYTES + longest(ItemOptions::ROWS) + MAX_BODY;
+
+/// The bit in the number of headers that says that options follow.
+const HAS_OPTIONS: usize = 0x40;
 
 impl Content {
     /// Of an item that was pushed at `push_time`, in milliseconds since 1970; 0 where that is not known. Headers are put in
@@ -23,12 +29,30 @@ impl Content {
     ///
     /// # Panics
     /// When headers or body are longer than they may be, or a key comes twice: the caller has checked that.
-    pub fn new(push_time: u64, mut headers: Vec<(&str, &str)>, body: &[u8]) -> Self {
+    pub fn new(push_time: u64, headers: Vec<(&str, &str)>, body: &[u8]) -> Self {
+        Self::with_options(push_time, &ItemOptions::default(), headers, body)
+    }
+
+    /// As [`Self::new`], with options.
+    ///
+    /// # Panics
+    /// As [`Self::new`], and if an option is outside its range.
+    pub fn with_options(
+        push_time: u64,
+        options: &ItemOptions,
+        mut headers: Vec<(&str, &str)>,
+        body: &[u8],
+    ) -> Self {
         headers.sort_unstable();
         let mut bytes = Vec::with_capacity(16 + body.len());
         let mut writer = Writer::new(&mut bytes);
         writer.varint(push_time);
-        writer.count(headers.len());
+        if options.needs_tags() {
+            writer.count(headers.len() | HAS_OPTIONS);
+            options.encode_tagged(&mut writer);
+        } else {
+            writer.count(headers.len());
+        }
         for text in headers.iter().flat_map(|(key, value)| [key, value]) {
             writer.count(text.len());
             writer.bytes(text.as_bytes());
@@ -43,9 +67,9 @@ impl Content {
     /// When they are none, or more than an item may have.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
-        reader.varint()?;
+        let (_, count, _) = head(&mut reader)?;
         let (mut last, mut total) = (None, 0);
-        for _ in 0..reader.count(MAX_HEADERS)? {
+        for _ in 0..count {
             let (key, value) = (text(&mut reader)?, text(&mut reader)?);
             if last.is_some_and(|last| last >= key) {
                 return Err(Malformed("an item's headers are not in the order of their keys"));
@@ -75,6 +99,11 @@ impl Content {
         Reader::new(&self.0).varint().expect("a content was read before")
     }
 
+    /// The options that it was pushed with.
+    pub fn options(&self) -> ItemOptions {
+        head(&mut Reader::new(self.bytes())).expect("a content was read before").2
+    }
+
     /// The headers, in the order of their keys.
     pub fn headers(&self) -> Vec<(&str, &str)> {
         self.parts().1
@@ -95,8 +124,7 @@ impl Content {
     fn parts(&self) -> (u64, Vec<(&str, &str)>, &[u8]) {
         let mut reader = Reader::new(&self.0);
         let parts = (|| {
-            let push_time = reader.varint()?;
-            let count = reader.count(MAX_HEADERS)?;
+            let (push_time, count, _) = head(&mut reader)?;
             let mut headers = Vec::with_capacity(count);
             for _ in 0..count {
                 headers.push((text(&mut reader)?, text(&mut reader)?));
@@ -114,6 +142,18 @@ impl fmt::Debug for Content {
         let body = String::from_utf8_lossy(body);
         write!(f, "Content({body:.40?}, {headers:?}, at {push_time})")
     }
+}
+
+/// Reads the push time, the number of headers, and the options.
+fn head(reader: &mut Reader<'_>) -> Result<(u64, usize, ItemOptions), Malformed> {
+    let (push_time, byte) = (reader.varint()?, usize::from(reader.u8()?));
+    let count = byte & !HAS_OPTIONS;
+    if count > MAX_HEADERS {
+        return Err(Malformed("an item has too many headers"));
+    }
+    let options =
+        if byte == count { ItemOptions::default() } else { ItemOptions::decode_tagged(reader)? };
+    Ok((push_time, count, options))
 }
 
 fn text<'a>(reader: &mut Reader<'a>) -> Result<&'a str, Malformed> {
@@ -166,7 +206,11 @@ mod tests {
         let content = Content::new(1 << 30, vec![("one", "1"), ("two", "22")], b"body");
         for _ in 0..20_000 {
             if let Ok(read) = Content::read(&random.mutated(content.bytes())) {
-                assert_eq!(Content::new(read.push_time(), read.headers(), read.body()), read);
+                let (time, options) = (read.push_time(), read.options());
+                assert_eq!(
+                    Content::with_options(time, &options, read.headers(), read.body()),
+                    read
+                );
             }
         }
     }

@@ -3,8 +3,9 @@
 use super::limits::{
     LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
-use super::{Content, MAX_CONTENT, Released, State, Which, Work};
+use super::{Content, MAX_CONTENT, Released, SettingChanges, State, Which, Work};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::operation::options::Options as _;
 
 const PUSH: u8 = 8;
 const RECEIVE: u8 = 9;
@@ -17,6 +18,7 @@ const LIST_QUEUES: u8 = 15;
 const LIST_ITEMS: u8 = 16;
 const REMOVE: u8 = 17;
 const RETRY: u8 = 18;
+const SET_TAGGED: u8 = 19;
 
 const FAILED: u8 = 0;
 const UNTRIED: u8 = 1;
@@ -24,7 +26,7 @@ const DEAD: u8 = 2;
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    (PUSH..=RETRY).contains(&tag)
+    (PUSH..=SET_TAGGED).contains(&tag)
 }
 
 impl Work {
@@ -36,6 +38,7 @@ impl Work {
             Self::Ack { .. } => ACK,
             Self::Renew { .. } => RENEW,
             Self::Release { .. } => RELEASE,
+            Self::Set { changes, .. } if changes.needs_tags() => SET_TAGGED,
             Self::Set { .. } => SET,
             Self::Delete { .. } => DELETE,
             Self::ListQueues { .. } => LIST_QUEUES,
@@ -82,11 +85,13 @@ impl Work {
                 }
                 text(error, writer);
             }
-            Self::Set { queue, paused, lease, max_attempts } => {
+            Self::Set { queue, changes } => {
                 text(queue, writer);
-                optional(paused.map(u32::from), writer);
-                optional(*lease, writer);
-                optional(*max_attempts, writer);
+                if changes.needs_tags() {
+                    changes.encode_tagged(writer);
+                } else {
+                    changes.encode_untagged(writer);
+                }
             }
             Self::Delete { queue } => text(queue, writer),
             Self::ListQueues { prefix, after, most } => {
@@ -152,10 +157,11 @@ impl Work {
             }
             SET => Self::Set {
                 queue: name(reader)?,
-                paused: read_optional(reader, 0..=1)?.map(|paused| paused == 1),
-                lease: lease(reader)?,
-                max_attempts: read_optional(reader, 0..=u32::MAX - 1)?,
+                changes: SettingChanges::decode_untagged(reader)?,
             },
+            SET_TAGGED => {
+                Self::Set { queue: name(reader)?, changes: SettingChanges::decode_tagged(reader)? }
+            }
             DELETE => Self::Delete { queue: name(reader)? },
             LIST_QUEUES => {
                 let prefix = read_text(reader, MAX_NAME)?;

@@ -4,6 +4,8 @@
 mod content;
 mod encoding;
 pub mod limits;
+mod tables;
+mod untagged;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,10 @@ use std::time::Duration;
 pub use self::content::Content;
 pub(crate) use self::content::MAX_CONTENT;
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
+pub use self::tables::{ItemOptions, SettingChanges, Settings};
+use super::options::Options as _;
 use super::{QueueId, name::Name};
+use crate::types::Level;
 
 /// One of the calls of `Queues`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -57,12 +62,8 @@ pub enum Work {
     Set {
         /// The queue's name.
         queue: Box<str>,
-        /// Whether it hands out nothing.
-        paused: Option<bool>,
-        /// The lease of a receive that names none.
-        lease: Option<u32>,
-        /// After how many failed attempts an item is dead; 0 for never.
-        max_attempts: Option<u32>,
+        /// The new values.
+        changes: SettingChanges,
     },
     /// Delete a queue and all its items.
     Delete {
@@ -103,6 +104,27 @@ pub enum Work {
         /// At most [`limits::MAX_IDS`]; none for the first [`limits::MAX_TOUCHED`] dead ones.
         ids: Vec<u64>,
     },
+}
+
+impl Work {
+    /// The level that a replica must know to execute it.
+    pub fn level(&self) -> Level {
+        match self {
+            Self::Push { items, .. } => {
+                items.iter().map(|item| item.options().level()).fold(Level::WORK, Level::max)
+            }
+            Self::Set { changes, .. } => changes.level(),
+            Self::Receive { .. }
+            | Self::Ack { .. }
+            | Self::Renew { .. }
+            | Self::Release { .. }
+            | Self::Delete { .. }
+            | Self::ListQueues { .. }
+            | Self::ListItems { .. }
+            | Self::Remove { .. }
+            | Self::Retry { .. } => Level::WORK,
+        }
+    }
 }
 
 /// What becomes of items that are given back.
@@ -195,23 +217,6 @@ pub struct Queue {
     pub settings: Settings,
     /// How many items are ready, leased, delayed and dead.
     pub counts: [u64; 4],
-}
-
-/// What can be set of a queue.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Settings {
-    /// Whether it hands out nothing.
-    pub paused: bool,
-    /// The lease of a receive that names none, in seconds.
-    pub lease: u32,
-    /// After how many failed attempts an item is dead; 0 for never.
-    pub max_attempts: u32,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self { paused: false, lease: limits::DEFAULT_LEASE, max_attempts: limits::DEFAULT_ATTEMPTS }
-    }
 }
 
 impl Queue {

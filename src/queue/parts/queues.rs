@@ -3,12 +3,18 @@
 use super::{CONTENTS, Each, FULL, INTEGERS, INTEGERS_OF_PART, MOST, signed, text, unsigned};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::operation::Name;
+use crate::operation::options::Options as _;
 use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
-use crate::operation::work::{Content, MAX_CONTENT, Settings};
+use crate::operation::work::{Content, MAX_CONTENT, SettingChanges, Settings};
 use crate::queue::StoredQueue;
 use crate::queue::fresh::{Run, Value, Values};
 use crate::queue::line::Line;
 use crate::queue::records::{Error, Record, Stand};
+
+/// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
+const NO_SETTINGS: u8 = 0;
+const UNTAGGED: u8 = 1;
+const TAGGED: u8 = 2;
 
 fn encode_name(name: &Name, writer: &mut Writer<'_>) {
     match name {
@@ -37,14 +43,18 @@ fn decode_name(reader: &mut Reader<'_>) -> Result<Name, Malformed> {
 pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
     encode_name(&queue.name, writer);
     writer.varint(queue.line().next_id());
-    writer.bool(queue.records().is_some());
-    if let Some(work) = queue.records() {
-        let Settings { paused, lease, max_attempts } = work.settings;
-        writer.bool(paused);
-        writer.varint(lease.into());
-        writer.varint(max_attempts.into());
-        writer.varint(queue.line().joined());
+    let Some(work) = queue.records() else {
+        return writer.u8(NO_SETTINGS);
+    };
+    let changes = work.settings.changes();
+    if changes.needs_tags() {
+        writer.u8(TAGGED);
+        changes.encode_tagged(writer);
+    } else {
+        writer.u8(UNTAGGED);
+        work.settings.untagged().into_iter().for_each(|number| writer.varint(number));
     }
+    writer.varint(queue.line().joined());
 }
 
 pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malformed> {
@@ -53,11 +63,12 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
     if !(1..MOST).contains(&next_id) {
         return Err(Malformed("an item's id is too great"));
     }
-    if !reader.bool()? {
-        return Ok(StoredQueue::new(name, next_id));
-    }
-    let settings =
-        Settings { paused: reader.bool()?, lease: small(reader)?, max_attempts: small(reader)? };
+    let settings = match reader.u8()? {
+        NO_SETTINGS => return Ok(StoredQueue::new(name, next_id)),
+        UNTAGGED => Settings::decode_untagged(reader)?,
+        TAGGED => Settings::default().with(&SettingChanges::decode_tagged(reader)?),
+        _ => return Err(Malformed("the form of a queue's settings is unknown")),
+    };
     let joined = reader.varint()?;
     if joined >= MOST {
         return Err(Malformed("too many items have joined the line again"));

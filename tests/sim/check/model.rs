@@ -173,13 +173,13 @@ impl Model {
                     release(line, id, place, *as_what, error, clock)
                 })
             }
-            Work::Set { queue, paused, lease, max_attempts } => {
+            Work::Set { queue, changes } => {
                 let id = self.make(queue);
                 let line = self.queues.get_mut(&id).expect("it was made");
                 let settings = &mut line.settings;
-                settings.paused = paused.unwrap_or(settings.paused);
-                settings.lease = lease.unwrap_or(settings.lease);
-                settings.max_attempts = max_attempts.unwrap_or(settings.max_attempts);
+                settings.paused = changes.paused.unwrap_or(settings.paused);
+                settings.lease = changes.lease.unwrap_or(settings.lease);
+                settings.max_attempts = changes.max_attempts.unwrap_or(settings.max_attempts);
                 Done::Settings(line.report(id))
             }
             Work::Delete { queue } => {

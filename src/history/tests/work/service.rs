@@ -2,7 +2,7 @@
 
 use crate::history::work::{Asked, Call as WorkCall, Told};
 use crate::history::{Call, History, Outcome, Tries};
-use crate::operation::work::{Content, Released, State, Which, Work};
+use crate::operation::work::{Content, Released, SettingChanges, State, Which, Work};
 use crate::operation::{Action, Answer, Operation, Reply, RequestName, Upkeep};
 use crate::queue::{Limits, Queues};
 use crate::test_tools::Random;
@@ -398,9 +398,19 @@ impl Service {
                 let most = [1_000, 2][self.random.index(2)];
                 Work::ListItems { queue, state, after: 0, most }
             }
-            9 => Work::Set { queue, paused: Some(true), lease: None, max_attempts: None },
-            10 => Work::Set { queue, paused: Some(false), lease: None, max_attempts: Some(3) },
-            _ => Work::Set { queue, paused: None, lease: None, max_attempts: None },
+            9 => Work::Set {
+                queue,
+                changes: SettingChanges { paused: Some(true), ..Default::default() },
+            },
+            10 => Work::Set {
+                queue,
+                changes: SettingChanges {
+                    paused: Some(false),
+                    max_attempts: Some(3),
+                    ..Default::default()
+                },
+            },
+            _ => Work::Set { queue, changes: SettingChanges::default() },
         };
         let deleted_label = matches!(&work, Work::Delete { queue } if &**queue == "7");
         self.call(work, false);
@@ -414,7 +424,10 @@ impl Service {
         for queue in QUEUES {
             let queue: Box<str> = queue.into();
             let paused = Some(false);
-            let go_on = Work::Set { queue: queue.clone(), paused, lease: None, max_attempts: None };
+            let go_on = Work::Set {
+                queue: queue.clone(),
+                changes: SettingChanges { paused, ..Default::default() },
+            };
             self.call(go_on, false);
             for _ in 0..1_000 {
                 let one = Work::Receive { queues: vec![queue.clone()], most: 3, lease: Some(60) };

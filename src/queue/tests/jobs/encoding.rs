@@ -32,9 +32,12 @@ fn random_work(random: &mut Random) -> Work {
         }
         5 => Work::Set {
             queue: name(random),
-            paused: [None, Some(true), Some(false)][random.index(3)],
-            lease: lease(random),
-            max_attempts: Some(0),
+            changes: SettingChanges {
+                paused: [None, Some(true), Some(false)][random.index(3)],
+                lease: lease(random),
+                max_attempts: Some(0),
+                ..Default::default()
+            },
         },
         6 => Work::Delete { queue: name(random) },
         7 => Work::ListQueues { prefix: "".into(), after: Some(name(random)), most: 1_000 },
@@ -103,6 +106,6 @@ fn operations_have_these_bytes() {
         assert_eq!(decode_operations(&bytes), Ok(vec![operation]));
     }
     let mut text = Vec::new();
-    Writer::new(&mut text).u8(19);
+    Writer::new(&mut text).u8(31);
     assert!(decode_operations(&text).is_err());
 }

@@ -5,6 +5,7 @@
 mod encoding;
 mod memory;
 mod model;
+mod options;
 mod released;
 
 use crate::codec::Reader;
@@ -169,9 +170,7 @@ fn delays_grow_and_the_last_attempt_leaves_a_dead_item() {
     let mut queues = Queues::new(Limits::DEFAULT);
     let set = |max_attempts| Work::Set {
         queue: "mail".into(),
-        paused: None,
-        lease: None,
-        max_attempts: Some(max_attempts),
+        changes: SettingChanges { max_attempts: Some(max_attempts), ..Default::default() },
     };
     call(&mut queues, set(4)).unwrap();
     push(&mut queues, "mail", &["a"]);
@@ -211,9 +210,7 @@ fn integers_and_bodies_are_one_line() {
     }
     let pause = |paused| Work::Set {
         queue: "7".into(),
-        paused: Some(paused),
-        lease: None,
-        max_attempts: None,
+        changes: SettingChanges { paused: Some(paused), ..Default::default() },
     };
     call(&mut queues, pause(true)).unwrap();
     assert_eq!(receive(&mut queues, "7", 9, None), []);

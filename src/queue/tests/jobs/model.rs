@@ -101,8 +101,14 @@ fn answers_are_those_of_the_model() {
         let mut random = Random::new(seed);
         let mut queues = Queues::new(Limits::DEFAULT);
         let (lease, max_attempts) = (Some(3), Some(ATTEMPTS));
-        call(&mut queues, Work::Set { queue: "7".into(), paused: None, lease, max_attempts })
-            .unwrap();
+        call(
+            &mut queues,
+            Work::Set {
+                queue: "7".into(),
+                changes: SettingChanges { lease, max_attempts, ..Default::default() },
+            },
+        )
+        .unwrap();
         let mut model = Model::default();
         for _ in 0..400 {
             let some_lease = (model.leases + 1).saturating_sub(random.below(8));
@@ -175,8 +181,7 @@ fn answers_are_those_of_the_model() {
                     }
                 }
             }
-            let set =
-                Work::Set { queue: "7".into(), paused: None, lease: None, max_attempts: None };
+            let set = Work::Set { queue: "7".into(), changes: SettingChanges::default() };
             let Ok(Done::Settings(queue)) = call(&mut queues, set) else { panic!() };
             assert_eq!(queue.counts, model.counts(), "seed {seed}");
             if random.below(10) == 0 {
