@@ -22,6 +22,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
+use tonic::service::Routes;
 use tonic::transport::{Error, Server};
 use tonic_health::pb::health_server::HealthServer;
 use tower::ServiceBuilder;
@@ -33,14 +34,12 @@ use self::services::{admin, health, integers, reflection};
 use self::transport::{compression, connections, refusals};
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::proto::ft_queue_server::FtQueueServer;
-use crate::proto::queues_server;
 use crate::runtime::{Backups, Durability, Handle};
 
 pub(crate) use access::gate::{Gate, Purpose};
 pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;
 pub(crate) use transport::origin::Origin;
-pub(crate) use transport::routes::Routes;
 
 /// The largest request, in bytes. The largest that makes sense has less than 200.
 const MAX_REQUEST: usize = 4 << 10;
@@ -89,11 +88,11 @@ pub(crate) async fn serve(
     let queues = queues::bounded(queues::QueuesService::new(executor()));
     let queue = FtQueueServer::new(integers::Service::new(executor()));
     let routes = Routes::default()
-        .with(queue.max_decoding_message_size(MAX_REQUEST))
-        .with_function(queues_server::SERVICE_NAME, queues)
-        .with(admin.max_decoding_message_size(MAX_REQUEST))
-        .with(health.max_decoding_message_size(MAX_REQUEST))
-        .with(reflection::service()?.max_decoding_message_size(MAX_REQUEST));
+        .add_service(queue.max_decoding_message_size(MAX_REQUEST))
+        .add_service(queues)
+        .add_service(admin.max_decoding_message_size(MAX_REQUEST))
+        .add_service(health.max_decoding_message_size(MAX_REQUEST))
+        .add_service(reflection::service()?.max_decoding_message_size(MAX_REQUEST));
     let service = ServiceBuilder::new()
         .layer(calls)
         .layer(identify::Identify(gate.clone()))
@@ -102,7 +101,7 @@ pub(crate) async fn serve(
         .layer(MapRequestLayer::new(compression::look_at_messages))
         .layer(MapRequestLayer::new(reflection::in_one_version))
         .layer(MapResponseLayer::new(refusals::explain))
-        .service(routes);
+        .service(routes.prepare());
     Ok(run(listener, gate, BoxCloneService::new(service), Box::pin(stop)).await?)
 }
 
@@ -111,7 +110,7 @@ pub(crate) async fn serve(
 /// # Errors
 /// When the server fails as a whole.
 pub(crate) async fn serve_bare(listener: TcpListener, routes: Routes) -> Result<(), Error> {
-    run(listener, Arc::default(), BoxCloneService::new(routes), Box::pin(pending())).await
+    run(listener, Arc::default(), BoxCloneService::new(routes.prepare()), Box::pin(pending())).await
 }
 
 /// The HTTP/2 server. It is not generic, so it is compiled once.

@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::Args;
 use tokio::net::TcpListener;
+use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
 use super::exit::Exit;
 use super::stop::signals::Signals;
 use super::stop::stdin;
-use crate::api::{Routes, serve_bare};
+use crate::api::serve_bare;
 use crate::proto::ft_queue_server::{FtQueue, FtQueueServer};
 use crate::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
@@ -42,7 +43,7 @@ pub(crate) async fn run(arguments: EchoServerArguments) -> io::Result<Exit> {
     writeln!(io::stdout(), "{}", listener.local_addr()?)?;
     let (reporter, health) = tonic_health::server::health_reporter();
     reporter.set_serving::<FtQueueServer<Echo>>().await;
-    let routes = Routes::default().with(FtQueueServer::new(Echo::default())).with(health);
+    let routes = Routes::new(FtQueueServer::new(Echo::default())).add_service(health);
     let serving = serve_bare(listener, routes);
     let stop_with_stdin = async {
         if arguments.stop_with_stdin {

@@ -1,23 +1,26 @@
 //! How the calls of `Queues` keep to the room for long requests and answers.
 
+use std::convert::Infallible;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use tokio::time::timeout;
 use tonic::body::Body;
-use tonic::codegen::http;
+use tonic::codegen::{BoxFuture, http};
+use tonic::server::NamedService;
 use tonic::{Request, Response};
-use tower::Service as _;
+use tower::Service;
 
+use super::QueuesService;
 use crate::api::bounds::long_answers::{self, LongAnswers, Room};
 use crate::api::bounds::long_requests::LongRequests;
 use crate::api::errors::Failure;
 use crate::api::executor::Executor;
 use crate::api::transport::origin::Origin;
-use crate::api::transport::routes::Answer;
 use crate::operation::work::Item;
 use crate::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_PUSH};
-use crate::proto::queues_server::{Queues, QueuesServer};
+use crate::proto::queues_server::{QueuesServer, SERVICE_NAME};
 use crate::runtime::Refusal;
 
 /// The longest request that is no push, in bytes: the error of a `Release` can be a whole stack trace.
@@ -26,14 +29,36 @@ const MAX_OTHER: usize = 64 << 10;
 const PER_ROW: usize = MAX_NAME + 200;
 
 /// Serves `Queues` within the room for long requests and answers.
-pub(in crate::api) fn bounded(service: impl Queues) -> impl Fn(http::Request<Body>) -> Answer {
+pub(in crate::api) fn bounded(service: QueuesService) -> Bounded {
     let server = QueuesServer::new(service).max_decoding_message_size(MAX_PUSH);
-    let requests = LongRequests::new();
-    move |request| {
+    Bounded { server, requests: Arc::new(LongRequests::new()) }
+}
+
+/// The service that [`bounded`] makes. Its clones share the room.
+#[derive(Clone)]
+pub(in crate::api) struct Bounded {
+    server: QueuesServer<QueuesService>,
+    requests: Arc<LongRequests>,
+}
+
+impl NamedService for Bounded {
+    const NAME: &'static str = SERVICE_NAME;
+}
+
+impl Service<http::Request<Body>> for Bounded {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<Self::Response, Infallible>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let (head, body) = request.into_parts();
         let limit = if head.uri.path().ends_with("/Push") { MAX_PUSH } else { MAX_OTHER };
-        let (body, taken) = requests.watch(body, limit);
-        let answer = server.clone().call(http::Request::from_parts(head, body));
+        let (body, taken) = self.requests.watch(body, limit);
+        let answer = self.server.call(http::Request::from_parts(head, body));
         Box::pin(async move {
             let _taken = taken;
             answer.await.map(long_answers::hold)

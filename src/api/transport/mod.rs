@@ -4,4 +4,3 @@ pub(super) mod compression;
 pub(super) mod connections;
 pub(super) mod origin;
 pub(super) mod refusals;
-pub(super) mod routes;
