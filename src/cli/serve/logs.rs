@@ -2,10 +2,11 @@
 //! collector does that hangs, and no replica waits for that: past so many lines the rest is lost.
 
 use std::io::{self, IsTerminal as _, Write as _};
-use std::sync::{OnceLock, mpsc};
+use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -16,40 +17,8 @@ const MOST_LINES: usize = 8_192;
 /// How long the last line may take.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// The way to the thread that writes, once there is a log.
-static LINES: OnceLock<Lines> = OnceLock::new();
-
-/// For the thread that writes.
-enum Told {
-    Line(Vec<u8>),
-    /// All lines before this are written.
-    End(mpsc::Sender<()>),
-}
-
-/// Takes lines, and never waits: without room for a line, it is lost.
-#[derive(Clone)]
-struct Lines(mpsc::SyncSender<Told>);
-
-impl io::Write for Lines {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.0.try_send(Told::Line(line.to_vec())).ok();
-        Ok(line.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-/// Writes lines to standard error for as long as the process runs.
-fn write_lines(told: &mpsc::Receiver<Told>) {
-    for told in told {
-        match told {
-            Told::Line(line) => drop(io::stderr().write_all(&line)),
-            Told::End(written) => drop(written.send(())),
-        }
-    }
-}
+/// Dropping this writes the lines that wait, and ends the log's thread.
+static WRITER: Mutex<Option<WorkerGuard>> = Mutex::new(None);
 
 /// Other words for levels, as people know them from other programs.
 const OTHER_NAMES: [(&str, &str); 2] = [("warning", "warn"), ("err", "error")];
@@ -99,12 +68,11 @@ fn names_span(part: &str) -> bool {
 pub(in crate::cli) fn begin(filter: &str) -> Result<(), String> {
     let parts: Vec<&str> = filter.split(',').filter(|part| !names_span(part)).collect();
     let filter: Targets = parts.join(",").parse().map_err(|error| format!("{error}"))?;
-    let (lines, told) = mpsc::sync_channel(MOST_LINES);
-    let writer = thread::Builder::new().name("log".to_owned()).spawn(move || write_lines(&told));
-    writer.map_err(|error| format!("no log: {error}"))?;
-    let lines = LINES.get_or_init(|| Lines(lines));
+    let builder = NonBlockingBuilder::default().buffered_lines_limit(MOST_LINES).lossy(true);
+    let (lines, writer) = builder.thread_name("log").finish(io::stderr());
+    *WRITER.lock().unwrap_or_else(PoisonError::into_inner) = Some(writer);
     let lines = tracing_subscriber::fmt::layer()
-        .with_writer(|| lines.clone())
+        .with_writer(lines)
         // Which module wrote a line helps nobody who operates a replica.
         .with_target(false)
         .with_ansi(io::stderr().is_terminal())
@@ -117,26 +85,21 @@ pub(in crate::cli) fn begin(filter: &str) -> Result<(), String> {
 
 /// Waits until all lines are written, a second at most: before the process ends.
 pub(in crate::cli) fn end() {
-    let Some(Lines(lines)) = LINES.get() else {
-        return;
-    };
-    let deadline = Instant::now() + PATIENCE;
-    let (tell, written) = mpsc::channel();
-    // The thread has room again once whoever reads the log goes on.
-    while lines.try_send(Told::End(tell.clone())).is_err() {
-        if Instant::now() >= deadline {
-            return;
-        }
-        thread::sleep(Duration::from_millis(10));
-    }
-    written.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok();
+    let writer = WRITER.lock().unwrap_or_else(PoisonError::into_inner).take();
+    // If the log is stalled, the guard says so on standard output, which can be the same stalled pipe.
+    with_patience(move || drop(writer));
 }
 
 /// Writes a line without the log, before the process ends. Nobody may be there to read it; the exit code tells it, too.
 pub(in crate::cli) fn say_last(line: String) {
+    with_patience(move || drop(writeln!(io::stderr(), "{line}")));
+}
+
+/// Runs a write that can block for ever, and waits for it for at most [`PATIENCE`].
+fn with_patience(write: impl FnOnce() + Send + 'static) {
     let (tell, written) = mpsc::channel();
     let writing = thread::Builder::new().spawn(move || {
-        drop(writeln!(io::stderr(), "{line}"));
+        write();
         tell.send(()).ok();
     });
     if writing.is_ok() {
