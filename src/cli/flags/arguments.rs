@@ -93,29 +93,20 @@ pub(crate) struct OutputArguments {
     pub json: bool,
 }
 
-/// The longest duration that is taken: beyond a day it is more likely a mistake.
-const LONGEST: Duration = Duration::from_secs(24 * 60 * 60);
+/// The longest duration that is accepted. It can be added to any instant without overflow.
+const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// Reads `500ms`, `5s`, `2m` or `1h`.
+/// Reads a duration such as `500ms`, `1.5s`, `1h30m` or `7d`.
 ///
 /// # Errors
 /// Says what was expected.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let expected = || "expected a whole number and a unit, such as 500ms, 5s, 2m or 1h".to_owned();
-    let digits = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit()).len();
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| expected())?;
-    let milliseconds = match unit {
-        "ms" => Some(number),
-        "s" => number.checked_mul(1_000),
-        "m" => number.checked_mul(60_000),
-        "h" => number.checked_mul(3_600_000),
-        _ => return Err(expected()),
-    };
-    milliseconds
-        .map(Duration::from_millis)
-        .filter(|&duration| duration <= LONGEST)
-        .ok_or_else(|| "at most 24h".to_owned())
+    // To humantime `5M` is five months, but it is far more likely to mean minutes.
+    match humantime::parse_duration(&text.to_ascii_lowercase()) {
+        Ok(duration) if duration <= LONGEST => Ok(duration),
+        Ok(_) => Err("at most 365d".to_owned()),
+        Err(_) => Err("expected numbers with units, such as 500ms, 5s, 1h30m or 7d".to_owned()),
+    }
 }
 
 /// Reads a duration above zero.
@@ -143,9 +134,13 @@ mod tests {
         assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
         assert_eq!(duration("5s"), Ok(Duration::from_secs(5)));
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
-        assert_eq!(duration("24h"), Ok(LONGEST));
+        assert_eq!(duration("2M"), duration("2m"));
+        assert_eq!(duration("1.5s"), duration("1500ms"));
+        assert_eq!(duration("1h30m"), Ok(Duration::from_secs(5_400)));
+        assert_eq!(duration("7d"), Ok(Duration::from_secs(604_800)));
+        assert_eq!(duration("365d"), Ok(LONGEST));
         assert_eq!(duration("0s"), Ok(Duration::ZERO));
-        for wrong in ["", "5", "s", "-5s", "1.5s", "5 s", "5d", "25h", "99999999999999999999s"] {
+        for wrong in ["", "5", "s", "-5s", "1h30", "5x", "366d", "99999999999999999999s"] {
             assert!(duration(wrong).is_err(), "{wrong:?} was taken");
         }
         assert!(positive_duration("0ms").is_err());

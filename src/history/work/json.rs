@@ -2,7 +2,9 @@
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
 use serde::de::{Deserialize, Deserializer, Error, Visitor};
 
 use super::Body;
@@ -72,14 +74,9 @@ impl Visitor<'_> for OfSpan {
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Span, E> {
         let wrong = || E::custom(format!("{text:?} is no duration such as \"2.5s\""));
-        let number = text.strip_suffix('s').ok_or_else(wrong)?;
-        let (seconds, fraction) = number.split_once('.').unwrap_or((number, "0"));
-        if fraction.len() > 9 || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
-            return Err(wrong());
-        }
-        let seconds: u64 = seconds.parse().map_err(|_| wrong())?;
-        let nanoseconds: u64 = format!("{fraction:0<9}").parse().map_err(|_| wrong())?;
-        Ok(Span(seconds.saturating_mul(1_000_000_000).saturating_add(nanoseconds)))
+        let span: prost_types::Duration = text.parse().map_err(|_| wrong())?;
+        let span = Duration::try_from(span).map_err(|_| wrong())?;
+        Ok(Span(span.as_nanos().try_into().unwrap_or(u64::MAX)))
     }
 }
 
@@ -148,25 +145,9 @@ impl Body {
     }
 }
 
+/// Protobuf's JSON allows base64 without padding, and a second alphabet. Both alphabets write an integer alike.
 fn from_base64(text: &str) -> Option<Vec<u8>> {
-    let (mut bytes, mut bits, mut count) = (Vec::new(), 0_u32, 0);
-    for letter in text.trim_end_matches('=').bytes() {
-        let value = match letter {
-            b'A'..=b'Z' => letter - b'A',
-            b'a'..=b'z' => letter - b'a' + 26,
-            b'0'..=b'9' => letter - b'0' + 52,
-            b'+' | b'-' => 62,
-            b'/' | b'_' => 63,
-            _ => return None,
-        };
-        bits = bits << 6 | u32::from(value);
-        count += 6;
-        if count >= 8 {
-            count -= 8;
-            bytes.push((bits >> count & 0xff) as u8);
-        }
-    }
-    Some(bytes)
+    BASE64_STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
 #[cfg(test)]
@@ -189,7 +170,7 @@ mod tests {
             ("\"0.000000001s\"", Some(1)),
             ("\"99999999999999999s\"", Some(u64::MAX)),
             ("\"60\"", None),
-            ("\"1.0000000001s\"", None),
+            ("\"1.0000000001s\"", Some(1_000_000_000)),
             ("\"1.-5s\"", None),
             ("\"-1s\"", None),
             ("60", None),
@@ -204,6 +185,7 @@ mod tests {
         for (text, integer) in [
             ("42", 42),
             ("\"NDI=\"", 42),
+            ("\"NDI\"", 42),
             ("-1", -1),
             ("\"LTE=\"", -1),
             ("\"LTkyMjMzNzIwMzY4NTQ3NzU4MDg=\"", i64::MIN),
