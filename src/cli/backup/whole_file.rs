@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, FlockOperation, OFlags, RenameFlags, flock, renameat_with};
+use rustix::fs::{FlockOperation, OFlags, flock};
 use rustix::io::Errno;
 
 /// What is added to a file's name until it is whole. Nobody else calls a file so: what has that name was left by one that was
@@ -91,14 +91,16 @@ fn is_at(file: &File, path: &Path) -> io::Result<bool> {
 
 /// Renames a file to a name that no file has.
 fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
-    match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
-        // A file system that cannot look and rename in one step.
-        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) if !to.try_exists()? => {
-            fs::rename(from, to)
+    #[cfg(linux_calls)]
+    {
+        use rustix::fs::{CWD, RenameFlags, renameat_with};
+        match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
+            // A file system that cannot look and rename in one step.
+            Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {}
+            renamed => return Ok(renamed?),
         }
-        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => Err(Errno::EXIST.into()),
-        renamed => Ok(renamed?),
     }
+    if to.try_exists()? { Err(Errno::EXIST.into()) } else { fs::rename(from, to) }
 }
 
 impl Write for WholeFile {

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
-use std::{fs, process, thread};
+use std::{process, thread};
 
 use tokio::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -80,9 +80,17 @@ pub(in crate::cli) fn end_process_one() -> io::Result<()> {
 }
 
 /// Whether this process was started so that it ignores SIGHUP, as `nohup` does it.
+#[cfg(linux_calls)]
 pub(crate) fn ignores_hangup() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|bits| u64::from_str_radix(bits.trim(), 16).ok());
     ignored.is_some_and(|bits| bits & 1 != 0)
+}
+
+/// The same without `/proc`. A child inherits ignored signals, so it survives its own SIGHUP only if this process would.
+#[cfg(not(linux_calls))]
+pub(crate) fn ignores_hangup() -> bool {
+    let child = process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).output();
+    child.is_ok_and(|child| child.status.success())
 }
