@@ -8,6 +8,7 @@ mod echo_server;
 mod exit;
 mod flags;
 mod health;
+mod help;
 mod offline;
 mod output;
 mod queues;
@@ -37,6 +38,7 @@ use stop::signals;
 /// You can call any replica. It answers once a majority of the replicas has the call on disk.
 #[derive(Parser, Debug)]
 #[command(version = env!("FTQUEUE_VERSION"), max_term_width = 100, after_help = after_help())]
+#[command(help_template = help::template())]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -51,14 +53,8 @@ Try it:
   ftqueue work mail -- wc -c       run a command for each item, until Ctrl-C
   ftqueue queues                   show how many items the queues hold
 
-Queues of integers, strictly first in, first out:
-  queue=$(ftqueue create 7)        the id of the queue with the label 7, which is created if needed
-  ftqueue push $queue 17 18 19     push three items
-  ftqueue pop $queue               remove the first item and print it
-  ftqueue shell                    the same calls at a prompt
-
-Most options can also be set by environment variables: see `ftqueue COMMAND --help`. An empty variable
-counts as not set.
+`ftqueue help COMMAND` has a command's options and examples. Most options can also be set by
+environment variables. An empty variable counts as not set.
 
 {EXIT_CODES}"
     )

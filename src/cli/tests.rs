@@ -54,6 +54,15 @@ fn every_help_says_what_each_argument_is_and_has_an_example() {
 }
 
 #[test]
+fn every_command_is_in_one_group_of_the_help() {
+    let help = Cli::command().render_help().to_string();
+    for command in commands() {
+        let name = command.get_name();
+        assert_eq!(help.matches(&format!("\n  {name}  ")).count(), 1, "{name} in help.rs:\n{help}");
+    }
+}
+
+#[test]
 fn the_exit_codes_are_in_the_help() {
     assert!(Cli::command().render_long_help().to_string().contains(EXIT_CODES));
 }
