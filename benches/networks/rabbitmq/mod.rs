@@ -1,0 +1,123 @@
+//! Three nodes of RabbitMQ, with default settings.
+
+mod queue;
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use amqprs::connection::{Connection, OpenConnectionArguments};
+use tempfile::TempDir;
+
+use self::queue::QuorumQueue;
+use crate::load::{CONNECTIONS, Load, Mix};
+use crate::network::{NODES, Network};
+use crate::options::{Options, Pushes};
+use crate::process::{Process, output};
+use crate::{Result, wait_for};
+
+const FIRST_PORT: u16 = 5_672;
+
+pub(crate) struct RabbitMq<'a> {
+    /// Those of the producers, then those of the workers.
+    connections: Vec<Connection>,
+    pub(crate) nodes: Vec<Process>,
+    files: TempDir,
+    programs: &'a Path,
+    network: Network,
+}
+
+impl<'a> RabbitMq<'a> {
+    pub(crate) async fn start(options: &'a Options, network: Network) -> Result<Self> {
+        let programs =
+            options.rabbitmq.as_ref().ok_or("set FTQ_RABBITMQ: see benches/README.md")?;
+        let files = tempfile::tempdir()?;
+        let cookie = files.path().join(".erlang.cookie");
+        fs::write(&cookie, "bench")?;
+        fs::set_permissions(cookie, fs::Permissions::from_mode(0o400))?;
+        fs::write(files.path().join("plugins"), "[].")?;
+        let mut broker =
+            Self { connections: Vec::new(), nodes: Vec::new(), files, programs, network };
+        (0..NODES).try_for_each(|node| broker.launch(node))?;
+        for node in 0..NODES {
+            let address = (network.address(node), FIRST_PORT + node as u16);
+            wait_for("RabbitMQ to start", 240, async || {
+                broker.nodes.iter_mut().try_for_each(Process::check)?;
+                Ok(tokio::net::TcpStream::connect(address).await.is_ok())
+            })
+            .await?;
+        }
+        for number in 0..CONNECTIONS + options.workers {
+            // A queue's leader is the node at which it was declared: node 0.
+            let node = if options.at_leader { 0 } else { number % NODES };
+            let (host, port) = (network.address(node).to_string(), FIRST_PORT + node as u16);
+            let arguments = OpenConnectionArguments::new(&host, port, "guest", "guest");
+            broker.connections.push(Connection::open(&arguments).await?);
+        }
+        broker.check_replication(Mix::new(options, 100, Pushes::Single)).await?;
+        Ok(broker)
+    }
+
+    pub(crate) fn version(&self) -> &str {
+        self.connections[0].server_properties().version()
+    }
+
+    /// A load on a new quorum queue.
+    pub(crate) async fn load(&self, mix: Mix) -> Result<Load<QuorumQueue>> {
+        Ok(Load::new(QuorumQueue::declare(&self.connections).await?, mix))
+    }
+
+    /// A node that failed to join would serve alone, and much faster.
+    async fn check_replication(&self, mix: Mix) -> Result {
+        let mut load = self.load(mix).await?;
+        let mut ask = self.command(0, "rabbitmq-queues")?;
+        let status = output(ask.args(["quorum_status", &load.queue.name]))?;
+        if status.matches("follower").count() != NODES - 1 {
+            return Err(format!("the quorum queue is not on all nodes:\n{status}").into());
+        }
+        load.drain().await.map(drop)
+    }
+
+    fn name(&self, node: usize) -> String {
+        format!("bench{node}@{}", self.network.address(node))
+    }
+
+    fn command(&self, node: usize, program: &str) -> Result<Command> {
+        let programs = std::path::absolute(self.programs)?;
+        let mut command = self.network.command(node, programs.join(program));
+        command
+            .env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH")?))
+            .env("HOME", self.files.path())
+            .env("RABBITMQ_USE_LONGNAME", "true")
+            .env("RABBITMQ_NODENAME", self.name(node));
+        Ok(command)
+    }
+
+    fn launch(&mut self, node: usize) -> Result {
+        let (files, port) = (self.files.path(), FIRST_PORT + node as u16);
+        let mut settings = format!(
+            "listeners.tcp.1 = {}:{port}\n\
+             loopback_users = none\n\
+             cluster_formation.peer_discovery_backend = classic_config\n",
+            self.network.address(node)
+        );
+        for peer in 0..NODES {
+            settings +=
+                &format!("cluster_formation.classic_config.nodes.{peer} = {}\n", self.name(peer));
+        }
+        let config = files.join(format!("{node}.conf"));
+        fs::write(&config, settings)?;
+        let mut server = self.command(node, "rabbitmq-server")?;
+        server
+            // With this, the script becomes the server instead of its parent.
+            .env("RUNNING_UNDER_SYSTEMD", "true")
+            .env("RABBITMQ_DIST_PORT", (20_000 + port).to_string())
+            .env("RABBITMQ_CONFIG_FILE", &config)
+            .env("RABBITMQ_ENABLED_PLUGINS_FILE", files.join("plugins"))
+            .env("RABBITMQ_MNESIA_BASE", files)
+            .env("RABBITMQ_LOG_BASE", files);
+        self.nodes.push(Process::start(&mut server, &config.with_extension("out"))?);
+        Ok(())
+    }
+}
