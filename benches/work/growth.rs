@@ -112,7 +112,7 @@ pub(crate) async fn parked() {
 
 /// Prints how fast jobs are done on so many queues, and the memory of a replica.
 async fn report(site: &Site, what: &str, queues: usize) {
-    let figures = site.run_jobs(queues, 1).await;
+    let figures = site.run_jobs(queues).await;
     println!("{what}: {} MB; {figures}", site.memory() / 1_000_000);
 }
 

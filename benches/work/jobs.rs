@@ -1,9 +1,11 @@
-//! The load for any queue service: each client pushes items, receives as many, acks them, and starts again.
+//! The load: each client pushes an item, receives one, acks it, and starts again.
 
 use std::fmt;
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
+
+use crate::site::Worker;
 
 /// How many clients work at the same time.
 pub(crate) const CLIENTS: usize = 64;
@@ -13,21 +15,14 @@ pub(crate) const BODY: usize = 100;
 const WARM_UP: Duration = Duration::from_secs(1);
 const MEASURED: Duration = Duration::from_secs(5);
 
-/// A client of some queue service.
-pub(crate) trait Client: Send + 'static {
-    /// Pushes so many items durably, receives as many, and acks them.
-    fn round(&mut self, items: usize) -> impl Future<Output = ()> + Send;
-}
-
 /// What a load achieved.
 pub(crate) struct Figures {
-    batch: usize,
     /// How long each round took, the shortest first.
     rounds: Vec<Duration>,
 }
 
-/// Lets the clients work, with `batch` items in each round.
-pub(crate) async fn run(clients: Vec<impl Client>, batch: usize) -> Figures {
+/// Lets the clients work.
+pub(crate) async fn run(clients: Vec<Worker>) -> Figures {
     let from = Instant::now() + WARM_UP;
     let mut running = JoinSet::new();
     for mut client in clients {
@@ -35,9 +30,7 @@ pub(crate) async fn run(clients: Vec<impl Client>, batch: usize) -> Figures {
             let mut rounds = Vec::new();
             while Instant::now() < from + MEASURED {
                 let begun = Instant::now();
-                // At the end, a broker can hold this client's items for clients that have stopped.
-                let limit = from + MEASURED + WARM_UP;
-                tokio::time::timeout_at(limit.into(), client.round(batch)).await.ok();
+                client.round().await;
                 if (from..from + MEASURED).contains(&Instant::now()) {
                     rounds.push(begun.elapsed());
                 }
@@ -47,7 +40,7 @@ pub(crate) async fn run(clients: Vec<impl Client>, batch: usize) -> Figures {
     }
     let mut rounds = running.join_all().await.concat();
     rounds.sort_unstable();
-    Figures { batch, rounds }
+    Figures { rounds }
 }
 
 /// The median, the 99th percentile and the longest of sorted times.
@@ -58,7 +51,7 @@ pub(crate) fn spread(times: &[Duration]) -> String {
 
 impl fmt::Display for Figures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let items = (self.rounds.len() * self.batch) as f64 / MEASURED.as_secs_f64();
+        let items = self.rounds.len() as f64 / MEASURED.as_secs_f64();
         write!(f, "{items:.0} items a second; a round: {}", spread(&self.rounds))
     }
 }

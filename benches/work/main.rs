@@ -4,52 +4,34 @@
 //!
 //! | case | what it measures |
 //! | --- | --- |
-//! | `batches` | items a second, one at a time and 100 at a time |
-//! | `large` | what a client that pushes bodies of 1 MiB costs 64 others |
 //! | `items` | speed and memory with 10,000 to 10 million items |
 //! | `queues` | the same with 1 to 100,000 queues, and what listing them costs others |
 //! | `leases` | how long others wait while 100,000 leases end |
 //! | `parked` | what 10,000 waiting workers cost |
-//! | `rabbitmq` | the work of `batches` on RabbitMQ; only by `benches/rabbitmq.sh`, which starts it |
 
 #[allow(dead_code, reason = "shared with the tests")]
 #[path = "../../tests/cluster/cluster.rs"]
 mod cluster;
 mod growth;
 mod jobs;
-mod large;
 #[allow(dead_code, reason = "shared with other benchmarks")]
 #[path = "../support/load.rs"]
 mod load;
-mod rabbitmq;
 mod site;
-
-use crate::site::Site;
-
-async fn batches() {
-    let site = Site::start().await;
-    for batch in [1, 100] {
-        let figures = site.run_jobs(3, batch).await;
-        println!("batches: {batch} at a time: {figures}");
-    }
-}
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let mut cases: Vec<_> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     if cases.is_empty() {
-        let all = ["batches", "large", "items", "queues", "leases", "parked"];
+        let all = ["items", "queues", "leases", "parked"];
         cases = all.map(str::to_owned).to_vec();
     }
     for case in cases {
         match case.as_str() {
-            "batches" => batches().await,
-            "large" => large::measure().await,
             "items" => growth::items().await,
             "queues" => growth::queues().await,
             "leases" => growth::leases().await,
             "parked" => growth::parked().await,
-            "rabbitmq" => rabbitmq::measure().await,
             other => panic!("no case: {other}"),
         }
     }

@@ -41,9 +41,9 @@ impl Site {
     }
 
     /// Runs the load of [`jobs`] on the first so many queues.
-    pub(crate) async fn run_jobs(&self, queues: usize, batch: usize) -> Figures {
+    pub(crate) async fn run_jobs(&self, queues: usize) -> Figures {
         let worker = |number| Worker { caller: self.caller(), queues, next: number * 1_567 };
-        jobs::run((0..CLIENTS).map(worker).collect(), batch).await
+        jobs::run((0..CLIENTS).map(worker).collect()).await
     }
 
     /// Lets all clients share the steps; gives what the steps gave.
@@ -124,17 +124,17 @@ impl Caller {
 }
 
 /// Works on each of the queues in turn.
-struct Worker {
+pub(crate) struct Worker {
     caller: Caller,
     queues: usize,
     next: usize,
 }
 
-impl jobs::Client for Worker {
-    async fn round(&mut self, items: usize) {
+impl Worker {
+    pub(crate) async fn round(&mut self) {
         self.next = (self.next + 1) % self.queues;
-        self.caller.push(self.next, items, BODY).await;
-        let leases = self.caller.receive(self.next, items).await;
+        self.caller.push(self.next, 1, BODY).await;
+        let leases = self.caller.receive(self.next, 1).await;
         self.caller.ack(leases).await;
     }
 }
