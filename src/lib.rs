@@ -52,8 +52,9 @@ mod types;
 mod test_tools;
 
 pub use client::{
-    Answered, CallError, Client, ClientOptions, Endpoint, InvalidEndpoint, Item, ItemState, Named,
-    NewItem, Outcome, Page, Queue, QueueSettings, Receive, Release, Remove, Trouble, Worker,
+    Answered, CallError, Client, ClientOptions, Endpoint, InvalidEndpoint, Item, ItemState, Job,
+    Named, NewItem, NewJob, Outcome, Page, Queue, QueueInfo, QueueSettings, QueueUpdate, Receive,
+    ReceiveOptions, Received, Release, Remove, Trouble, Worker,
 };
 pub use operation::{QueueId, RequestName};
 

@@ -8,6 +8,7 @@ mod docs;
 mod image;
 mod operator;
 mod power;
+mod programs;
 mod secure;
 mod survive;
 

@@ -57,7 +57,10 @@ pub(crate) use link::{Answers, Link, decode};
 pub(crate) use location::Location;
 pub use options::ClientOptions;
 pub(crate) use queues::push_request;
-pub use queues::{Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Release, Remove};
+pub use queues::{
+    Item, ItemState, Job, NewItem, NewJob, Page, Queue, QueueInfo, QueueSettings, QueueUpdate,
+    Receive, ReceiveOptions, Received, Release, Remove,
+};
 pub use worker::{Trouble, Worker};
 
 /// What a replica answered to an operation that it executed and that could be done.

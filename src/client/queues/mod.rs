@@ -1,5 +1,7 @@
 //! Work queues: the calls of `ftqueue.v1.Queues`, with the same tries, names and timeouts as the others.
 
+mod fixed;
+mod jobs;
 mod messages;
 mod types;
 
@@ -7,6 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+pub use self::jobs::{Job, NewJob, QueueInfo, QueueUpdate, ReceiveOptions, Received};
 pub use self::types::{
     Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Release, Remove,
 };
@@ -24,12 +27,12 @@ const LONGEST_WAIT: Duration = Duration::from_secs(20);
 ///
 /// ```no_run
 /// # async fn run(client: ftqueue::Client) -> Result<(), Box<dyn std::error::Error>> {
-/// use ftqueue::{NewItem, Receive, Release};
+/// use ftqueue::{NewJob, ReceiveOptions, Release};
 ///
-/// client.send("mail", ["to a@example.com", "to b@example.com"]).await?;
-/// client.send("mail", [NewItem::new("to c@example.com").header("trace", "7")]).await?;
+/// client.send_jobs("mail", ["to a@example.com", "to b@example.com"]).await?;
+/// client.send_jobs("mail", [NewJob::new("to c@example.com").header("trace", "7")]).await?;
 ///
-/// for item in client.receive(&["mail"], Receive::default()).await?.answer {
+/// for item in client.receive_jobs(&["mail"], ReceiveOptions::default()).await?.answer.jobs {
 ///     match std::str::from_utf8(&item.body) {
 ///         Ok(_) => client.ack(&[item.lease]).await?,
 ///         Err(error) => client.release(&[item.lease], Release::from(error)).await?,
@@ -44,7 +47,7 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `ITEMS_FULL` or `QUEUES_FULL` where there is no room.
-    pub async fn send<I: Into<NewItem>>(
+    pub async fn send_jobs<I: Into<NewJob>>(
         &self,
         queue: &str,
         items: impl IntoIterator<Item = I>,
@@ -62,27 +65,24 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`], as of each call.
-    pub async fn receive(
+    pub async fn receive_jobs(
         &self,
         queues: &[&str],
-        options: Receive,
-    ) -> Result<Answered<Vec<Item>>, CallError> {
-        let Receive { max_items, lease, wait } = options;
+        options: ReceiveOptions,
+    ) -> Result<Answered<Received>, CallError> {
+        let ReceiveOptions { request, wait } = options;
         let end = Instant::now() + wait.min(ClientOptions::LONGEST_TIMEOUT);
         loop {
             let wait = end.saturating_duration_since(Instant::now());
             let request = ReceiveRequest {
                 queues: queues.iter().map(|&name| name.to_owned()).collect(),
-                max_items,
-                lease_duration: lease.map(duration),
                 wait: Some(duration(wait.min(LONGEST_WAIT))),
+                ..request.clone()
             };
-            let received = self.call(request).await.typed(|answer| Some(answer.items))?;
+            let received = self.call(request).await.typed(|answer| Some(Received::from(answer)))?;
             // A replica waits a little less than it is asked to, so that its answer comes in time.
-            if !received.answer.is_empty() || Instant::now() >= end {
-                let Answered { answer, sequence, duplicate } = received;
-                let answer = answer.into_iter().map(Item::from).collect();
-                return Ok(Answered { answer, sequence, duplicate });
+            if !received.answer.jobs.is_empty() || Instant::now() >= end {
+                return Ok(received);
             }
         }
     }
@@ -129,15 +129,13 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUES_FULL` where there is no room.
-    pub async fn set_queue(
+    pub async fn update_queue(
         &self,
         queue: &str,
-        settings: QueueSettings,
-    ) -> Result<Answered<Queue>, CallError> {
-        let QueueSettings { paused, lease, max_attempts } = settings;
-        let (queue, lease_duration) = (queue.to_owned(), lease.map(duration));
-        let request = SetQueueRequest { queue, paused, lease_duration, max_attempts };
-        self.call(request).await.typed(|answer| answer.queue.map(Queue::from))
+        update: QueueUpdate,
+    ) -> Result<Answered<QueueInfo>, CallError> {
+        let request = SetQueueRequest { queue: queue.to_owned(), ..update.0 };
+        self.call(request).await.typed(|answer| answer.queue.map(QueueInfo::from))
     }
 
     /// Deletes a queue and all its items, leased ones too. Not tried again where it may have been executed: somebody could
@@ -155,12 +153,12 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`], as of each call.
-    pub async fn list_queues(
+    pub async fn describe_queues(
         &self,
         prefix: &str,
         size: u32,
         after: Option<&str>,
-    ) -> Result<Answered<Page<Queue>>, CallError> {
+    ) -> Result<Answered<Page<QueueInfo>>, CallError> {
         let (page_size, page_token) = page(size, after);
         let request = ListQueuesRequest { prefix: prefix.to_owned(), page_size, page_token };
         let read = |answer: crate::proto::ListQueuesResponse| {
@@ -174,13 +172,13 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.
-    pub async fn list_items(
+    pub async fn list_jobs(
         &self,
         queue: &str,
         state: Option<ItemState>,
         size: u32,
         after: Option<&str>,
-    ) -> Result<Answered<Page<Item>>, CallError> {
+    ) -> Result<Answered<Page<Job>>, CallError> {
         let (page_size, page_token) = page(size, after);
         let (queue, state) = (queue.to_owned(), number(state));
         let request = ListItemsRequest { queue, state, page_size, page_token };
@@ -219,11 +217,11 @@ impl Client {
 }
 
 impl Named<'_> {
-    /// As [`Client::send`].
+    /// As [`Client::send_jobs`].
     ///
     /// # Errors
-    /// As [`Client::send`], and `REQUEST_REUSED` or `REQUEST_FORGOTTEN`.
-    pub async fn send<I: Into<NewItem>>(
+    /// As [`Client::send_jobs`], and `REQUEST_REUSED` or `REQUEST_FORGOTTEN`.
+    pub async fn send_jobs<I: Into<NewJob>>(
         self,
         queue: &str,
         items: impl IntoIterator<Item = I>,
@@ -245,11 +243,11 @@ impl Named<'_> {
 }
 
 /// What is sent to append items to a queue.
-pub(crate) fn push_request<I: Into<NewItem>>(
+pub(crate) fn push_request<I: Into<NewJob>>(
     queue: &str,
     items: impl IntoIterator<Item = I>,
 ) -> PushRequest {
-    let items = items.into_iter().map(|item| item.into().into()).collect();
+    let items = items.into_iter().map(|item| item.into().0).collect();
     PushRequest { queue: queue.to_owned(), items, request: None }
 }
 

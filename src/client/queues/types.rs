@@ -1,4 +1,4 @@
-//! What callers of work queues give and get.
+//! What callers of work queues give and get. The structs with public fields get no new ones: see `jobs.rs`.
 
 use std::collections::BTreeMap;
 use std::fmt;
