@@ -59,7 +59,7 @@ async fn calls(client: Client) -> Result<(), CallError> {
     let name = RequestName { client: me, number: 1_u64 };
     let _: (bool, usize) = (name.is_valid(), RequestName::MAX_CLIENT_BYTES);
     let named = || -> Named<'_> { client.named(name.clone()) };
-    let _: &dyn Debug = &named();
+    let _printable: &dyn Debug = &named();
     let _: Answered<i64> = named().create(7_i64).await?;
     let _: Answered<()> = named().push(queue, 1_i64).await?;
     let _: Answered<Option<i64>> = named().pop(queue).await?;

@@ -42,7 +42,6 @@ pub(crate) struct Row {
 ///
 /// # Panics
 /// If the tags do not rise from 1. Each table calls this while it is compiled.
-#[expect(clippy::cast_possible_truncation, reason = "the longest text fits in memory")]
 pub(crate) const fn longest(mut rows: &[Row]) -> usize {
     let (mut bytes, mut last) = (1, END);
     while let [row, rest @ ..] = rows {
