@@ -1,6 +1,7 @@
 //! The health service says whether the replica can answer.
 
-use ftqueue::testing::proto::QIdRequest;
+use ftqueue::testing::proto::{DESCRIPTORS, QIdRequest};
+use protox::prost_reflect::DescriptorPool;
 use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -13,12 +14,16 @@ use crate::cluster::Cluster;
 const SERVICE: &str = "ftqueue.v1.FTQueue";
 
 #[tokio::test]
-async fn a_cluster_serves_under_both_names() {
+async fn a_cluster_serves_under_the_name_of_each_service() {
+    let protos = DescriptorPool::decode(DESCRIPTORS).unwrap();
     for size in SIZES {
         let cluster = Cluster::start(size).await;
         for replica in &cluster.replicas {
             assert_eq!(replica.health("").await, Some(ServingStatus::Serving));
-            assert_eq!(replica.health(SERVICE).await, Some(ServingStatus::Serving));
+            for service in protos.services() {
+                let name = service.full_name();
+                assert_eq!(replica.health(name).await, Some(ServingStatus::Serving), "{name}");
+            }
         }
     }
 }
@@ -40,6 +45,7 @@ async fn a_replica_alone_of_three_does_not_serve() {
     let replica = &cluster.replicas[1];
     replica.until(ServingStatus::NotServing).await;
     assert_eq!(replica.health(SERVICE).await, Some(ServingStatus::NotServing));
+    assert_eq!(replica.health("ftqueue.v1.Queues").await, Some(ServingStatus::NotServing));
     // That is no reason to restart it.
     assert_eq!(replica.health("liveness").await, Some(ServingStatus::Serving));
 

@@ -1,10 +1,12 @@
 //! Real `ftqueue serve` processes on the loopback, called over gRPC.
 
+mod answer_sizes;
 mod attacks;
 mod calls;
 #[allow(clippy::module_inception, reason = "the benchmarks include this file by itself")]
 mod cluster;
 mod deadlines;
+mod fields;
 mod flags;
 mod floods;
 mod health;

@@ -213,9 +213,7 @@ impl Queues for QueuesService {
         let Answered { done: Done::Items(items, next), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
-        let items = items.into_iter().map(response::item).collect();
-        let next_page_token = next.map(|id| id.to_string()).unwrap_or_default();
-        Ok(room.respond(ListItemsResponse { items, next_page_token, sequence }))
+        Ok(room.respond(response::page(items, next, sequence)))
     }
 
     async fn remove_items(

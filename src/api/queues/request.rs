@@ -158,11 +158,11 @@ impl Check {
 
     /// How long a receive is to wait.
     pub(super) fn wait(&mut self, wait: Option<&prost_types::Duration>) -> Option<Duration> {
-        let read = Duration::try_from(*wait?);
-        if read.is_err() {
+        let read = length(*wait?);
+        if read.is_none() {
             self.wrong("wait", "is negative");
         }
-        read.ok()
+        read
     }
 
     /// What becomes of items that are given back.
@@ -275,7 +275,43 @@ pub(super) fn cut(mut error: String) -> Box<str> {
 
 /// A duration in whole seconds, rounded up; none where it is negative, or far too long.
 fn seconds(duration: prost_types::Duration) -> Option<u32> {
-    let duration = Duration::try_from(duration).ok()?;
+    let duration = length(duration)?;
     let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);
     u32::try_from(seconds).ok()
+}
+
+/// None if it is negative. prost's own conversion overflows when it negates the lowest values for its error.
+fn length(duration: prost_types::Duration) -> Option<Duration> {
+    let prost_types::Duration { seconds, nanos } = duration.normalized();
+    Some(Duration::new(seconds.try_into().ok()?, nanos.try_into().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_tools::Random;
+
+    #[test]
+    fn any_duration_is_rounded_up_or_refused() {
+        let mut random = Random::new(1);
+        let mut all = |bits: u32| {
+            let mut all = vec![0, 1, 43_200, 999_999_999, 1_000_000_000, i64::MAX >> (63 - bits)];
+            all.extend((0..60).map(|_| random.of_any_length(bits).cast_signed()));
+            all.into_iter().flat_map(|it| [it, -it, !it]).collect::<Vec<_>>()
+        };
+        for seconds in all(63) {
+            for nanos in all(31) {
+                let exact = i128::from(seconds) * 1_000_000_000 + i128::from(nanos);
+                let whole = u128::try_from(exact).ok().map(|it| it.div_ceil(1_000_000_000));
+                let duration = prost_types::Duration { seconds, nanos: nanos.try_into().unwrap() };
+                let mut check = Check::default();
+                let lease = check.lease(Some(duration)).map(u128::from);
+                assert_eq!(lease, whole.filter(|it| (1..=43_200).contains(it)), "{duration:?}");
+                let wait = check.wait(Some(&duration));
+                assert_eq!(wait.is_some(), exact >= 0, "{duration:?}");
+                assert!(wait_of(&Request::new(()), wait).0 <= deadline::LONGEST);
+                assert_eq!(check.finish().is_ok(), lease.is_some());
+            }
+        }
+    }
 }

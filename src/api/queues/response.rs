@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use crate::operation::work::{Item, Queue, State};
+use prost::Message as _;
+
+use crate::operation::work::limits::MAX_ANSWER;
 use crate::proto;
 
 /// An item.
@@ -28,6 +31,31 @@ pub(super) fn item(item: Item) -> proto::Item {
         push_time,
         state: state_of(state).into(),
     }
+}
+
+/// A page of items that goes on after the id `next`. It is cut to [`MAX_ANSWER`] bytes, but has at least one item.
+///
+/// The state machine counts only bodies and headers. Errors and names can take as much again.
+pub(super) fn page(
+    items: Vec<Item>,
+    mut next: Option<u64>,
+    sequence: u64,
+) -> proto::ListItemsResponse {
+    let next_page_token = u64::MAX.to_string();
+    let mut page = proto::ListItemsResponse { items: Vec::new(), next_page_token, sequence };
+    let mut bytes = page.encoded_len();
+    for item in items.into_iter().map(item) {
+        let length = item.encoded_len();
+        // With its tag and its length.
+        bytes += 1 + prost::length_delimiter_len(length) + length;
+        if let Some(last) = page.items.last().filter(|_| bytes > MAX_ANSWER) {
+            next = Some(last.id);
+            break;
+        }
+        page.items.push(item);
+    }
+    page.next_page_token = next.map(|id| id.to_string()).unwrap_or_default();
+    page
 }
 
 /// A queue.

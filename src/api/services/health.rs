@@ -10,14 +10,22 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
-use crate::proto::ft_queue_server::SERVICE_NAME;
+use crate::proto::{ft_queue_admin_server, ft_queue_server, queues_server};
 use crate::runtime::Readiness;
 
-/// The names that say whether the replica can answer calls: the server as a whole, the queue service, and what Kubernetes
+/// The names that say whether the replica can answer calls: the server as a whole, the queue services, and what Kubernetes
 /// suggests for readiness probes.
-const READINESS: [&str; 3] = ["", SERVICE_NAME, "readiness"];
-/// The name that says whether the process is alive, as Kubernetes suggests it for liveness probes.
-const LIVENESS: &str = "liveness";
+const READINESS: [&str; 4] =
+    ["", ft_queue_server::SERVICE_NAME, queues_server::SERVICE_NAME, "readiness"];
+/// The names that say whether the process is alive: what Kubernetes suggests for liveness probes, and the services that
+/// answer without a majority.
+const LIVENESS: [&str; 5] = [
+    "liveness",
+    ft_queue_admin_server::SERVICE_NAME,
+    health_server::SERVICE_NAME,
+    "grpc.reflection.v1.ServerReflection",
+    "grpc.reflection.v1alpha.ServerReflection",
+];
 
 /// The health service. tonic-health's own ends the watch of an unknown name, where the protocol keeps it open.
 pub(in crate::api) struct Health {
@@ -43,7 +51,7 @@ impl Health {
 impl Question {
     fn named(name: &str) -> Self {
         match name {
-            LIVENESS => Self::Liveness,
+            _ if LIVENESS.contains(&name) => Self::Liveness,
             _ if READINESS.contains(&name) => Self::Readiness,
             _ => Self::Unknown,
         }
@@ -132,7 +140,7 @@ mod tests {
         for name in READINESS {
             assert_eq!(watched(name).await, [NotServing, Serving, NotServing], "{name}");
         }
-        assert_eq!(watched(LIVENESS).await, [Serving]);
+        assert_eq!(watched("liveness").await, [Serving]);
         // The watch goes on all the same.
         assert_eq!(watched("another").await, [ServiceUnknown]);
     }
@@ -144,7 +152,7 @@ mod tests {
         let health = Health::new(watched);
         let status =
             async |name| health.check(ask(name)).await.map(|told| told.into_inner().status());
-        assert_eq!(status(LIVENESS).await.unwrap(), ServingStatus::Serving);
+        assert_eq!(status("liveness").await.unwrap(), ServingStatus::Serving);
         for name in READINESS {
             assert_eq!(status(name).await.unwrap(), ServingStatus::NotServing, "{name}");
         }
