@@ -36,6 +36,7 @@ use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::proto::ft_queue_server::FtQueueServer;
 use crate::runtime::{Backups, Durability, Handle};
 
+pub(crate) use access::denial::Denial;
 pub(crate) use access::gate::{Gate, Purpose};
 pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;

@@ -13,11 +13,17 @@ pub(super) fn of_security(security: &Security, families: &mut Families<'_>) -> f
     let gate = &security.gate;
     if let Some(tls) = &gate.tls {
         let expires = Duration::from_secs(tls.identity.get().expires());
-        let help = "When this replica's certificate expires, since 1970";
+        let help =
+            "When this replica's certificate expires, or an earlier one of its chain, since 1970";
         families.seconds("certificate_expiry_timestamp", help, expires)?;
         let help =
             "Calls and scrapes served without TLS. Once it stops rising, remove --tls-optional";
         families.counter("plain_calls", help, gate.plain_calls.load(Relaxed))?;
+    }
+    if let Some(ca) = &gate.client_ca {
+        let expires = Duration::from_secs(ca.get().dates.expires());
+        let help = "When the first CA in --tls-client-ca expires, since 1970";
+        families.seconds("client_ca_expiry_timestamp", help, expires)?;
     }
     if gate.callers.is_some() {
         let help =

@@ -19,7 +19,7 @@ use tracing::{debug, warn};
 
 use super::families::Scrape;
 use super::format::Format;
-use crate::api::{CallStats, Origin, Purpose, Security};
+use crate::api::{CallStats, Denial, Origin, Purpose, Security};
 use crate::callers::Right;
 use crate::runtime::{Durability, Handle, QueueStats, Refusal};
 use crate::tls::Protocol;
@@ -148,11 +148,7 @@ async fn answer<B>(
     }
     let purpose = Purpose::AllQueues(Right::Read);
     if let Err(denial) = source.security.gate.admit(origin, request.headers(), "metrics", purpose) {
-        let is_known = denial.caller().is_some();
-        let status = if is_known { StatusCode::FORBIDDEN } else { StatusCode::UNAUTHORIZED };
-        let mut refusal = said(status, format!("{}: {denial}\n", denial.reason()));
-        refusal.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-        return refusal;
+        return denied(&denial);
     }
     let scrape = match source.scrape().await {
         Ok(scrape) => scrape,
@@ -164,6 +160,28 @@ async fn answer<B>(
         Ok(page) => response(StatusCode::OK, format.content_type(), page),
         Err(error) => said(StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
     }
+}
+
+/// A refusal with the challenge of RFC 6750, section 3. It names an error only if a token or its rights are at fault.
+fn denied(denial: &Denial) -> Response<Full<Bytes>> {
+    let text = format!("{}: {denial}\n", denial.reason());
+    let (status, challenge) = match denial {
+        Denial::Busy => return said(StatusCode::SERVICE_UNAVAILABLE, text),
+        Denial::TlsRequired { .. }
+        | Denial::CredentialsMissing { .. }
+        | Denial::CertificateInvalid { .. } => {
+            (StatusCode::UNAUTHORIZED, r#"Bearer realm="ftqueue""#)
+        }
+        Denial::TokenMalformed | Denial::TokenUnknown { .. } => {
+            (StatusCode::UNAUTHORIZED, r#"Bearer realm="ftqueue", error="invalid_token""#)
+        }
+        Denial::RightMissing { .. } => {
+            (StatusCode::FORBIDDEN, r#"Bearer realm="ftqueue", error="insufficient_scope""#)
+        }
+    };
+    let mut refusal = said(status, text);
+    refusal.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+    refusal
 }
 
 /// An answer for people.

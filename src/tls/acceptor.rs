@@ -10,6 +10,7 @@ use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 use tokio_rustls::TlsAcceptor;
 
+use super::failed::FailedHandshakes;
 use super::identity::{Identity, Protocol};
 use super::stream::Stream;
 use crate::watched::Watched;
@@ -21,11 +22,12 @@ pub(crate) const HANDSHAKE: u8 = 0x16;
 pub(crate) struct Acceptor {
     pub identity: Watched<Identity>,
     turn: Semaphore,
+    failed: FailedHandshakes,
 }
 
 impl Acceptor {
     pub(crate) fn new(identity: Watched<Identity>) -> Self {
-        Self { identity, turn: Semaphore::new(1) }
+        Self { identity, turn: Semaphore::new(1), failed: FailedHandshakes::default() }
     }
 
     /// Makes a handshake if the other end begins one; otherwise the connection stays plain. It has no time limit of its own.
@@ -38,9 +40,11 @@ impl Acceptor {
         if first != [HANDSHAKE] {
             return Ok(Stream::Plain(stream));
         }
+        let peer = stream.peer_addr()?;
         let config = self.identity.get().config(protocol);
         let handshake = Box::pin(TlsAcceptor::from(config).accept(stream));
-        let stream = paced(&self.turn, handshake).await?;
+        let stream =
+            paced(&self.turn, handshake).await.inspect_err(|error| self.failed.log(peer, error))?;
         Ok(Stream::Tls(Box::new(stream.into())))
     }
 }

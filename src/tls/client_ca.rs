@@ -5,13 +5,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use ring::digest::{Context, SHA256};
-use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
-use rustls::server::WebPkiClientVerifier;
-use rustls::server::danger::ClientCertVerifier;
-use rustls::{CertificateError, Error};
+use rustls::pki_types::{CertificateDer, UnixTime};
 use webpki::EndEntityCert;
 
-use super::pem::{self, PROVIDER};
+use super::authorities::Authorities;
+use super::causes::{self, MALFORMED};
+use super::dates::Dates;
 use crate::watched::File;
 
 /// How long a verdict is kept, and so how long a certificate can outlive its expiry.
@@ -49,9 +48,8 @@ type Verdict = Result<Arc<[Box<str>]>, &'static str>;
 
 /// Who signs callers' certificates, and which are revoked. A changed file makes a new one, without verdicts.
 pub(crate) struct ClientCa {
-    /// One for each revocation list, and at least one. A single verifier would read only the first list of each CA, and miss
-    /// a newer list that was appended to the file.
-    verifiers: Vec<Arc<dyn ClientCertVerifier>>,
+    authorities: Authorities,
+    pub dates: Dates,
     kept: Mutex<Kept>,
 }
 
@@ -70,21 +68,8 @@ impl ClientCa {
     /// # Errors
     /// Names the file and the cause.
     pub(crate) fn parse(file: &File) -> Result<Self, String> {
-        let roots = pem::roots(file)?;
-        let verifier = |list: Option<CertificateRevocationListDer<'static>>| {
-            WebPkiClientVerifier::builder_with_provider(roots.clone(), PROVIDER.clone())
-                .with_crls(list)
-                // A CA need not have a list.
-                .allow_unknown_revocation_status()
-                .build()
-                .map_err(|error| file.error(&format!("a revocation list is unusable: {error}")))
-        };
-        let mut lists = pem::sections(file)?.into_iter();
-        let mut verifiers = vec![verifier(lists.next())?];
-        for list in lists {
-            verifiers.push(verifier(Some(list))?);
-        }
-        Ok(Self { verifiers, kept: Mutex::default() })
+        let (authorities, dates) = (Authorities::parse(file)?, Dates::of_authorities(file)?);
+        Ok(Self { authorities, dates, kept: Mutex::default() })
     }
 
     /// The verdict on a caller's certificate. None if it is new here, and too many others have just come.
@@ -121,34 +106,12 @@ impl ClientCa {
         if chain.certificates.len() > MAX_CHAIN {
             return Err("its chain has more than 5 certificates");
         }
-        let (own, intermediates) = chain.certificates.split_first().ok_or(UNUSABLE)?;
-        for verifier in &self.verifiers {
-            verifier.verify_client_cert(own, intermediates, date).map_err(|error| why(&error))?;
-        }
-        let own = EndEntityCert::try_from(own).map_err(|_| UNUSABLE)?;
+        let (own, intermediates) = chain.certificates.split_first().ok_or(MALFORMED)?;
+        let own = EndEntityCert::try_from(own).map_err(|error| causes::of_path(&error))?;
+        self.authorities.verify(&own, intermediates, date)?;
         // Without a scheme, a URI could pass for a DNS name that its CA is not allowed to sign.
         let uris = own.valid_uri_names().filter(|uri| uri.contains(':')).map(Box::from);
         Ok(uris.chain(own.valid_dns_names().map(|name| name.to_ascii_lowercase().into())).collect())
-    }
-}
-
-const UNUSABLE: &str = "it is malformed, uses an unsupported algorithm, or is that of a CA";
-
-fn why(error: &Error) -> &'static str {
-    use CertificateError as Bad;
-    match error {
-        Error::InvalidCertificate(bad) => match bad {
-            Bad::Expired | Bad::ExpiredContext { .. } => "it has expired",
-            Bad::NotValidYet | Bad::NotValidYetContext { .. } => "it is not valid yet",
-            Bad::Revoked => "it is revoked",
-            Bad::UnknownIssuer | Bad::BadSignature => "it is not signed by a CA in --tls-client-ca",
-            Bad::InvalidPurpose | Bad::InvalidPurposeContext { .. } => {
-                "it is not for clients: its extended key usage lacks clientAuth"
-            }
-            _ => UNUSABLE,
-        },
-        Error::InvalidCertRevocationList(_) => "the revocation list of its CA cannot be verified",
-        _ => UNUSABLE,
     }
 }
 
@@ -156,7 +119,7 @@ fn why(error: &Error) -> &'static str {
 mod tests {
     use super::*;
     use crate::test_tools::Random;
-    use crate::tls::issue;
+    use crate::tls::{issue, pem};
 
     fn file(bytes: impl Into<Vec<u8>>) -> File {
         File { path: "it".into(), bytes: bytes.into() }
@@ -188,7 +151,7 @@ mod tests {
         };
         let [short, long] =
             [1, MAX_CHAIN + 1].map(|count| Chain::new(&vec![vec![0].into(); count]));
-        assert_eq!(ca.verify_at(&short, now, slow_clock), Some(Err(UNUSABLE)));
+        assert_eq!(ca.verify_at(&short, now, slow_clock), Some(Err(MALFORMED)));
         assert_eq!(ca.verify_at(&long, now, UnixTime::now), None);
         let why = ca.verify_at(&long, now + PERIOD, UnixTime::now).unwrap().unwrap_err();
         assert_eq!(why, format!("its chain has more than {MAX_CHAIN} certificates"));

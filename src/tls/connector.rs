@@ -10,6 +10,7 @@ use rustls::{CertificateError, ClientConfig, Error};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use super::causes;
 use super::pem::{self, PROVIDER};
 use super::stream::Stream;
 use crate::text::shown;
@@ -67,11 +68,16 @@ fn why(error: &io::Error, name: &str) -> String {
         Some(Error::InvalidCertificate(Bad::UnknownIssuer | Bad::BadSignature)) => {
             "its certificate is not signed by a CA in --tls-ca".to_owned()
         }
-        Some(Error::InvalidCertificate(Bad::NotValidForNameContext { .. })) => {
+        Some(Error::InvalidCertificate(Bad::NotValidForNameContext { presented, .. }))
+            if !presented.is_empty() =>
+        {
             format!("its certificate does not name {name}: see --tls-name")
         }
         Some(Error::InvalidCertificate(Bad::ExpiredContext { .. })) => {
-            "its certificate has expired".to_owned()
+            "its certificate has expired, or that of a CA above it".to_owned()
+        }
+        Some(error @ Error::InvalidCertificate(_)) => {
+            format!("its certificate is refused: {}", causes::of_certificate(error))
         }
         _ => format!("the TLS handshake failed: {}", shown(error.to_string())),
     }

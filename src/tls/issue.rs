@@ -11,11 +11,12 @@ use rcgen::{
 use ring::digest::{SHA256, digest};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier as _;
-use rustls::pki_types::UnixTime;
+use rustls::pki_types::{ServerName, UnixTime};
 
+use super::causes;
 use super::connector::server_name;
 use super::pem::{self, PROVIDER};
-use crate::text::hex;
+use crate::text::{hex, shown};
 use crate::watched::File;
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3_600);
@@ -68,14 +69,35 @@ pub(crate) fn check(chain: &File, key: &File, ca: &File, names: &[String]) -> Re
     let verifier = verifier.build().map_err(|error| ca.error(&error.to_string()))?;
     let (own, others) = pair.cert.split_first().expect("a pair has a certificate");
     for name in names {
-        verifier
-            .verify_server_cert(own, others, &server_name(name)?, &[], UnixTime::now())
-            .map_err(|error| chain.error(&format!("callers of {name} will refuse it ({error})")))?;
+        verifier.verify_server_cert(own, others, &host_of(name)?, &[], UnixTime::now()).map_err(
+            |error| {
+                let why = causes::of_certificate(&error);
+                chain.error(&format!("callers of {name} will refuse it: {why}"))
+            },
+        )?;
     }
     Ok(())
 }
 
-/// A CA's name follows from its key. So a later run can sign with it, and needs no parser for its certificate.
+/// A host that this name in a certificate stands for.
+///
+/// # Errors
+/// If it is no DNS name, IP address or wildcard that clients accept.
+pub(crate) fn host_of(name: &str) -> Result<ServerName<'static>, String> {
+    if !name.contains('*') {
+        return server_name(name);
+    }
+    let domain =
+        name.strip_prefix("*.").filter(|domain| domain.contains('.') && !domain.ends_with('.'));
+    domain.and_then(|domain| server_name(&format!("a.{domain}")).ok()).ok_or_else(|| {
+        format!(
+            "`{}` is no valid wildcard: write `*.` and at least two labels, as in *.example.org",
+            shown(name)
+        )
+    })
+}
+
+/// A CA's name follows from its key. So a later run can sign with it from the key alone.
 fn of_ca(key: &KeyPair) -> Result<CertificateParams, String> {
     let hash = hex(&digest(&SHA256, key.public_key_raw()).as_ref()[..4]);
     let mut fields = fields(&format!("FTQueue CA {hash}"), &[], YEAR * CA_YEARS)?;

@@ -8,6 +8,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{Error, RootCertStore};
 
+use super::causes;
 use crate::text::without_bom;
 use crate::watched::File;
 
@@ -45,7 +46,7 @@ pub(super) fn certificates(file: &File) -> Result<Vec<CertificateDer<'static>>, 
 pub(super) fn roots(file: &File) -> Result<Arc<RootCertStore>, String> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(file)? {
-        roots.add(certificate).map_err(|error| unusable(file, &error))?;
+        roots.add(certificate).map_err(|error| unusable(file, causes::of_certificate(&error)))?;
     }
     Ok(Arc::new(roots))
 }
@@ -64,7 +65,7 @@ pub(super) fn key(file: &File) -> Result<PrivateKeyDer<'static>, String> {
 pub(super) fn pair(chain: &File, key_file: &File) -> Result<Arc<CertifiedKey>, String> {
     let certificates = certificates(chain)?;
     let key = PROVIDER.key_provider.load_private_key(key(key_file)?).map_err(|_| {
-        key_file.error("the key must be P-256, P-384, Ed25519, or RSA with 2048 to 4096 bits")
+        key_file.error("the key is unsupported: use P-256, P-384, or RSA with 2048 to 4096 bits")
     })?;
     let pair = CertifiedKey::new(certificates, key);
     match pair.keys_match() {
@@ -73,10 +74,10 @@ pub(super) fn pair(chain: &File, key_file: &File) -> Result<Arc<CertifiedKey>, S
             "it is not the key of the first certificate in {}",
             chain.path.display()
         ))),
-        Err(error) => Err(unusable(chain, &error)),
+        Err(error) => Err(unusable(chain, causes::of_certificate(&error))),
     }
 }
 
-fn unusable(file: &File, error: &Error) -> String {
-    file.error(&format!("a certificate in it is not valid X.509 version 3 ({error})"))
+pub(super) fn unusable(file: &File, why: &str) -> String {
+    file.error(&format!("a certificate in it is unusable: {why}"))
 }

@@ -5,6 +5,7 @@
 
 mod file;
 mod group;
+mod mounts;
 
 use std::io;
 use std::path::Path;
@@ -15,6 +16,8 @@ use std::time::{Duration, Instant};
 
 pub(crate) use file::File;
 use group::Group;
+use mounts::Mounted;
+use tracing::{error, warn};
 
 /// How often the files are read.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -53,6 +56,7 @@ impl<T> Clone for Watched<T> {
 #[derive(Default)]
 pub(crate) struct Watcher {
     groups: Vec<Group>,
+    mounted: Vec<Mounted>,
 }
 
 impl Watcher {
@@ -69,6 +73,10 @@ impl Watcher {
         let watched = Watched::fixed(parse(&files)?);
         let shared = watched.clone();
         let apply = move |files: &[File]| parse(files).map(|value| drop(shared.replace(value)));
+        for mounted in paths.iter().copied().filter_map(Mounted::find) {
+            warn!("{}", mounted.warning());
+            self.mounted.push(mounted);
+        }
         if !files.iter().all(File::is_once) {
             self.groups.push(Group::new(files, Box::new(apply)));
         }
@@ -85,12 +93,14 @@ impl Watcher {
         }
         let (wake, woken) = mpsc::sync_channel(1);
         let last = Arc::new(Mutex::new(Round { at: Instant::now(), problems: Vec::new() }));
-        let watching = Watching { wake, last: Arc::clone(&last) };
+        let watching =
+            Watching { wake, last: Arc::clone(&last), mounted: self.mounted.as_slice().into() };
         thread::Builder::new().name("files".to_owned()).spawn(move || self.run(&woken, &last))?;
         Ok(Some(watching))
     }
 
     fn run(mut self, woken: &mpsc::Receiver<()>, last: &Mutex<Round>) {
+        let mut replaced = Vec::new();
         loop {
             match woken.recv_timeout(INTERVAL) {
                 Ok(()) => {
@@ -101,7 +111,14 @@ impl Watcher {
                 Err(RecvTimeoutError::Disconnected) => return,
             }
             self.groups.iter_mut().for_each(Group::look);
-            let problems = self.groups.iter().filter_map(|group| group.problem.clone()).collect();
+            let problems = self.groups.iter().filter_map(|group| group.problem.clone());
+            for problem in self.mounted.iter().filter_map(Mounted::problem) {
+                if !replaced.contains(&problem) {
+                    error!("{problem}");
+                    replaced.push(problem);
+                }
+            }
+            let problems = problems.chain(replaced.iter().cloned()).collect();
             *last.lock().unwrap_or_else(PoisonError::into_inner) =
                 Round { at: Instant::now(), problems };
         }
@@ -119,6 +136,7 @@ struct Round {
 pub(crate) struct Watching {
     wake: mpsc::SyncSender<()>,
     last: Arc<Mutex<Round>>,
+    mounted: Arc<[Mounted]>,
 }
 
 impl Watching {
@@ -126,6 +144,11 @@ impl Watching {
     pub(crate) fn read_now(&self) {
         // If there is no room, the thread was already told.
         self.wake.try_send(()).ok();
+    }
+
+    /// Which changes would go unnoticed, for people.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.mounted.iter().map(Mounted::warning)
     }
 
     /// Why what is in force may differ from what the files hold, for people.

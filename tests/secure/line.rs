@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rustls::pki_types::CertificateDer;
@@ -79,8 +80,21 @@ impl Line {
         self.with(&format!("Bearer {}", site.token(caller)))
     }
 
-    /// The first message of the answer.
+    /// The first message of the answer. On a busy machine, it waits until the replica has time to verify a certificate.
     pub(crate) async fn call(&self, path: &str, message: &[u8]) -> Result<Bytes, Status> {
+        let begun = Instant::now();
+        loop {
+            match self.call_once(path, message).await {
+                Err(status) if status.message().contains("too many certificates") => {
+                    assert!(begun.elapsed() < crate::cluster::LIMIT, "{status}")
+                }
+                answer => return answer,
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    async fn call_once(&self, path: &str, message: &[u8]) -> Result<Bytes, Status> {
         let lost = |error: h2::Error| Status::unavailable(error.to_string());
         let mut request = hyper::Request::post(format!("https://ftqueue/{path}"));
         for value in &self.1 {

@@ -1,12 +1,16 @@
 //! Secured clusters of real processes on loopback: TLS, callers and their rights, and files that change under load.
 
+mod authorities;
 mod certificates;
 mod changes;
 mod commands;
 mod connections;
 mod line;
 mod load;
+#[cfg(linux_calls)]
+mod mounts;
 mod pki;
+mod recipes;
 mod rights;
 mod site;
 mod table;

@@ -1,5 +1,7 @@
 //! Certificates and revocation lists as another authority makes them, good and bad.
 
+use std::process::Command;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{
@@ -14,6 +16,7 @@ use super::site::Site;
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pub(crate) pem: String,
+    pub(crate) der: CertificateDer<'static>,
 }
 
 /// A certificate and a key.
@@ -31,14 +34,44 @@ pub(crate) fn named(names: &[&str]) -> CertificateParams {
     fields
 }
 
+/// The fields of a good CA.
+pub(crate) fn ca_named(name: &str) -> CertificateParams {
+    let mut fields = CertificateParams::default();
+    fields.distinguished_name.push(DnType::CommonName, name);
+    fields.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    fields
+}
+
+/// Runs `openssl` among a site's files. The error is what it complained of.
+pub(crate) fn openssl(site: &Site, words: &str) -> Result<(), String> {
+    let ran =
+        Command::new("openssl").args(words.split_whitespace()).current_dir(site.path("")).output();
+    let ran = ran.expect("these tests need the program openssl");
+    ran.status.success().then_some(()).ok_or_else(|| String::from_utf8_lossy(&ran.stderr).into())
+}
+
 impl Authority {
     /// All have one name, so only the signature tells them apart.
     pub(crate) fn new() -> Self {
-        let mut fields = CertificateParams::default();
-        fields.distinguished_name.push(DnType::CommonName, "callers");
-        fields.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let Pair(certificate, key) = Pair::self_signed(&fields);
-        Self { issuer: Issuer::new(fields, key), pem: pem("CERTIFICATE", &certificate) }
+        Self::root(ca_named("callers"))
+    }
+
+    pub(crate) fn root(fields: CertificateParams) -> Self {
+        Self::of(Pair::self_signed(&fields), fields)
+    }
+
+    /// An intermediate CA.
+    pub(crate) fn below(&self, fields: CertificateParams) -> Self {
+        Self::of(self.sign(&fields), fields)
+    }
+
+    fn of(Pair(der, key): Pair, fields: CertificateParams) -> Self {
+        Self { issuer: Issuer::new(fields, key), pem: pem("CERTIFICATE", &der), der }
+    }
+
+    /// Another certificate for this root's key.
+    pub(crate) fn renewed(&self, fields: &CertificateParams) -> String {
+        pem("CERTIFICATE", fields.self_signed(self.issuer.key()).unwrap().der())
     }
 
     pub(crate) fn sign(&self, fields: &CertificateParams) -> Pair {
@@ -46,12 +79,28 @@ impl Authority {
         Pair(fields.signed_by(&key, &self.issuer).unwrap().into(), key)
     }
 
-    /// A list that revokes one serial number.
+    /// A list that revokes one serial number. Its next update is long overdue.
     pub(crate) fn revoke(&self, serial: u64) -> String {
+        pem("X509 CRL", &self.list(serial, 2021))
+    }
+
+    /// The same, but not overdue.
+    pub(crate) fn fresh_list(&self, serial: u64) -> String {
+        pem("X509 CRL", &self.list(serial, 3000))
+    }
+
+    /// A list with a wrong signature.
+    pub(crate) fn damaged_list(&self) -> String {
+        let mut list = self.list(99, 3000);
+        *list.last_mut().unwrap() ^= 1;
+        pem("X509 CRL", &list)
+    }
+
+    fn list(&self, serial: u64, next_year: i32) -> Vec<u8> {
         let long_ago = date_time_ymd(2020, 1, 1);
         let list = CertificateRevocationListParams {
             this_update: long_ago,
-            next_update: date_time_ymd(2021, 1, 1),
+            next_update: date_time_ymd(next_year, 1, 1),
             crl_number: serial.into(),
             issuing_distribution_point: None,
             revoked_certs: vec![RevokedCertParams {
@@ -62,7 +111,7 @@ impl Authority {
             }],
             key_identifier_method: KeyIdMethod::Sha256,
         };
-        pem("X509 CRL", list.signed_by(&self.issuer).unwrap().der())
+        list.signed_by(&self.issuer).unwrap().der().to_vec()
     }
 }
 

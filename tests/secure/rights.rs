@@ -108,7 +108,9 @@ async fn the_metrics_need_the_right_to_read_all_queues() {
     site.add_caller("prometheus", "read = ['*']");
     site.add_caller("other", "read = ['a*']\nmanage = ['*']");
     let address = format!("127.0.0.1:{}", free_ports(1)[0]);
-    let _cluster = site.start(1, &[("FTQUEUE_METRICS", &address)]).await;
+    let ca = site.path("ca.pem");
+    let _cluster =
+        site.start(1, &[("FTQUEUE_METRICS", &address), ("FTQUEUE_TLS_CLIENT_CA", &ca)]).await;
     for (tls, caller, code, words) in [
         (None, Some("prometheus"), 401, "TLS_REQUIRED"),
         (tls(&site), None, 401, "CREDENTIALS_MISSING"),
@@ -150,5 +152,26 @@ async fn the_audit_log_counts_every_refusal_in_few_lines_and_has_no_secrets() {
     }
     for secret in [site.token("admin"), stranger.token("admin"), site.read("cluster.key")] {
         assert!(!log.contains(&secret[4..20]) && !log.contains("secret body"));
+    }
+}
+
+#[tokio::test]
+async fn the_challenge_of_the_metrics_has_the_parameters_of_rfc_6750() {
+    let site = Site::new();
+    site.add_caller("other", "");
+    let address = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let _cluster = site.start(1, &[("FTQUEUE_METRICS", &address)]).await;
+    for (token, code, error) in [
+        (None, 401, ""),
+        (Some("ftq_12".to_owned()), 401, r#", error="invalid_token""#),
+        (Some(Site::new().token("admin")), 401, r#", error="invalid_token""#),
+        (Some(site.token("other")), 403, r#", error="insufficient_scope""#),
+    ] {
+        let page = scrape(&address, &tls(&site), token).await;
+        let challenge = format!("\r\nwww-authenticate: Bearer realm=\"ftqueue\"{error}\r\n");
+        assert!(
+            page.starts_with(&format!("HTTP/1.1 {code}")) && page.contains(&challenge),
+            "{page}"
+        );
     }
 }

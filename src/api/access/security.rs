@@ -65,7 +65,11 @@ impl Security {
         let identity = gate.tls.as_ref().map(|tls| tls.identity.get());
         let no_key = (self.ring_exposed && self.keys.is_none()).then_some(Self::NO_KEY);
         let mut warnings: Vec<_> = self.open_doors().chain(no_key).map(str::to_owned).collect();
-        warnings.extend(identity.as_ref().and_then(|identity| identity.warning()));
+        warnings.extend(identity.iter().flat_map(|identity| identity.warnings()));
+        if let Some(ca) = &gate.client_ca {
+            warnings.extend(ca.get().dates.warnings());
+        }
+        warnings.extend(self.files.iter().flat_map(Watching::warnings));
         let tls = match identity {
             None => "off",
             Some(_) if gate.tls_optional => "optional",

@@ -7,8 +7,8 @@ use clap::Args;
 
 use super::folder::Folder;
 use crate::cli::exit::Exit;
-use crate::cli::flags::credentials::certificate_name;
 use crate::cli::output::paste::quoted;
+use crate::tls::issue;
 
 /// The arguments of `certs`.
 #[derive(Args, Debug)]
@@ -33,15 +33,19 @@ pub(crate) struct CertsArguments {
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 
-    /// The host names and IP addresses at which callers reach the replicas. The certificate always has ftqueue, localhost,
-    /// 127.0.0.1, ::1, and replica-0 to replica-8
+    /// The host names, wildcards (*.example.org) and IP addresses at which callers reach the replicas. The certificate
+    /// always has ftqueue, localhost, 127.0.0.1, ::1, and replica-0 to replica-8
     #[arg(long, env = "FTQUEUE_NAMES", value_name = "NAME,…", value_delimiter = ',')]
-    #[arg(value_parser = certificate_name)]
+    #[arg(value_parser = name)]
     names: Vec<String>,
 
     /// Replace replica.pem by one that is valid for a year from now. It keeps its names; --names adds more
     #[arg(long)]
     renew: bool,
+}
+
+fn name(text: &str) -> Result<String, String> {
+    issue::host_of(text).map(|_| text.to_owned())
 }
 
 /// Runs the command.
@@ -61,6 +65,9 @@ pub(crate) fn run(arguments: &CertsArguments) -> io::Result<Exit> {
     // No error: a cluster that starts after this command must start with an expired certificate, too.
     if let Err(why) = folder.check(&arguments.names) {
         writeln!(err, "warning: {why}. For a new certificate, add --renew.")?;
+    }
+    for warning in folder.ca_warnings() {
+        writeln!(err, "warning: {warning}")?;
     }
     writeln!(err, "\nGive each `ftqueue serve`:")?;
     for (flag, path) in folder.serve_flags() {

@@ -12,7 +12,7 @@ use crate::cli::output::paste::quoted;
 use crate::cli::serve::secret::{new_key, random};
 use crate::client::{Credentials, Source};
 use crate::text::without_bom;
-use crate::tls::issue;
+use crate::tls::{Dates, issue};
 use crate::types::MAX_REPLICAS;
 use crate::watched::File;
 
@@ -138,6 +138,12 @@ impl Folder {
     pub(super) fn check(&self, names: &[String]) -> Result<(), String> {
         let (chain, key, ca) = (self.read(REPLICA)?, self.read(REPLICA_KEY)?, self.read(CA)?);
         issue::check(&chain, &key, &ca, &with_usual(names))
+    }
+
+    /// Warns if the CA expires soon. Replicas cannot: they do not have its certificate.
+    pub(super) fn ca_warnings(&self) -> Vec<String> {
+        let dates = self.read(CA).and_then(|ca| Dates::of_authorities(&ca));
+        dates.iter().flat_map(Dates::warnings).collect()
     }
 
     /// The flags of a replica that uses these files.

@@ -68,13 +68,18 @@ impl SecurityArguments {
         if let (Some(chain), Some(key)) = (&self.tls_cert, &self.tls_key) {
             let parse = move |read: &[File]| {
                 let identity = Identity::parse(&read[0], &read[1], asks_callers)?;
-                identity.warning().inspect(|warning| warn!("{warning}"));
+                identity.warnings().for_each(|warning| warn!("{warning}"));
                 Ok(identity)
             };
             gate.tls = Some(Acceptor::new(files.watch(&[chain, key], parse)?));
         }
         if let Some(path) = &self.tls_client_ca {
-            gate.client_ca = Some(files.watch(&[path], |read| ClientCa::parse(&read[0]))?);
+            let parse = |read: &[File]| {
+                let ca = ClientCa::parse(&read[0])?;
+                ca.dates.warnings().for_each(|warning| warn!("{warning}"));
+                Ok(ca)
+            };
+            gate.client_ca = Some(files.watch(&[path], parse)?);
         }
         if let Some(path) = &self.callers {
             let parse = |file: &File| callers::parse(&file.bytes).map_err(|why| file.error(&why));
