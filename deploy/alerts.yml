@@ -3,6 +3,8 @@
 #
 # All replicas hold the same queues, so their sizes and ages are the max over replicas. Each event and call is counted by
 # one replica, so these are the sum.
+#
+# Only some queues have metrics of their own. The part of a rule after `or` covers the others.
 groups:
   - name: ftqueue
     rules:
@@ -11,20 +13,36 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} does not answer calls"
+      # A target that leaves service discovery has no `up` at all. The other replicas still know how many there are.
+      - alert: FTQueueReplicaNotScraped
+        expr: max(count without (peer) (ftqueue_peer_suspected)) + 1 - count(up{job="ftqueue"}) > 0
+        for: 1m
+        annotations:
+          summary: "{{ $value }} replicas are missing from the targets of Prometheus"
+      - alert: FTQueueAbsent
+        expr: absent(up{job="ftqueue"})
+        for: 1m
+        annotations:
+          summary: "no replica is among the targets of Prometheus"
       - alert: FTQueueReplicaLeftOut
-        expr: max(ftqueue_view_members) < count(up{job="ftqueue"})
+        expr: max(ftqueue_view_members) < max(count without (peer) (ftqueue_peer_suspected)) + 1
         for: 1m
         annotations:
           summary: "only {{ $value }} replicas take part"
       - alert: FTQueueItemsWait
-        expr: max by (queue) (ftqueue_queue_oldest_item_age_seconds) > 600
+        expr: >
+          max by (queue) (ftqueue_queue_oldest_item_age_seconds) > 600
+          or max(ftqueue_oldest_item_age_seconds > 600
+            unless ftqueue_oldest_item_age_seconds <= max without (queue) (ftqueue_queue_oldest_item_age_seconds))
         for: 1m
         annotations:
-          summary: "an item of queue {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"
+          summary: "an item of {{ with $labels.queue }}queue {{ . }}{{ else }}some queue{{ end }} has waited for {{ $value | humanizeDuration }}"
       - alert: FTQueueDeadItems
-        expr: max by (queue) (ftqueue_queue_items{state="dead"}) > 0
+        expr: >
+          max by (queue) (ftqueue_queue_items{state="dead"}) > 0
+          or max(ftqueue_items{state="dead"} - sum without (queue) (ftqueue_queue_items) or ftqueue_items{state="dead"}) > 0
         annotations:
-          summary: "{{ $value }} items of queue {{ $labels.queue }} have failed for good"
+          summary: "{{ $value }} items of {{ with $labels.queue }}queue {{ . }}{{ else }}further queues{{ end }} have failed for good"
       - alert: FTQueueLeasesEnd
         expr: sum(increase(ftqueue_leases_ended_total[10m])) > 10
         annotations:
@@ -43,3 +61,16 @@ groups:
         for: 5m
         annotations:
           summary: "one call in a hundred takes more than {{ $value | humanizeDuration }}"
+      - alert: FTQueueCertificateExpires
+        expr: ftqueue_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        annotations:
+          summary: "a certificate in --tls-cert of {{ $labels.instance }} expires within 14 days, or has expired"
+      - alert: FTQueueClientCaExpires
+        expr: ftqueue_client_ca_expiry_timestamp_seconds - time() < 14 * 86400
+        annotations:
+          summary: "a CA in --tls-client-ca of {{ $labels.instance }} expires within 14 days, or has expired"
+      - alert: FTQueueFileUnreadable
+        expr: ftqueue_file_errors > 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} cannot apply its certificates, callers or cluster key: the old ones stay in force"

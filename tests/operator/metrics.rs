@@ -160,7 +160,9 @@ async fn queues_items_and_calls_show() {
     let words = told.iter().flat_map(|text| text.split(|letter| !is_name(letter)));
     let metrics: BTreeSet<_> = words.filter(|word| word.starts_with("ftqueue_")).collect();
     assert!(metrics.len() > 5, "{metrics:?}");
-    for metric in metrics {
+    // The tests of secured clusters look for those that only they have.
+    let secured = include_str!("../../docs/security.md");
+    for metric in metrics.into_iter().filter(|metric| !secured.contains(&format!("`{metric}`"))) {
         let is_there = page.lines().any(|line| line.split(['{', ' ']).next() == Some(metric));
         assert!(is_there || page.contains(&format!("# TYPE {metric} ")), "no {metric}");
     }
