@@ -4,7 +4,7 @@
 # All replicas hold the same queues, so their sizes and ages are the max over replicas. Each event and call is counted by
 # one replica, so these are the sum.
 #
-# Only some queues have metrics of their own. The part of a rule after `or` covers the others.
+# Only some queues have metrics of their own. For old and dead items, the part after `or` covers the others.
 groups:
   - name: ftqueue
     rules:
@@ -43,6 +43,10 @@ groups:
           or max(ftqueue_items{state="dead"} - sum without (queue) (ftqueue_queue_items) or ftqueue_items{state="dead"}) > 0
         annotations:
           summary: "{{ $value }} items of {{ with $labels.queue }}queue {{ . }}{{ else }}further queues{{ end }} have failed for good"
+      - alert: FTQueueItemHeld
+        expr: max by (queue) (ftqueue_queue_longest_held_item_seconds) > 3600
+        annotations:
+          summary: "a worker has held an item of queue {{ $labels.queue }} for {{ $value | humanizeDuration }}"
       - alert: FTQueueLeasesEnd
         expr: sum(increase(ftqueue_leases_ended_total[10m])) > 10
         annotations:

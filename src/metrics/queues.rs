@@ -40,19 +40,28 @@ pub(super) fn of_queues(
          time",
         stats.pushed_at.map_or(Duration::ZERO, |pushed_at| age(pushed_at, now)),
     )?;
+    families.seconds("longest_held_item", "The longest time for which a worker has held an item that is still leased, across renewals; 0 if there is none. If \
+         it rises, a job hangs. It can be too low after a restart", Duration::from_secs(stats.held.into()))?;
     let queues: Vec<_> =
-        stats.longest().map(|queue| (label(&queue.name.to_string()), queue)).collect();
+        stats.named().map(|queue| (label(&queue.name.to_string()), queue)).collect();
     families.gauges(
         "queue_items",
-        "Items by queue and state, of the 100 queues with the most items",
+        "Items by queue and state, of the first 100 queues by each of: items, dead items, waiting time, holding time",
         queues.iter().flat_map(|(name, queue)| {
             by_state(&queue.items)
                 .map(move |(state, count)| ([("queue", name.as_str()), ("state", state)], count))
         }),
     )?;
     families.seconds_of_each(
+        "queue_longest_held_item",
+        "ftqueue_longest_held_item_seconds by queue, of the queues in ftqueue_queue_items",
+        queues.iter().map(|(name, queue)| {
+            ([("queue", name.as_str())], Duration::from_secs(queue.held.into()))
+        }),
+    )?;
+    families.seconds_of_each(
         "queue_oldest_item_age",
-        "ftqueue_oldest_item_age_seconds by queue, of the 100 queues with the most items",
+        "ftqueue_oldest_item_age_seconds by queue, of the queues in ftqueue_queue_items",
         queues.iter().filter_map(|(name, queue)| {
             Some(([("queue", name.as_str())], age_of_next(queue, now)?))
         }),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::digest::Digest;
 use super::fresh::{ITEM_BYTES, Value};
 use super::line::{Line, NO_PLACE};
-use super::records::{Error, Record, Records, Stand, Wait, end_of};
+use super::records::{Error, Record, Records, Stand, Wait, end_of, short};
 use crate::codec::{Malformed, Writer};
 use crate::operation::options::Options as _;
 use crate::operation::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
@@ -110,7 +110,7 @@ impl StoredQueue {
     ) -> Option<Item> {
         let seconds = seconds.unwrap_or_else(|| self.settings().lease);
         let until = end_of(clock, seconds);
-        let stand = Stand::Leased { until };
+        let stand = Stand::Leased { until, since: short(clock) };
         let Some((place, value)) = self.line.take_fresh(id) else {
             let work = self.work.as_mut()?;
             work.put(&mut self.line, id, stand);
@@ -147,7 +147,11 @@ impl StoredQueue {
         {
             record.seconds = seconds.unwrap_or(record.seconds);
             let until = end_of(clock, record.seconds);
-            work.put(&mut self.line, id, Stand::Leased { until });
+            let since = match record.stand {
+                Stand::Leased { since, .. } => since,
+                _ => short(clock),
+            };
+            work.put(&mut self.line, id, Stand::Leased { until, since });
         }
         claimed
     }

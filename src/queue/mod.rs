@@ -6,6 +6,7 @@
 mod digest;
 mod execute;
 mod fresh;
+mod held;
 mod items;
 mod labelled;
 mod leases;

@@ -43,8 +43,9 @@ pub(super) struct Record {
 pub(super) enum Stand {
     /// In the line. Where its lease ended by itself, whoever has it may still ack or renew it.
     Ready { claimed: bool },
-    /// With a worker, until the clock shows this.
-    Leased { until: u64 },
+    /// With a worker, until the clock shows `until`. Renewals keep `since`, the [`short`] time of the hand-out. That is
+    /// for the metrics alone: it is in no snapshot or digest, so replicas can differ in it.
+    Leased { until: u64, since: u32 },
     /// It joins the line when the clock shows this.
     Delayed { until: u64 },
     /// It stays until somebody retries or removes it.
@@ -103,7 +104,7 @@ impl Record {
         value.add_to(digest);
         let (kind, until) = match stand {
             Stand::Ready { claimed } => (u64::from(*claimed), 0),
-            Stand::Leased { until } => (2, *until),
+            Stand::Leased { until, .. } => (2, *until),
             Stand::Delayed { until } => (3, *until),
             Stand::Dead => (4, 0),
         };
@@ -120,7 +121,7 @@ impl Record {
     /// Its item as callers see it.
     pub(super) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
         let until = match self.stand {
-            Stand::Leased { until } | Stand::Delayed { until } => until,
+            Stand::Leased { until, .. } | Stand::Delayed { until } => until,
             Stand::Ready { .. } | Stand::Dead => 0,
         };
         Item {
@@ -165,7 +166,7 @@ impl Records {
     fn leave(&mut self, line: &mut Line, id: u64, stand: Stand, place: Place) {
         match stand {
             Stand::Ready { .. } => line.leave(place),
-            Stand::Leased { until } => drop(self.leased.remove(&(until, id))),
+            Stand::Leased { until, .. } => drop(self.leased.remove(&(until, id))),
             Stand::Delayed { until } => drop(self.delayed.remove(&(until, id))),
             Stand::Dead => drop(self.dead.remove(&id)),
         }
@@ -178,7 +179,7 @@ impl Records {
         };
         match record.stand {
             Stand::Ready { .. } => line.enter(record.place, id),
-            Stand::Leased { until } => self.leased.insert((until, id)),
+            Stand::Leased { until, .. } => self.leased.insert((until, id)),
             Stand::Delayed { until } => self.delayed.insert((until, id)),
             Stand::Dead => self.dead.insert(id),
         }
@@ -233,4 +234,9 @@ pub(super) enum Wait {
 /// When something ends that lasts for so many seconds from now on: the next tick may follow at once, so one more.
 pub(super) fn end_of(clock: u64, seconds: u32) -> u64 {
     clock + u64::from(seconds) + 1
+}
+
+/// The low bits of the clock. They fit into a record's padding, and are enough for differences of 136 years.
+pub(super) fn short(clock: u64) -> u32 {
+    u32::try_from(clock & u64::from(u32::MAX)).unwrap_or_default()
 }

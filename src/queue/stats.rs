@@ -4,12 +4,13 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::held::HeldSearch;
 use super::{Queues, StoredQueue};
 use crate::operation::{Name, QueueId};
 
-/// How many queues [`QueueStats`] has by name.
+/// How many queues [`QueueStats`] has by name for each measure: items, dead items, waiting time and holding time.
 pub const LONGEST: usize = 100;
-/// How many queues one step looks at: calls wait for that.
+/// How many queues and leases one step looks at: calls wait for that.
 const STEP: usize = 500;
 
 /// In milliseconds since 1970: the year 2020. A clock that shows an earlier time was never set.
@@ -47,6 +48,8 @@ impl ItemEvents {
 pub struct QueueStats {
     /// The last queue that was looked at.
     last: QueueId,
+    /// The queue in which the last step ended, and how far it got.
+    search: Option<(QueueId, HeldSearch)>,
     /// How many queues there are.
     pub queues: u64,
     /// How many items of all queues are ready, leased, delayed and dead.
@@ -57,8 +60,10 @@ pub struct QueueStats {
     pub most_bytes: u64,
     /// See [`QueueLength::pushed_at`]: the earliest of all queues.
     pub pushed_at: Option<u64>,
-    /// The queues with the most items, by how many these are. Of equal ones the oldest queues are kept.
-    longest: BTreeMap<(u64, Reverse<QueueId>), QueueLength>,
+    /// See [`QueueLength::held`]: the longest of all queues.
+    pub held: u32,
+    /// The leading queues by each measure. Of equal ones the oldest queues are kept.
+    leading: [BTreeMap<(u64, Reverse<QueueId>), QueueLength>; 4],
 }
 
 /// How long a queue is.
@@ -71,29 +76,47 @@ pub struct QueueLength {
     /// When the item was pushed that is handed out next, in milliseconds since 1970 by the clock of the replica that was
     /// called. None where no item is ready, or nobody knows: `QPush` notes no time, and that clock may never have been set.
     pub pushed_at: Option<u64>,
+    /// The longest time for which a worker has held one of the leased items, in seconds. An item that was read from a
+    /// snapshot counts from that snapshot on.
+    pub held: u32,
 }
 
 impl QueueStats {
     /// The longest queues, at most [`LONGEST`], the longest first.
     pub fn longest(&self) -> impl Iterator<Item = &QueueLength> {
-        self.longest.values().rev()
+        self.leading[0].values().rev()
     }
 
-    fn add(&mut self, id: QueueId, queue: &StoredQueue) {
+    /// The queues that lead by any measure, each once. So an alert can name its queue, however short that is.
+    pub fn named(&self) -> impl Iterator<Item = &QueueLength> {
+        let all = self.leading.iter().flatten().map(|((_, Reverse(id)), queue)| (id, queue));
+        all.collect::<BTreeMap<_, _>>().into_values()
+    }
+
+    fn add(&mut self, id: QueueId, queue: &StoredQueue, held: u32) {
         let (items, pushed_at) = (queue.counts(), queue.next_pushed_at());
         self.last = id;
         self.queues += 1;
         self.items.iter_mut().zip(items).for_each(|(sum, count)| *sum += count);
         self.pushed_at = self.pushed_at.into_iter().chain(pushed_at).min();
-        let length = (items.iter().sum(), Reverse(id));
-        if self.longest.len() == LONGEST {
-            if self.longest.first_key_value().is_some_and(|(shortest, _)| length < *shortest) {
-                return;
+        self.held = self.held.max(held);
+        let [_, leased, _, dead] = items;
+        let measures = [
+            Some(items.iter().sum()),
+            (dead > 0).then_some(dead),
+            pushed_at.map(|time| u64::MAX - time),
+            (leased > 0).then_some(held.into()),
+        ];
+        for (leading, measure) in self.leading.iter_mut().zip(measures) {
+            let Some(rank) = measure.map(|measure| (measure, Reverse(id))) else { continue };
+            if leading.len() == LONGEST {
+                if leading.first_key_value().is_some_and(|(lowest, _)| rank < *lowest) {
+                    continue;
+                }
+                leading.pop_first();
             }
-            self.longest.pop_first();
+            leading.insert(rank, QueueLength { name: queue.name.clone(), items, pushed_at, held });
         }
-        let name = queue.name.clone();
-        self.longest.insert(length, QueueLength { name, items, pushed_at });
     }
 }
 
@@ -109,12 +132,20 @@ impl Queues {
     pub(crate) fn look(&self, stats: &mut QueueStats) -> bool {
         use std::ops::Bound::{Excluded, Unbounded};
         (stats.bytes, stats.most_bytes) = (self.bytes, self.limits.bytes);
-        let mut seen = 0;
-        for (id, queue) in self.queues.range((Excluded(stats.last), Unbounded)).take(STEP) {
-            stats.add(*id, queue);
-            seen += 1;
+        let mut budget = STEP;
+        for (id, queue) in self.queues.range((Excluded(stats.last), Unbounded)) {
+            let begun = stats.search.take().filter(|(of, _)| of == id);
+            let mut search = begun.map(|(_, search)| search).unwrap_or_default();
+            let is_over =
+                queue.records().is_none_or(|it| search.go_on(it, self.clock, &mut budget));
+            if !is_over || budget == 0 {
+                stats.search = Some((*id, search));
+                return false;
+            }
+            stats.add(*id, queue, search.seconds);
+            budget -= 1;
         }
-        seen < STEP
+        true
     }
 
     /// What happened to items since this was asked last.
@@ -203,6 +234,30 @@ mod tests {
         queues.apply(&Operation::new(Action::Create { label: 7 }, None));
         queues.apply(&Operation::new(Action::Push { queue: 1, item: 5 }, None));
         assert_eq!(next(&queues), None);
+    }
+
+    #[test]
+    fn the_longest_held_item_is_found_in_steps_and_renewals_do_not_hide_it() {
+        let mut queues = Queues::new(Limits::DEFAULT);
+        let take = |queues: &mut Queues| {
+            push(queues, "mail", &[1]);
+            receive(queues, "mail", 60)
+        };
+        let first = take(&mut queues);
+        (0..5).for_each(|from| queues.tick(from));
+        for _ in 0..2 * STEP {
+            take(&mut queues);
+        }
+        (5..7).for_each(|from| queues.tick(from));
+        work(&mut queues, Work::Renew { leases: vec![first], lease: None });
+        let mut seen = QueueStats::default();
+        assert_eq!([(); 3].map(|()| queues.look(&mut seen)), [false, false, true]);
+        assert_eq!((seen.held, seen.queues, seen.named().count()), (7, 1, 1));
+        // Its next worker starts from zero.
+        let as_what = Released::Untried(0);
+        work(&mut queues, Work::Release { leases: vec![first], as_what, error: "".into() });
+        receive(&mut queues, "mail", 60);
+        assert_eq!(stats(&queues).held, 2);
     }
 
     #[test]

@@ -180,3 +180,16 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="FTQueueFileUnreadable"}', value: 1}
+
+  - name: a job hangs, and one replica has restarted since it began
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_queue_longest_held_item_seconds{instance="q0", queue="mail"}', values: 3060+60x10}
+      - {series: 'ftqueue_queue_longest_held_item_seconds{instance="q1", queue="mail"}', values: 0+60x10}
+      - {series: 'ftqueue_queue_longest_held_item_seconds{instance="q0", queue="films"}', values: 3000+60x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueItemHeld", queue="mail"}', value: 1}

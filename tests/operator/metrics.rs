@@ -5,6 +5,8 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{NewItem, PushRequest, RenewRequest};
 use rustix::process::Signal;
 
 use crate::cluster::{Cluster, LIMIT, free_ports};
@@ -165,6 +167,48 @@ async fn queues_items_and_calls_show() {
     for metric in metrics.into_iter().filter(|metric| !secured.contains(&format!("`{metric}`"))) {
         let is_there = page.lines().any(|line| line.split(['{', ' ']).next() == Some(metric));
         assert!(is_there || page.contains(&format!("# TYPE {metric} ")), "no {metric}");
+    }
+}
+
+#[tokio::test]
+async fn short_queues_are_named_for_an_old_dead_or_held_item() {
+    let (cluster, addresses) = start(1, &[]).await;
+    let endpoint = cluster.replicas[0].grpc.to_string();
+    let tool = |words: &[&str]| {
+        let ran = run(&[words, &["--endpoints", &endpoint]].concat());
+        assert_eq!(ran.exit, 0, "{ran:?}");
+        ran.out.lines().next().unwrap_or_default().to_owned()
+    };
+    for queue in ["old", "dead", "held"] {
+        tool(&["send", queue, "x"]);
+    }
+    let lease = tool(&["receive", "held", "--lease", "1h"]);
+    tool(&["release", &tool(&["receive", "dead"]), "--dead"]);
+    let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
+    let pushes = (0..110).map(|queue| {
+        let (mut client, items) = (client.clone(), vec![NewItem::default(); 2]);
+        let push = PushRequest { queue: format!("long{queue}"), items, ..Default::default() };
+        async move { client.push(push).await.unwrap() }
+    });
+    pushes.collect::<tokio::task::JoinSet<_>>().join_all().await;
+
+    let scrape = || ask(&addresses[0], "GET /metrics").1;
+    let page = scrape();
+    assert_eq!(value(&page, r#"ftqueue_queue_items{queue="dead",state="dead"}"#), 1.0);
+    assert!(value(&page, r#"ftqueue_queue_oldest_item_age_seconds{queue="old"}"#) > 0.0);
+    let since = Instant::now();
+    while value(&scrape(), r#"ftqueue_queue_longest_held_item_seconds{queue="held"}"#) < 3.0 {
+        assert!(since.elapsed() < LIMIT, "renewals hide how long the item is held");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        let renew = RenewRequest { leases: vec![lease.parse().unwrap()], ..Default::default() };
+        client.renew(renew).await.unwrap();
+    }
+    assert!(value(&scrape(), "ftqueue_longest_held_item_seconds") >= 3.0);
+    tool(&["ack", &lease]);
+    let since = Instant::now();
+    while value(&scrape(), "ftqueue_longest_held_item_seconds") > 0.0 {
+        assert!(since.elapsed() < LIMIT, "an item that is done counts as held");
+        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 

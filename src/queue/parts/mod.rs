@@ -248,7 +248,7 @@ impl Queues {
     }
 
     fn take_record(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        let (id, record) = decode_record(reader)?;
+        let (id, record) = decode_record(reader, self.clock)?;
         let (lease, last_lease) = (record.lease, self.last_lease);
         self.fill_last(|queue_id, queue, leases| {
             let line = queue.line();

@@ -9,7 +9,7 @@ use crate::operation::work::{Content, MAX_CONTENT, SettingChanges, Settings};
 use crate::queue::StoredQueue;
 use crate::queue::fresh::{Run, Value, Values};
 use crate::queue::line::Line;
-use crate::queue::records::{Error, Record, Stand};
+use crate::queue::records::{Error, Record, Stand, short};
 
 /// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
 const NO_SETTINGS: u8 = 0;
@@ -136,7 +136,7 @@ pub(super) fn encode_record(id: u64, record: &Record, writer: &mut Writer<'_>) {
     }
     match stand {
         Stand::Ready { claimed } => writer.u8(u8::from(*claimed)),
-        Stand::Leased { until } => unsigned(2, *until, writer),
+        Stand::Leased { until, .. } => unsigned(2, *until, writer),
         Stand::Delayed { until } => unsigned(3, *until, writer),
         Stand::Dead => writer.u8(4),
     }
@@ -159,14 +159,17 @@ pub(super) fn encode_record(id: u64, record: &Record, writer: &mut Writer<'_>) {
     }
 }
 
-pub(super) fn decode_record(reader: &mut Reader<'_>) -> Result<(u64, Record), Malformed> {
+pub(super) fn decode_record(
+    reader: &mut Reader<'_>,
+    clock: u64,
+) -> Result<(u64, Record), Malformed> {
     let (id, lease) = (reader.varint()?, reader.varint()?);
     let (seconds, attempts) = (small(reader)?, small(reader)?);
     let place = (reader.varint()?, reader.varint()?);
     let stand = match reader.u8()? {
         0 => Stand::Ready { claimed: false },
         1 => Stand::Ready { claimed: true },
-        2 => Stand::Leased { until: reader.varint()? },
+        2 => Stand::Leased { until: reader.varint()?, since: short(clock) },
         3 => Stand::Delayed { until: reader.varint()? },
         4 => Stand::Dead,
         _ => return Err(Malformed("an item's state is unknown")),
