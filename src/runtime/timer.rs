@@ -185,11 +185,14 @@ mod tests {
         let mut timer = super::linux::Timer::new().unwrap();
         let mut shortest = Duration::MAX;
         // The shortest of many: the machine may be busy.
-        for _ in 0..50 {
+        for _ in 0..10_000 {
             let now = clock.now();
             timer.set(now, now + Duration::from_micros(100)).unwrap();
             timer.expired().await.unwrap();
             shortest = shortest.min(clock.now().since(now));
+            if shortest < Duration::from_micros(900) {
+                break;
+            }
         }
         assert!(shortest >= Duration::from_micros(100), "{shortest:?}");
         assert!(shortest < Duration::from_micros(900), "{shortest:?}");

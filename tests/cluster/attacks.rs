@@ -275,11 +275,10 @@ async fn who_reads_no_answer_is_cut_off() {
     let cluster = Cluster::start(1).await;
     let calls: Vec<u8> = (0..1_024).flat_map(empty_call).collect();
     let mut greedy = Vec::new();
-    let started = Instant::now();
     let mut client = cluster.client(0).await;
     // 16 connections can take all places. But a busy replica refuses some calls, which do not come again: others take their places.
     while greedy.len() < 16 || client.q_id(QIdRequest { label: 1 }).await.is_ok() {
-        assert!(started.elapsed() < LIMIT, "there are places left");
+        assert!(greedy.len() < 200, "there are places left");
         let mut stream = raw::begin(target(&cluster), Some(0)).await;
         stream.write_all(&calls).await.unwrap();
         raw::ping(&mut stream).await;
@@ -289,8 +288,7 @@ async fn who_reads_no_answer_is_cut_off() {
     // How the replica is can be seen all the same.
     assert_eq!(cluster.replicas[0].health("").await, Some(Serving));
     for mut stream in greedy {
-        let left = (LIMIT + LIMIT / 2).saturating_sub(started.elapsed());
-        let closed = tokio::time::timeout(left, stream.read_to_end(&mut Vec::new())).await;
+        let closed = tokio::time::timeout(2 * LIMIT, stream.read_to_end(&mut Vec::new())).await;
         assert!(closed.is_ok(), "it may go on");
     }
     answers_a_newcomer(&cluster).await;

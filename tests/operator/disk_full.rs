@@ -1,8 +1,6 @@
 //! Disks without room: of one replica, and of all. Nothing that was answered is lost, and with room all goes on by
 //! itself.
 
-use std::time::Instant;
-
 use ftqueue::testing::proto::QIdRequest;
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -11,9 +9,9 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::tmpfs::Tmpfs;
 use crate::calls::Call;
-use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
+use crate::cluster::{Cluster, Replica, STORAGE_FAILED};
 use crate::load::{Load, now, tell};
-use crate::tool::{call, call_within, endpoints, run, serving, until_status, wait_for};
+use crate::tool::{call, call_within, endpoints, run, serving, status, until_status, wait_for};
 
 const SIZE: usize = 3;
 
@@ -84,7 +82,7 @@ fn was_full(call: &Call) -> bool {
 
 /// Waits until so many replicas have refused reads and changes for want of room.
 async fn refuse(load: &mut Load, replicas: usize, since: u64) {
-    load.wait_for(&format!("{replicas} refuse reads and changes"), since, |calls| {
+    load.works_until(&format!("{replicas} refuse reads and changes"), since, |calls| {
         let refuses = |id: &usize| {
             let mut refused = calls.iter().filter(|call| call.replica == *id && was_full(call));
             refused.clone().any(Call::is_read) && refused.any(|call| !call.is_read())
@@ -240,6 +238,10 @@ async fn a_load_fills_the_disk_of_one() {
     let outside = |replicas: &Value| replicas[2]["view"].is_null();
     let (_, before) = until_status(cluster, "going on without it", outside);
     let delivered = |all: &Value, id: usize| all["replicas"][id]["delivered"].as_u64().unwrap();
+    let far = |_: &[Call]| {
+        status(cluster).1["replicas"][0]["delivered"].as_u64() > Some(delivered(&before, 0) + 4_000)
+    };
+    load.works_until("4,000 more entries", now(), far).await;
     let (_, after) = until_status(cluster, "going on for long", |replicas| {
         replicas[0]["delivered"].as_u64().unwrap() > delivered(&before, 0) + 4_000
     });
@@ -318,15 +320,17 @@ async fn a_small_disk_is_not_filled_by_the_logs_past() {
         let number = |name: String| name.strip_prefix("log-")?.parse::<u64>().ok();
         names.filter_map(number).max().unwrap()
     };
-    let began = Instant::now();
+    let mut answered = 0;
     while segment() < 8 {
-        assert!(began.elapsed() < LIMIT, "it does not get on");
+        // Each call takes at least a byte of the log, and has a deadline.
+        assert!(answered < 8 * SEGMENT, "the log does not grow");
         let calls = (0..500).map(|label| {
             let mut client = client.clone();
             tokio::spawn(async move { client.q_id(QIdRequest { label }).await })
         });
         for call in calls.collect::<Vec<_>>() {
             call.await.unwrap().unwrap();
+            answered += 1;
         }
     }
     assert!(!cluster.replicas[0].log().contains("the disk is full"));

@@ -306,7 +306,13 @@ async fn what_was_set_aside_in_part_is_read_as_one_log() {
     };
     let mut rounds = 0;
     let first = loop {
-        assert_eq!(run(&load).exit, 0);
+        // A round is at least a segment of work, however long that takes.
+        let last = named("log-").pop();
+        let grew = (0..600).any(|_| {
+            assert_eq!(run(&load).exit, 0);
+            named("log-").pop() != last
+        });
+        assert!(grew, "the log does not grow");
         cluster.replicas[0].kill().await;
         match segments().as_deref() {
             Some([first, _, _, ..]) => break first.clone(),

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use ftqueue::{Client, ClientOptions, Endpoint, QueueId};
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -68,13 +67,10 @@ async fn push_on(client: Client, queue: QueueId, first: i64, pushed: Arc<AtomicU
 
 /// Waits until some more pushes were answered.
 async fn more(pushed: &AtomicU64) {
-    let enough = pushed.load(Ordering::Relaxed) + 100;
-    let answered = async {
-        while pushed.load(Ordering::Relaxed) < enough {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(LIMIT, answered).await.expect("pushes are answered");
+    let before = pushed.load(Ordering::Relaxed);
+    for count in before..before + 100 {
+        super::wait_for("a push is answered", || pushed.load(Ordering::Relaxed) > count).await;
+    }
 }
 
 async fn pop_all(client: &Client, queue: QueueId) -> Vec<i64> {

@@ -1,15 +1,13 @@
 //! A replica that lacks what no other has in its log any more: it copies what a member holds.
 
-use std::time::{Duration, Instant};
-
 use bytes::Bytes;
 use ftqueue::testing::Action;
 use ftqueue::testing::proto::{QCreateRequest, QSizeRequest};
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::{rounds, wait_for};
-use crate::cluster::{Cluster, LIMIT};
-use crate::load::Load;
+use crate::cluster::Cluster;
+use crate::load::{Load, now};
 use crate::long_log::{LongLog, payload, stop};
 
 const SIZE: usize = 3;
@@ -39,11 +37,8 @@ async fn one_that_was_away_for_long_copies_what_a_member_holds() {
         let present = super::others(SIZE, away);
         cluster.replicas[away].kill().await;
         let last: Vec<_> = present.iter().map(|id| log_of(&cluster, *id).0).collect();
-        let began = Instant::now();
-        while present.iter().zip(&last).any(|(id, last)| log_of(&cluster, *id).1 <= last + 1) {
-            assert!(began.elapsed() < LIMIT, "the others make no snapshots");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let is_past = |(id, last): (&usize, &u64)| log_of(&cluster, *id).1 > last + 1;
+        load.works_until("snapshots", now(), |_| present.iter().zip(&last).all(is_past)).await;
         for id in &present {
             // What it had in memory goes.
             cluster.replicas[*id].kill().await;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::{others, rounds, wait_for};
 use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
-use crate::load::Load;
+use crate::load::{Load, now};
 use crate::random::Random;
 
 const SIZE: usize = 3;
@@ -40,9 +40,9 @@ fn one_that_counts(data: &Path, kind: &str) -> PathBuf {
     all.iter().find(counts).unwrap_or_else(|| panic!("no {kind} among {all:?}")).clone()
 }
 
-async fn has_snapshot(replica: &Replica) {
+async fn has_snapshot(load: &mut Load, replica: &Replica) {
     let there = || files(&replica.data).iter().any(|file| is_kind(file, "snapshot-"));
-    wait_for("a snapshot", there).await;
+    load.works_until("a snapshot", now(), |_| there()).await;
 }
 
 fn count(replica: &Replica, said: &str) -> usize {
@@ -95,7 +95,7 @@ async fn bytes_are_others_in_a_file_of_each_kind() {
     for round in 0..rounds() {
         for kind in ["incarnation", "log-", "snapshot-"] {
             let lost = (round + kind.len()) % SIZE;
-            has_snapshot(&cluster.replicas[lost]).await;
+            has_snapshot(&mut load, &cluster.replicas[lost]).await;
             cluster.replicas[lost].kill().await;
             let data = cluster.replicas[lost].data.clone();
             let file = one_that_counts(&data, kind);
@@ -125,7 +125,7 @@ async fn a_file_of_each_kind_cannot_be_read() {
     let mut cluster = Cluster::start_with(SIZE, &SETTINGS).await;
     let mut load = Load::start(&cluster).await;
     for (lost, kind) in ["incarnation", "log-", "snapshot-"].into_iter().enumerate() {
-        has_snapshot(&cluster.replicas[lost]).await;
+        has_snapshot(&mut load, &cluster.replicas[lost]).await;
         cluster.replicas[lost].kill().await;
         let data = cluster.replicas[lost].data.clone();
         let file = one_that_counts(&data, kind);
@@ -233,7 +233,7 @@ async fn one_that_recovers_is_killed_in_the_midst_of_it() {
     let mut load = Load::start(&cluster).await;
     for round in 0..rounds() {
         let lost = round % SIZE;
-        has_snapshot(&cluster.replicas[(lost + 1) % SIZE]).await;
+        has_snapshot(&mut load, &cluster.replicas[(lost + 1) % SIZE]).await;
         cluster.replicas[lost].kill().await;
         fs::remove_dir_all(&cluster.replicas[lost].data).unwrap();
         for said in [

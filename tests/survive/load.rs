@@ -24,6 +24,9 @@ const LOOK: Duration = Duration::from_millis(10);
 /// How long a load may take to end: its last calls' timeouts, and what `--drain` takes.
 const ENDS_WITHIN: Duration = Duration::from_secs(90);
 
+/// Far more calls than it takes to fill the small disks and segments of the tests.
+const PLENTY: usize = 1_000_000;
+
 /// A load that goes on until it is told to end.
 pub(crate) struct Load {
     bench: Child,
@@ -74,6 +77,24 @@ impl Load {
         let all = |calls: &[Call], set: &[usize]| set.iter().all(|id| answered(calls, *id));
         let goes_on = |calls: &[Call]| sets.iter().any(|set| all(calls, set));
         self.wait_for(&format!("one of {sets:?} goes on"), since, goes_on).await;
+    }
+
+    /// Waits for something that takes an amount of work, such as a snapshot or a full disk, however slow the machine is.
+    /// Fails if calls no longer succeed, or if plenty of them did not bring it about.
+    pub(crate) async fn works_until(
+        &mut self,
+        what: &str,
+        since: u64,
+        come: impl Fn(&[Call]) -> bool,
+    ) {
+        let first = self.first_after(since);
+        while !come(&self.calls.0[first..]) {
+            assert!(self.calls.0.len() - first < PLENTY, "not within {PLENTY} calls: {what}");
+            let latest = now();
+            let is_progress = |call: &Call| call.invoked > latest && call.succeeded();
+            self.wait_for(what, since, |calls| calls.iter().rev().any(is_progress) || come(calls))
+                .await;
+        }
     }
 
     /// Waits until the calls that began after `since` are as they should be.

@@ -289,9 +289,13 @@ async fn workers_are_killed_at_random() {
     }
 
     let client = client(&endpoints);
-    let drained = Instant::now();
-    while counts(&client).await != (0, 0) {
-        if drained.elapsed() > LIMIT {
+    let (mut fewest, mut progress) = (u64::MAX, Instant::now());
+    while fewest > 0 {
+        let (ready, others) = counts(&client).await;
+        if ready + others < fewest {
+            (fewest, progress) = (ready + others, Instant::now());
+        }
+        if progress.elapsed() > LIMIT {
             let some = client.list_items(QUEUE, None, 5, None).await.unwrap().answer;
             panic!("some jobs are left over: {:#?}", some.entries);
         }

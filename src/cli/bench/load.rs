@@ -243,6 +243,12 @@ mod tests {
         }
     }
 
+    /// For a machine that did too little in a shorter run.
+    fn longer(load: Load, times: u32) -> Load {
+        assert!(times <= 256, "hardly any call is answered");
+        Load { warmup: load.warmup * times, duration: load.duration * times, ..load }
+    }
+
     async fn run_quietly(load: &Load, recorder: Option<Recorder>) -> Result<Loaded, Failure> {
         run(load, recorder, &Progress::hidden(), &mut Interrupt::never()).await
     }
@@ -265,18 +271,28 @@ mod tests {
 
     #[tokio::test]
     async fn a_history_has_every_call_once_and_items_are_distinct() {
-        let queues = Queues::default();
-        let replicas = [
-            TestReplica::start(&queues, Behaviour::Serve).await,
-            TestReplica::start(&queues, Behaviour::Serve).await,
-        ];
-        let load = load(replicas.each_ref().map(|replica| replica.endpoint.clone()).to_vec());
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("history");
-        let history = History::start(&file, load.endpoints.clone()).unwrap();
-        let loaded = run_quietly(&load, Some(history.recorder())).await.unwrap();
-        assert!(loaded.complete && !loaded.interrupted && loaded.drained);
-        let written = history.finish().unwrap();
+        let mut times = 1;
+        let (loaded, written) = loop {
+            let queues = Queues::default();
+            let replicas = [
+                TestReplica::start(&queues, Behaviour::Serve).await,
+                TestReplica::start(&queues, Behaviour::Serve).await,
+            ];
+            let load = longer(
+                load(replicas.each_ref().map(|replica| replica.endpoint.clone()).to_vec()),
+                times,
+            );
+            let history = History::start(&file, load.endpoints.clone()).unwrap();
+            let loaded = run_quietly(&load, Some(history.recorder())).await.unwrap();
+            assert!(loaded.complete && !loaded.interrupted && loaded.drained);
+            let written = history.finish().unwrap();
+            if loaded.summary.all.operations >= 200 {
+                break (loaded, written);
+            }
+            times *= 2;
+        };
         let lines = std::fs::read_to_string(file).unwrap();
         let calls: Vec<Value> =
             lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -311,10 +327,16 @@ mod tests {
     async fn a_replica_that_is_not_there_is_counted_and_the_others_go_on() {
         let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
         let nobody = Nobody::new();
-        let load = load(vec![nobody.endpoint.clone(), replica.endpoint.clone()]);
-        let loaded = run_quietly(&load, None).await.unwrap();
+        let mut times = 1;
+        let loaded = loop {
+            let load = longer(load(vec![nobody.endpoint.clone(), replica.endpoint.clone()]), times);
+            let loaded = run_quietly(&load, None).await.unwrap();
+            if loaded.summary.all.operations > 0 && !loaded.summary.errors.is_empty() {
+                break loaded;
+            }
+            times *= 2;
+        };
         assert!(loaded.drained, "by those whose replica is there");
-        assert!(loaded.summary.all.operations > 0);
         assert!(loaded.summary.errors["NOT_CONNECTED"] > 0);
         assert_eq!(loaded.summary.errors.len(), 1, "{:?}", loaded.summary);
     }
