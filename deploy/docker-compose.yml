@@ -2,7 +2,7 @@
 #
 #   deploy/build-image.sh                                  builds the image, once for each version
 #   docker compose -f deploy/docker-compose.yml up -d      (or: docker-compose …)
-#   ftqueue create 7                                       calls 127.0.0.1:7001 to 7003, as it does by default
+#   ftqueue send mail hello                                calls 127.0.0.1:7001 to 7003, as it does by default
 #   docker compose -f deploy/docker-compose.yml down       (-v drops the data, too)
 #
 # Settings: write them into a file, and give it to each `up`: --env-file cluster.env. What was set in a shell alone is

@@ -63,6 +63,11 @@ pub use operation::{QueueId, RequestName};
 #[doc = include_str!("../docs/clients.md")]
 struct ClientsPage;
 
+/// So does that in docs/integers.md.
+#[cfg(doctest)]
+#[doc = include_str!("../docs/integers.md")]
+struct IntegersPage;
+
 /// What the simulator and the other tests of this package reach; not an interface for anybody else.
 #[doc(hidden)]
 pub mod testing {

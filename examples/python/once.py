@@ -15,7 +15,7 @@ from typing import Any
 
 import grpc
 from ftqueue.v1 import ftqueue_pb2 as pb
-from ftqueue.v1 import ftqueue_pb2_grpc
+from ftqueue.v1 import ftqueue_pb2_grpc, queues_pb2, queues_pb2_grpc
 from google.rpc import error_details_pb2
 from grpc_status import rpc_status
 
@@ -48,9 +48,14 @@ class Once:
             ("grpc.default_authority", "ftqueue"),
         ]
         self.channel = grpc.insecure_channel(target, options=options)
+        self.queues = queues_pb2_grpc.QueuesStub(self.channel)
         self.stub = ftqueue_pb2_grpc.FTQueueStub(self.channel)
         self.client = uuid.uuid4().hex
         self.number = 0
+
+    def send(self, queue: str, body: bytes, patience: float = 120) -> Any:
+        request = queues_pb2.PushRequest(queue=queue, items=[queues_pb2.NewItem(body=body)])
+        return self._call(self.queues.Push, request, patience)
 
     def create(self, label: int, patience: float = 60) -> Any:
         return self._call(self.stub.QCreate, pb.QCreateRequest(label=label), patience)
@@ -84,11 +89,8 @@ class Once:
 
 
 def main(endpoints: list[str]) -> None:
-    caller = Once(endpoints)
-    queue = caller.create(7).queue_id
-    caller.push(queue, 42)
-    popped = caller.pop(queue)
-    print("empty" if popped.empty else popped.item)
+    sent = Once(endpoints).send("mail", b"to ada@example.com")
+    print("sent item", sent.ids[0])
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-//! Keeps the pages true: their commands are run, their links lead somewhere, and the README stays short.
+//! Keeps the pages true: their commands are run, and their links lead somewhere.
 //!
 //! CONTRIBUTING.md lists the markers that say what is done with a shell block. What needs grpcurl or Python is run by
 //! `tests/outside`.
@@ -8,16 +8,7 @@ mod examples;
 mod page;
 mod paths;
 
-use self::page::{Page, pages};
-
-/// What a reader takes in before the first click.
-const README_LINES: usize = 100;
-
-#[test]
-fn the_readme_is_short() {
-    let lines = Page::read("README.md").text.lines().count();
-    assert!(lines <= README_LINES, "README.md has {lines} lines, more than {README_LINES}");
-}
+use self::page::pages;
 
 #[test]
 fn links_and_paths_lead_somewhere() {

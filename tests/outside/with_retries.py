@@ -34,7 +34,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
 def the_example_runs(checks: Checks, replicas: Serving) -> None:
     command = [sys.executable, once.__file__, *replicas.endpoints]
     example = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    checks.equal("what the example prints", (example.returncode, example.stdout), (0, "42\n"))
+    checks.equal("what the example prints", (example.returncode, example.stdout), (0, "sent item 1\n"))
 
 
 class Refusing:
