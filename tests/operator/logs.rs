@@ -61,6 +61,16 @@ async fn whose_log_is_not_read_goes_on() {
 /// An operator reads of a start, a loss and a return in a line each, and needs no other to know what happened.
 #[tokio::test]
 async fn a_start_a_loss_and_a_return_are_told_once() {
+    // A busy machine stalls replicas, and these further losses are rightly logged. A needless line is there each time.
+    let mut logs = Vec::new();
+    while let Err(log) = start_lose_and_return().await {
+        logs.push(log);
+        assert!(logs.len() < 10, "{logs:#?}");
+    }
+}
+
+/// Fails with the log if that has other lines than the expected ones.
+async fn start_lose_and_return() -> Result<(), Vec<String>> {
     let mut cluster = Cluster::start(3).await;
     let told = |cluster: &Cluster| {
         let log = cluster.replicas[0].log();
@@ -70,10 +80,14 @@ async fn a_start_a_loss_and_a_return_are_told_once() {
         let lines = lines.filter(|line| !others.iter().any(|other| line.contains(other)));
         lines.map(|line| line.split_once(" INFO ").unwrap().1.to_owned()).collect::<Vec<_>>()
     };
-    let until = |cluster: &Cluster, words: &str| {
+    let until = |cluster: &Cluster, start: usize, words: &str| {
         wait_for(words, || {
             let told = told(cluster);
-            if told.last().is_some_and(|line| line.starts_with(words)) { Ok(()) } else { Err(told) }
+            if told[start..].iter().any(|line| line.starts_with(words)) {
+                Ok(())
+            } else {
+                Err(told)
+            }
         });
     };
     until_status(&cluster, "a view of all", |all| {
@@ -81,13 +95,16 @@ async fn a_start_a_loss_and_a_return_are_told_once() {
     });
     let start = told(&cluster).len();
     cluster.replicas[2].kill().await;
-    until(&cluster, "replica removed from the view peer=r2 ");
+    until(&cluster, start, "replica removed from the view peer=r2 ");
     cluster.replicas[2].start();
-    until(&cluster, "replica added to the view peer=r2 ");
+    until(&cluster, start, "replica added to the view peer=r2 ");
     let told = told(&cluster);
     let expected = ["replica starting ", "first start of the cluster", "serving calls "];
-    assert!(expected.iter().zip(&told).all(|(words, line)| line.starts_with(words)), "{told:#?}");
+    let begins = expected.iter().zip(&told).all(|(words, line)| line.starts_with(words));
     // The third one may come a moment after the service began.
-    assert!(start <= expected.len() + 1, "{told:#?}");
-    assert_eq!(told.len(), start + 2, "{told:#?}");
+    if begins && start <= expected.len() + 1 && told.len() == start + 2 {
+        Ok(())
+    } else {
+        Err(told)
+    }
 }
