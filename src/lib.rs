@@ -14,36 +14,55 @@
 //! `cli` has the commands, `client` calls a cluster from outside, `history` checks what a cluster answered. Who may
 //! import whom is the table in `tests/architecture.rs`.
 //!
-//! Programs that use the service have [`Client`] and [`Worker`]; the rest is the service itself.
+//! Programs that use the service have [`Client`] and [`Worker`]; the rest is the service itself. With
+//! `default-features = false`, which turns the feature `server` off, only the client is built.
 
+// The client uses only a part of the modules that it shares with the server. The full build finds what nobody uses.
+#![cfg_attr(not(feature = "server"), allow(dead_code, unused_imports, unreachable_pub))]
+
+#[cfg(feature = "server")]
 pub mod cli;
 
 // The modules stand in the order in which an operation passes them.
 mod client;
+#[cfg(feature = "server")]
 mod history;
 mod proto;
 
+#[cfg(feature = "server")]
 mod api;
+#[cfg(feature = "server")]
 mod callers;
+#[cfg(feature = "server")]
 mod metrics;
+#[cfg(feature = "server")]
 mod runtime;
 mod tls;
 mod watched;
 
+#[cfg(feature = "server")]
 mod replica;
+#[cfg(feature = "server")]
 mod wire;
 
+#[cfg(feature = "server")]
 mod queue;
 
 mod operation;
 
+#[cfg(feature = "server")]
 mod storage;
 
+#[cfg(feature = "server")]
 mod blocks;
 mod codec;
+#[cfg(feature = "server")]
 mod config;
+#[cfg(feature = "server")]
 mod counters;
+#[cfg(feature = "server")]
 mod entry;
+#[cfg(feature = "server")]
 mod planted;
 mod text;
 mod types;
@@ -70,6 +89,7 @@ struct IntegersPage;
 
 /// What the simulator and the other tests of this package reach; not an interface for anybody else.
 #[doc(hidden)]
+#[cfg(feature = "server")]
 pub mod testing {
     pub use crate::codec::Malformed;
     pub use crate::config::Config;

@@ -8,6 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 
+#[cfg(feature = "server")]
 use super::client_ca::Chain;
 
 /// A connection of a server or a client.
@@ -22,6 +23,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Io for T {}
 
 impl Stream {
     /// The certificates that the other end sent, if any.
+    #[cfg(feature = "server")]
     pub(crate) fn chain(&self) -> Option<Chain> {
         let Self::Tls(stream) = self else { return None };
         stream.get_ref().1.peer_certificates().filter(|chain| !chain.is_empty()).map(Chain::new)
