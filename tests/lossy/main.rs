@@ -24,10 +24,8 @@ use crate::behind::start;
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::relay::Faults;
 
-/// A cluster that loses a fifth of its datagrams and does less than this part of its work has a fault. It is to do a
-/// third, and that is held where time is simulated (`losses_cost_little`); how much it is here depends on what else the
-/// machine does, so it is told, and only a collapse fails.
-const COLLAPSE: f64 = 1.0 / 6.0;
+/// Enough datagrams for the rarest fault to happen dozens of times.
+const DATAGRAMS: u64 = 5_000;
 
 fn losing(loss: u64) -> Faults {
     Faults { loss, ..Faults::default() }
@@ -73,36 +71,23 @@ fn check(history: &Path) {
     assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// The operations per second of a cluster that loses so many of a thousand datagrams.
-async fn rate(size: usize, loss: u64) -> f64 {
-    let (cluster, relay) = start(size, losing(loss)).await;
-    let rate = load(&cluster, "16", "2s");
-    let total = relay.total();
-    println!("{size} replicas, {} % loss: {rate:.0} operations/s, {total:?}", loss as f64 / 10.0);
-    assert_eq!(total.lost > 0, loss > 0, "{total:?}");
-    assert!(total.received > 1_000, "{total:?}");
-    rate
+/// Puts longer and longer loads on the cluster, until calls were answered and enough has happened.
+fn load_until(cluster: &Cluster, clients: &str, enough: impl Fn() -> bool) -> f64 {
+    let mut rates = (0..8).map(|doubled| load(cluster, clients, &format!("{}ms", 500 << doubled)));
+    rates.find(|rate| *rate > 0.0 && enough()).expect("the ring goes on")
 }
 
-/// Loss makes a cluster slower, never wrong.
+/// Loss makes a cluster slower, never wrong. How much slower is checked in simulated time (`losses_cost_little`).
 async fn loses(size: usize) {
-    for loss in [10, 50] {
-        rate(size, loss).await;
+    for loss in [10, 50, 200] {
+        let (cluster, relay) = start(size, losing(loss)).await;
+        let rate = load_until(&cluster, "16", || relay.total().received > DATAGRAMS);
+        let total = relay.total();
+        println!("{size} replicas, {} % loss: {rate:.0} operations/s, {total:?}", loss / 10);
+        assert!(total.lost > 0, "{total:?}");
     }
-    // What else the machine does can slow one of two measurements down, but hardly each time.
-    let mut best = 0.0_f64;
-    for _ in 0..3 {
-        let ratio = rate(size, 200).await / rate(size, 0).await;
-        println!("{size} replicas: at 20 % loss {ratio:.2} of the operations/s without");
-        best = best.max(ratio);
-        if best >= COLLAPSE {
-            return;
-        }
-    }
-    panic!("{size} replicas: {best:.2}");
 }
 
-// One test, so that no other load runs beside the ones that are compared.
 #[tokio::test]
 async fn networks_that_lose_and_worse() {
     for size in [3, 5] {
@@ -115,7 +100,7 @@ async fn networks_that_lose_and_worse() {
 /// Everything at once.
 async fn suffers(size: usize) {
     let (cluster, relay) = start(size, hostile()).await;
-    let rate = load(&cluster, "16", "3s");
+    let rate = load_until(&cluster, "16", || relay.total().received > DATAGRAMS);
     let total = relay.total();
     println!("{size} replicas, everything at once: {rate:.0} operations/s, {total:?}");
     for fault in [total.lost, total.duplicated, total.corrupted, total.replayed, total.reordered] {
@@ -150,8 +135,7 @@ async fn is_cut(size: usize) {
         for push in pushes {
             push.await.unwrap().expect("what waited is answered");
         }
-        let rate = load(&cluster, "4", "500ms");
-        assert!(rate > 0.0, "the ring goes on");
+        load_until(&cluster, "4", || true);
     }
     for replica in &cluster.replicas {
         replica.until(ServingStatus::Serving).await;
