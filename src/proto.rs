@@ -6,3 +6,9 @@ tonic::include_proto!("ftqueue.v1");
 
 /// The encoded `FileDescriptorSet` of `proto/`, for gRPC reflection.
 pub const DESCRIPTORS: &[u8] = tonic::include_file_descriptor_set!("descriptors");
+
+/// None if it is negative. prost's own conversion overflows when it negates the lowest values for its error.
+pub(crate) fn length(duration: prost_types::Duration) -> Option<std::time::Duration> {
+    let prost_types::Duration { seconds, nanos } = duration.normalized();
+    Some(std::time::Duration::new(seconds.try_into().ok()?, nanos.try_into().ok()?))
+}

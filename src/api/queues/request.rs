@@ -158,7 +158,7 @@ impl Check {
 
     /// How long a receive is to wait.
     pub(super) fn wait(&mut self, wait: Option<&prost_types::Duration>) -> Option<Duration> {
-        let read = length(*wait?);
+        let read = proto::length(*wait?);
         if read.is_none() {
             self.wrong("wait", "is negative");
         }
@@ -275,15 +275,9 @@ pub(super) fn cut(mut error: String) -> Box<str> {
 
 /// A duration in whole seconds, rounded up; none where it is negative, or far too long.
 fn seconds(duration: prost_types::Duration) -> Option<u32> {
-    let duration = length(duration)?;
+    let duration = proto::length(duration)?;
     let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);
     u32::try_from(seconds).ok()
-}
-
-/// None if it is negative. prost's own conversion overflows when it negates the lowest values for its error.
-fn length(duration: prost_types::Duration) -> Option<Duration> {
-    let prost_types::Duration { seconds, nanos } = duration.normalized();
-    Some(Duration::new(seconds.try_into().ok()?, nanos.try_into().ok()?))
 }
 
 #[cfg(test)]

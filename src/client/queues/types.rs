@@ -73,7 +73,7 @@ impl From<proto::Item> for Item {
     fn from(item: proto::Item) -> Self {
         let state = item.state();
         let proto::Item { id, lease, queue, body, headers, attempts, last_error, .. } = item;
-        let time_left = item.time_left.and_then(|left| left.try_into().ok()).unwrap_or_default();
+        let time_left = item.time_left.and_then(proto::length).unwrap_or_default();
         Self {
             id,
             lease,
@@ -180,7 +180,7 @@ impl From<proto::Queue> for Queue {
             name: queue.name,
             id: queue.queue_id,
             paused: queue.paused,
-            lease: queue.lease_duration.and_then(|it| it.try_into().ok()).unwrap_or_default(),
+            lease: queue.lease_duration.and_then(proto::length).unwrap_or_default(),
             max_attempts: queue.max_attempts,
             ready: queue.ready,
             leased: queue.leased,
