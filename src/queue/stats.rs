@@ -63,8 +63,11 @@ pub struct QueueStats {
     /// See [`QueueLength::held`]: the longest of all queues.
     pub held: u32,
     /// The leading queues by each measure. Of equal ones the oldest queues are kept.
-    leading: [BTreeMap<(u64, Reverse<QueueId>), QueueLength>; 4],
+    leading: Box<[Leading; 4]>,
 }
+
+/// Up to [`LONGEST`] queues, in the order of some measure.
+type Leading = BTreeMap<(u64, Reverse<QueueId>), QueueLength>;
 
 /// How long a queue is.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -84,7 +87,8 @@ pub struct QueueLength {
 impl QueueStats {
     /// The longest queues, at most [`LONGEST`], the longest first.
     pub fn longest(&self) -> impl Iterator<Item = &QueueLength> {
-        self.leading[0].values().rev()
+        let [longest, ..] = &*self.leading;
+        longest.values().rev()
     }
 
     /// The queues that lead by any measure, each once. So an alert can name its queue, however short that is.
