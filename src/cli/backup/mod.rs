@@ -21,11 +21,13 @@ use self::stream::pass_on;
 use self::summary::Summary;
 use self::whole_file::WholeFile;
 use super::exit::Exit;
-use super::flags::arguments::{OutputArguments, ReplicaArguments, is_stream, positive_duration};
+use super::flags::arguments::{ENDPOINTS, OutputArguments, is_stream, positive_duration};
 use super::stop::signals::Signals;
-use crate::client::{Answers, Failure, FailureCause, Link, code_name};
+use crate::cli::flags::credentials::CredentialArguments;
+use crate::client::{Answers, Credentials, Endpoint, Failure, FailureCause, Link, code_name};
 use crate::proto::{BackupRequest, BackupResponse};
 use crate::storage::BackupReader;
+use crate::text::shown;
 
 /// The arguments of `backup`.
 #[derive(Args, Debug)]
@@ -33,7 +35,7 @@ use crate::storage::BackupReader;
 A backup has all queues, and the answers to the latest named requests, as of one place in the order of all operations. It \
 includes every operation that was answered before the backup was requested. The replica reads it from its own files while \
 it serves calls, and needs memory for a second copy of the queues until it is done. A replica that does not reach a \
-majority refuses.
+majority refuses. If a replica fails, the next one is tried, unless a part has already gone to standard output.
 
 FILE appears once it is complete, durable and checked; until then it is called FILE.ftqueue-unfinished. `-` writes the backup \
 to standard output and the summary to standard error. The other end of a pipe cannot see whether the backup is complete: \
@@ -51,10 +53,21 @@ pub(crate) struct BackupArguments {
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    #[command(flatten)]
-    replica: ReplicaArguments,
+    /// The replicas to try in turn, separated by commas. If FTQUEUE_ENDPOINTS is set, it is the default
+    #[arg(
+        long,
+        visible_alias = "endpoint",
+        env = "FTQUEUE_ENDPOINT",
+        value_name = "HOST:PORT,…",
+        value_delimiter = ',',
+        default_value = ENDPOINTS.as_str()
+    )]
+    endpoints: Vec<Endpoint>,
 
-    /// How long the replica may take to start the backup, at most 60s; there is no limit for the rest
+    #[command(flatten)]
+    credentials: CredentialArguments,
+
+    /// How long each replica may take to start the backup, at most 60s; there is no limit for the rest
     #[arg(
         long,
         env = "FTQUEUE_TIMEOUT",
@@ -78,9 +91,10 @@ pub(crate) struct BackupArguments {
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
     let mut signals = Signals::new()?;
+    let mut endpoint = &arguments.endpoints[0];
     // What it has written so far goes with it.
     let made = tokio::select! {
-        made = back_up(&arguments) => made,
+        made = back_up_from_any(&arguments, &mut endpoint) => made,
         _ = signals.next() => Err(NotMade::Here("interrupted".to_owned())),
     };
     let mut out: Box<dyn Write> = match is_stream(&arguments.file) {
@@ -95,14 +109,14 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
         }
         Err(not_made) if arguments.output.json => {
             let error = object(&not_made);
-            let endpoint = arguments.replica.endpoint.as_str();
+            let endpoint = endpoint.as_str();
             let file = arguments.file.to_string_lossy();
             let object = json!({ "file": file, "endpoint": endpoint, "error": error });
             (not_made.exit(), object)
         }
         Err(not_made) => {
             // Whoever reads the exit code need not read this.
-            writeln!(io::stderr(), "{}", text(&not_made, &arguments)).unwrap_or_default();
+            writeln!(io::stderr(), "{}", text(&not_made, &arguments, endpoint)).unwrap_or_default();
             return Ok(not_made.exit());
         }
     };
@@ -110,15 +124,49 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
     Ok(exit)
 }
 
-async fn back_up(arguments: &BackupArguments) -> Result<Summary, NotMade> {
-    let BackupArguments { file, replica, timeout, force, output } = arguments;
+/// Tries the replicas in turn. `called` becomes the one that the result is about.
+async fn back_up_from_any<'a>(
+    arguments: &'a BackupArguments,
+    called: &mut &'a Endpoint,
+) -> Result<Summary, NotMade> {
+    let mut failures = Vec::new();
+    for endpoint in &arguments.endpoints {
+        if let Some((failed, Failure { message, .. })) = failures.last()
+            && !arguments.output.json
+        {
+            let message = shown(message);
+            writeln!(io::stderr(), "no backup from {failed}: {message}; trying {endpoint}")
+                .unwrap_or_default();
+        }
+        *called = endpoint;
+        let mut is_streaming = false;
+        match back_up(arguments, endpoint, &mut is_streaming).await {
+            Err(NotMade::Call(failure)) if !is_streaming => failures.push((endpoint, failure)),
+            made => return made,
+        }
+    }
+    // A replica's own word tells more than a failure to reach another.
+    let told = failures.into_iter().min_by_key(|(_, failure)| failure.cause);
+    let (endpoint, failure) = told.expect("there is an endpoint");
+    *called = endpoint;
+    Err(NotMade::Call(failure))
+}
+
+/// Sets `is_streaming` once it writes what cannot be taken back.
+async fn back_up(
+    arguments: &BackupArguments,
+    endpoint: &Endpoint,
+    is_streaming: &mut bool,
+) -> Result<Summary, NotMade> {
+    let BackupArguments { file, credentials, timeout, force, output, .. } = arguments;
     let progress = || if output.json { ProgressBar::hidden() } else { bar() };
     if is_stream(file) {
         if io::stdout().is_terminal() {
             let why = "a backup is not text for a terminal: name a file, or send it to a pipe";
             return Err(NotMade::Here(why.to_owned()));
         }
-        let pieces = call(replica, *timeout).await.map_err(NotMade::Call)?;
+        let pieces = call(endpoint, &credentials.get(), *timeout).await.map_err(NotMade::Call)?;
+        *is_streaming = true;
         let out = io::stdout().as_fd().try_clone_to_owned()?.into();
         let progress = progress();
         let passed = pass_on(pieces, out, &progress).await;
@@ -128,7 +176,7 @@ async fn back_up(arguments: &BackupArguments) -> Result<Summary, NotMade> {
     must_be_free(file, *force)?;
     // Before a replica is troubled.
     let mut unfinished = WholeFile::create(file)?;
-    let pieces = call(replica, *timeout).await.map_err(NotMade::Call)?;
+    let pieces = call(endpoint, &credentials.get(), *timeout).await.map_err(NotMade::Call)?;
     let progress = progress();
     let taken = take(pieces, &mut unfinished, &progress).await;
     progress.finish_and_clear();
@@ -157,9 +205,13 @@ fn must_be_free(file: &Path, replace: bool) -> Result<(), NotMade> {
 }
 
 /// Asks for a backup, whose pieces come once the replica has begun.
-async fn call(replica: &ReplicaArguments, patience: Duration) -> Result<Answers, Failure> {
+async fn call(
+    endpoint: &Endpoint,
+    credentials: &Credentials,
+    patience: Duration,
+) -> Result<Answers, Failure> {
     let asking = async {
-        let link = Link::connect(&replica.endpoint, &replica.credentials.get(), patience).await?;
+        let link = Link::connect(endpoint, credentials, patience).await?;
         let request = BackupRequest {}.encode_to_vec();
         link.stream("/ftqueue.v1.FTQueueAdmin/Backup", request, patience).await
     };
@@ -201,7 +253,7 @@ impl NotMade {
     }
 }
 
-fn text(not_made: &NotMade, arguments: &BackupArguments) -> String {
+fn text(not_made: &NotMade, arguments: &BackupArguments, endpoint: &Endpoint) -> String {
     let file = arguments.file.display();
     let fate = match is_stream(&arguments.file) {
         true => "output   what was written is not a complete backup".to_owned(),
@@ -210,7 +262,7 @@ fn text(not_made: &NotMade, arguments: &BackupArguments) -> String {
     match not_made {
         NotMade::Here(why) | NotMade::Damaged(why) => format!("backup failed: {file}: {why}"),
         NotMade::Call(Failure { message, reason, code, .. }) => {
-            let (code, endpoint) = (code_name(*code), &arguments.replica.endpoint);
+            let code = code_name(*code);
             format!(
                 "backup failed: {message}\n  reason   {reason} ({code}), {endpoint} was called\n  {fate}"
             )
@@ -244,7 +296,6 @@ mod tests {
     use tonic::{Request, Response, Status};
 
     use super::*;
-    use crate::client::Endpoint;
     use crate::proto::ft_queue_admin_server::{FtQueueAdmin, FtQueueAdminServer};
     use crate::proto::{StatusRequest, StatusResponse};
     use crate::storage::BackupHeader;
@@ -294,12 +345,13 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let arguments = BackupArguments {
             file: directory.path().join("backup"),
-            replica: ReplicaArguments { endpoint, credentials: Default::default() },
+            endpoints: Vec::new(),
+            credentials: CredentialArguments::default(),
             timeout: Duration::from_secs(30),
             force: false,
             output: OutputArguments { json: true },
         };
-        let made = back_up(&arguments).await;
+        let made = back_up(&arguments, &endpoint, &mut false).await;
         served.abort();
         let files = fs::read_dir(directory.path()).unwrap();
         (made, files.map(|file| fs::read(file.unwrap().path()).unwrap()).collect())
@@ -308,12 +360,9 @@ mod tests {
     /// What comes of a backup of these pieces that is written to `out`.
     async fn pass_on_from(sent: Vec<Piece>, out: File) -> Result<Summary, NotMade> {
         let (endpoint, served) = replica_with(sent).await;
-        let pieces = call(
-            &ReplicaArguments { endpoint, credentials: Default::default() },
-            Duration::from_secs(30),
-        )
-        .await
-        .map_err(NotMade::Call)?;
+        let pieces = call(&endpoint, &Credentials::default(), Duration::from_secs(30))
+            .await
+            .map_err(NotMade::Call)?;
         let passed = pass_on(pieces, out, &ProgressBar::hidden()).await;
         served.abort();
         passed

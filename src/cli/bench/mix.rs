@@ -6,6 +6,7 @@ use std::str::FromStr;
 use serde::Serialize;
 use serde::ser::SerializeMap as _;
 
+use crate::cli::flags::settings::list;
 use crate::operation::{Action, QueueId};
 
 /// The operations that a load may have, each with its weight: `push=50,pop=50`.
@@ -44,7 +45,7 @@ impl FromStr for Mix {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let mut weights = [None; 4];
-        for part in text.split(',') {
+        for part in list(text, ',') {
             let (name, weight) = part
                 .split_once('=')
                 .ok_or_else(|| format!("`{part}` is not OPERATION=WEIGHT, such as push=50"))?;
@@ -123,17 +124,9 @@ mod tests {
 
     #[test]
     fn a_mix_that_makes_no_sense_is_refused() {
-        for wrong in [
-            "",
-            "push",
-            "push=",
-            "push=-1",
-            "push=65536",
-            "create=1",
-            "pop=1,pop=1",
-            "pop=0",
-            "pop=1,",
-        ] {
+        for wrong in
+            ["", "push", "push=", "push=-1", "push=65536", "create=1", "pop=1,pop=1", "pop=0", ","]
+        {
             assert!(wrong.parse::<Mix>().is_err(), "{wrong:?} was taken");
         }
     }

@@ -11,7 +11,7 @@ use crate::operation::QueueId;
 pub(super) fn queue_id(text: &str) -> Result<QueueId, String> {
     let id = integer(
         text,
-        "queues are named by numbers here: `ftqueue create LABEL` prints a queue's id",
+        "queues are named by numbers here: `ftqueue create LABEL` prints a queue's id. For a queue with a name, use `ftqueue send NAME BODY`, `receive`, `peek` or `delete`",
     )?;
     if id > 0 { Ok(id) } else { Err("queue ids are numbers from 1".to_owned()) }
 }
@@ -21,7 +21,10 @@ pub(super) fn queue_id(text: &str) -> Result<QueueId, String> {
 /// # Errors
 /// Says what a label is.
 pub(super) fn label(text: &str) -> Result<i64, String> {
-    integer(text, "queues are named by numbers here: a label is any 64-bit integer, such as 7")
+    integer(
+        text,
+        "queues are named by numbers here: a label is any 64-bit integer, such as 7. `ftqueue send NAME BODY` creates a queue with a name",
+    )
 }
 
 /// Reads an item.
@@ -31,7 +34,7 @@ pub(super) fn label(text: &str) -> Result<i64, String> {
 pub(super) fn item(text: &str) -> Result<i64, String> {
     integer(
         text,
-        "queues hold numbers: an item is any 64-bit integer, such as the id of a record elsewhere",
+        "queues hold numbers: an item is any 64-bit integer, such as the id of a record elsewhere. For text, use `ftqueue send NAME BODY`",
     )
 }
 

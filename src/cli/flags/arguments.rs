@@ -65,7 +65,7 @@ pub(crate) struct ReplicaArguments {
         alias = "endpoints",
         env = "FTQUEUE_ENDPOINT",
         value_name = "HOST:PORT",
-        default_value = FIRST_ENDPOINT.as_str()
+        default_value = settings::list(&ENDPOINTS, ',')[0]
     )]
     pub endpoint: Endpoint,
 
@@ -73,11 +73,11 @@ pub(crate) struct ReplicaArguments {
     pub credentials: CredentialArguments,
 }
 
-/// The first replica of those that other commands call.
-static FIRST_ENDPOINT: LazyLock<String> = LazyLock::new(|| {
+/// The replicas that most commands call, separated by commas.
+pub(crate) static ENDPOINTS: LazyLock<String> = LazyLock::new(|| {
     let endpoints = settings::variable("FTQUEUE_ENDPOINTS");
     let endpoints = endpoints.as_deref().and_then(OsStr::to_str).unwrap_or(DEV_CLUSTER);
-    endpoints.split(',').next().unwrap_or(endpoints).trim().to_owned()
+    settings::list(endpoints, ',').join(",")
 });
 
 /// Whether a FILE is `-`: standard input to a command that reads it, standard output to one that writes it.

@@ -6,7 +6,7 @@ use std::path::{self, PathBuf};
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::error::ErrorKind;
-use clap::{Arg, Args, Command, Error};
+use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 
 use super::settings;
 use crate::cli::output::paste::quoted;
@@ -19,9 +19,36 @@ pub(in crate::cli) const TOKEN: &str = "FTQUEUE_TOKEN";
 
 const HEADING: &str = "Secured clusters";
 
+/// Credentials that can be used. What no single flag shows is an error in the arguments too: a malformed token in its variable,
+/// or a key that is not the certificate's.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct CredentialArguments(CredentialFlags);
+
+impl FromArgMatches for CredentialArguments {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+        let arguments = Self(CredentialFlags::from_arg_matches(matches)?);
+        arguments.get().check().map_err(|why| Error::raw(ErrorKind::InvalidValue, why))?;
+        Ok(arguments)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        self.0.update_from_arg_matches(matches)
+    }
+}
+
+impl Args for CredentialArguments {
+    fn augment_args(command: Command) -> Command {
+        CredentialFlags::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        CredentialFlags::augment_args_for_update(command)
+    }
+}
+
 // The variables of the caller's certificate differ from those of `serve`, because a replica's container has both.
 #[derive(Args, Clone, Default, Debug)]
-pub(crate) struct CredentialArguments {
+struct CredentialFlags {
     /// Speak TLS, and trust the CAs in this file (PEM)
     #[arg(long, env = "FTQUEUE_TLS_CA", value_name = "FILE", help_heading = HEADING)]
     #[arg(value_parser = Checked(|ca| Credentials { ca: Some(ca), ..Credentials::default() }.check()))]
@@ -51,7 +78,8 @@ pub(crate) struct CredentialArguments {
 impl CredentialArguments {
     /// What a client needs of them.
     pub(crate) fn get(&self) -> Credentials {
-        let Self { tls_ca: ca, tls_name: name, tls_cert, tls_key, token_file } = self.clone();
+        let CredentialFlags { tls_ca: ca, tls_name: name, tls_cert, tls_key, token_file } =
+            self.0.clone();
         let given = |token: OsString| Source::given(TOKEN, token.into_encoded_bytes());
         let token = token_file.or_else(|| settings::variable(TOKEN).map(given));
         Credentials { ca, name, own: tls_cert.zip(tls_key), token }
@@ -64,7 +92,7 @@ impl CredentialArguments {
             _ => (variable, value),
         };
         let mut variables: Vec<_> = self.given().map(absolute).collect();
-        if let Some(Ok(token)) = self.token_file.as_ref().map(Source::read)
+        if let Some(Ok(token)) = self.0.token_file.as_ref().map(Source::read)
             && token.is_once()
         {
             variables.push(("FTQUEUE_TOKEN_FILE", OsString::new()));
@@ -87,11 +115,11 @@ impl CredentialArguments {
     fn given(&self) -> impl Iterator<Item = (&'static str, &'static str, OsString)> {
         let path = |source: &Option<Source>| source.as_ref().map(|source| source.path().into());
         let all = [
-            ("--tls-ca", "FTQUEUE_TLS_CA", path(&self.tls_ca)),
-            ("--tls-name", "FTQUEUE_TLS_NAME", self.tls_name.as_ref().map(OsString::from)),
-            ("--tls-cert", "FTQUEUE_CLIENT_CERT", path(&self.tls_cert)),
-            ("--tls-key", "FTQUEUE_CLIENT_KEY", path(&self.tls_key)),
-            ("--token-file", "FTQUEUE_TOKEN_FILE", path(&self.token_file)),
+            ("--tls-ca", "FTQUEUE_TLS_CA", path(&self.0.tls_ca)),
+            ("--tls-name", "FTQUEUE_TLS_NAME", self.0.tls_name.as_ref().map(OsString::from)),
+            ("--tls-cert", "FTQUEUE_CLIENT_CERT", path(&self.0.tls_cert)),
+            ("--tls-key", "FTQUEUE_CLIENT_KEY", path(&self.0.tls_key)),
+            ("--token-file", "FTQUEUE_TOKEN_FILE", path(&self.0.token_file)),
         ];
         all.into_iter().filter_map(|(flag, variable, value)| Some((flag, variable, value?)))
     }

@@ -1,5 +1,6 @@
 //! Settings: flags on the command line, or variables in the environment. One rule holds for both, in all commands: blanks
-//! around a value or an item of a list are ignored, an empty variable is not set, and a flag overrides its variable.
+//! around a value or an item of a list are ignored, and so are empty items. An empty variable is not set, and a flag
+//! overrides its variable.
 
 use std::ffi::{OsStr, OsString};
 
@@ -122,10 +123,18 @@ fn trimmed(flag: &Arg, value: &OsStr) -> OsString {
         (None, _) => value.to_owned(),
         (Some(text), None) => text.trim().into(),
         (Some(text), Some(delimiter)) => {
-            let items: Vec<_> = text.split(delimiter).map(str::trim).collect();
+            let items = list(text, delimiter);
             items.join(&delimiter.to_string()).into()
         }
     }
+}
+
+/// The items of a list, without blanks around them and without empty ones. A list with nothing else is given back whole, so that
+/// it is refused and does not turn into the default.
+pub(crate) fn list(text: &str, delimiter: char) -> Vec<&str> {
+    let items: Vec<_> =
+        text.split(delimiter).map(str::trim).filter(|item| !item.is_empty()).collect();
+    if items.is_empty() { vec![text.trim()] } else { items }
 }
 
 /// What the variable of a flag without a value says.

@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use crate::cli::flags::settings::list;
 use crate::config::Config;
 use crate::runtime::Address;
 use crate::types::ReplicaId;
@@ -14,7 +15,7 @@ impl FromStr for Members {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut members = text.split(',').map(member).collect::<Result<Vec<_>, _>>()?;
+        let mut members = list(text, ',').into_iter().map(member).collect::<Result<Vec<_>, _>>()?;
         members.sort_by_key(|(id, _)| *id);
         for (expected, (id, _)) in members.iter().enumerate() {
             let id = usize::from(*id);
@@ -58,7 +59,7 @@ mod tests {
 
     #[test]
     fn the_order_does_not_matter() {
-        let Members(addresses) = "2=c:3, 0=a:1,1 = b:2".parse().unwrap();
+        let Members(addresses) = "2=c:3, 0=a:1,1 = b:2,".parse().unwrap();
         let texts: Vec<_> = addresses.iter().map(ToString::to_string).collect();
         assert_eq!(texts, ["a:1", "b:2", "c:3"]);
     }
@@ -68,7 +69,7 @@ mod tests {
         for (text, reason) in [
             ("", "'' is not ID=HOST:PORT"),
             ("a:1", "'a:1' is not ID=HOST:PORT"),
-            ("0=a:1,", "'' is not ID=HOST:PORT"),
+            (",", "',' is not ID=HOST:PORT"),
             ("x=a:1", "'x' in 'x=a:1' is not a replica id"),
             ("0=a", "'a' is not HOST:PORT"),
             ("0=a:0", "replica 0 needs a port"),
