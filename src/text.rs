@@ -17,7 +17,19 @@ pub(crate) fn shown(bytes: impl AsRef<[u8]>) -> String {
     shown
 }
 
-/// The beginning of the same, in at most so many characters.
+/// A name as [`shown`] has it, and [set apart](set_apart) if needed.
+pub(crate) fn shown_apart(name: &str) -> String {
+    set_apart(shown(name))
+}
+
+/// Puts shown text in quotes if it begins or ends with a blank, which a table or a sentence would hide. So does text that could
+/// be taken for such a quotation.
+pub(crate) fn set_apart(shown: String) -> String {
+    let inner = shown.trim_matches('"');
+    if inner.starts_with(' ') || inner.ends_with(' ') { format!("\"{shown}\"") } else { shown }
+}
+
+/// The beginning of what [`shown`] gives, in at most so many characters.
 pub(crate) fn beginning(bytes: &[u8], most: usize) -> String {
     // No character has more than four bytes.
     let shown = shown(&bytes[..bytes.len().min(4 * most + 4)]);

@@ -118,7 +118,7 @@ enum Command {
 impl Command {
     /// Whether warnings belong in the command's own log, or were given by the `ftqueue` that started it.
     fn has_a_log(&self) -> bool {
-        matches!(self, Self::Serve(_) | Self::EchoServer(_))
+        matches!(self, Self::Serve(_) | Self::EchoServer(_) | Self::Queues(QueuesCommand::Guard))
     }
 }
 

@@ -66,12 +66,19 @@ pub(crate) struct Failure {
     pub metadata: BTreeMap<String, String>,
     /// What became of the operation.
     pub outcome: Outcome,
+    /// Whether no connection can be made until somebody corrects a token, a certificate or a TLS setting.
+    pub is_misconfigured: bool,
 }
 
 impl Failure {
     /// No connection could be made, for the reason in `message`; nothing was sent.
     pub(crate) fn not_connected(message: String) -> Self {
         Self::of_this_side(FailureCause::NotConnected, Code::Unavailable, "NOT_CONNECTED", message)
+    }
+
+    /// The same, because of a token, a certificate or a TLS setting.
+    pub(super) fn misconfigured(message: String) -> Self {
+        Self { is_misconfigured: true, ..Self::not_connected(message) }
     }
 
     /// The time was up before there was a connection.
@@ -108,7 +115,15 @@ impl Failure {
             FailureCause::NotConnected | FailureCause::NotSent => Outcome::NotExecuted,
             _ => Outcome::Unknown,
         };
-        Self { cause, code, reason: reason.to_owned(), message, metadata: BTreeMap::new(), outcome }
+        Self {
+            cause,
+            code,
+            reason: reason.to_owned(),
+            message,
+            metadata: BTreeMap::new(),
+            outcome,
+            is_misconfigured: false,
+        }
     }
 
     /// What a status says.
@@ -140,6 +155,7 @@ impl Failure {
             reason,
             message: status.message().to_owned(),
             metadata,
+            is_misconfigured: false,
         }
     }
 

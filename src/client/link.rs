@@ -4,6 +4,7 @@
 //! another machine's by then.
 
 use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -104,8 +105,8 @@ impl Link {
             // Calls are small and wait for nothing, so no packet is held back.
             stream.set_nodelay(true).map_err(|error| failed(&error))?;
             let name = credentials.name.as_deref().unwrap_or_else(|| endpoint.host());
-            let credentials = credentials.read().await.map_err(Failure::not_connected)?;
-            let (scheme, stream) = match credentials.connector().map_err(Failure::not_connected)? {
+            let credentials = credentials.read().await.map_err(Failure::misconfigured)?;
+            let (scheme, stream) = match credentials.connector().map_err(Failure::misconfigured)? {
                 Some(tls) => ("https", tls.connect(name, stream).await),
                 None => ("http", Ok(Stream::Plain(stream))),
             };
@@ -113,7 +114,7 @@ impl Link {
                 .timer(TokioTimer::new())
                 .keep_alive_interval(SIGN_OF_LIFE)
                 .keep_alive_timeout(SIGN_OF_LIFE)
-                .handshake(TokioIo::new(stream.map_err(Failure::not_connected)?))
+                .handshake(TokioIo::new(stream.map_err(|error| no_handshake(&error))?))
                 .await
                 .map_err(|error| failed(&error))?;
             // Why it ends is told to the calls on it.
@@ -202,6 +203,13 @@ fn within(patience: Duration, message: Vec<u8>) -> tonic::Request<Vec<u8>> {
     let mut request = tonic::Request::new(message);
     request.set_timeout(patience);
     request
+}
+
+fn no_handshake(error: &io::Error) -> Failure {
+    match error.kind() {
+        io::ErrorKind::InvalidData => Failure::misconfigured(error.to_string()),
+        _ => Failure::not_connected(error.to_string()),
+    }
 }
 
 fn failed(error: &(dyn Error + 'static)) -> Failure {

@@ -45,10 +45,14 @@ impl Connector {
     /// Makes the handshake with a replica whose certificate must have this DNS name or IP address.
     ///
     /// # Errors
-    /// What went wrong and what to do, for people.
-    pub(crate) async fn connect(&self, name: &str, stream: TcpStream) -> Result<Stream, String> {
-        let stream = self.0.connect(server_name(name)?, stream).await;
-        stream.map(|stream| Stream::Tls(Box::new(stream.into()))).map_err(|error| why(&error, name))
+    /// What went wrong and what to do, for people. The kind is `InvalidData` unless the network is to blame.
+    pub(crate) async fn connect(&self, name: &str, stream: TcpStream) -> io::Result<Stream> {
+        let expected =
+            server_name(name).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))?;
+        let stream = self.0.connect(expected, stream).await;
+        stream
+            .map(|stream| Stream::Tls(Box::new(stream.into())))
+            .map_err(|error| io::Error::new(error.kind(), why(&error, name)))
     }
 }
 

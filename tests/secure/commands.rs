@@ -117,6 +117,26 @@ async fn commands_call_with_their_credentials() {
 }
 
 #[tokio::test]
+async fn a_worker_with_wrong_tls_settings_ends() {
+    let (site, other) = (Site::new(), Site::new());
+    let cluster = site.start(1, &[]).await;
+    let (ours, theirs) = (site.path("ca.pem"), other.path("ca.pem"));
+    for (flags, exit) in [
+        (&["--tls-ca", &theirs][..], 2),
+        (&["--tls-ca", &ours, "--tls-name", "other"], 2),
+        (&[], 1),
+    ] {
+        let mut work = ftqueue();
+        work.args(["work", "q", "--timeout", "1s", "--endpoints", &endpoints(&cluster)]);
+        let mut work = tokio::process::Command::from(work);
+        work.args(flags).args(["--", "true"]).kill_on_drop(true);
+        let ended = tokio::time::timeout(crate::cluster::LIMIT, work.output()).await;
+        let ended = ended.unwrap_or_else(|_| panic!("it goes on with {flags:?}")).unwrap();
+        assert_eq!(ended.status.code(), Some(exit), "{ended:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_secret_in_place_of_its_path_is_not_shown() {
     let site = Site::new();
     let mut cluster = Cluster::start_some(1, &[]);

@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::json::ItemRecord;
-use super::{Caller, names, print, queue_name};
+use super::{Caller, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{
     ConnectionArguments, OutputArguments, duration, positive_duration,
@@ -67,7 +67,7 @@ pub(super) async fn receive(arguments: ReceiveArguments) -> io::Result<Exit> {
         Err(error) => return caller.failed("receive", &error),
     };
     if items.is_empty() && !output.json {
-        names::tell_if_missing(&caller.client, &queue).await;
+        names::tell_if_missing(&caller.client, &queue, tell).await;
     }
     for item in items {
         let written = if output.json { print(&ItemRecord::from(&item)) } else { write(&item) };
@@ -179,7 +179,7 @@ fn ended(caller: &Caller, lost: &[u64], sequence: u64) -> io::Result<Exit> {
         caller.done("ok", &json!({ "lost": lost, "sequence": sequence }))?;
     }
     for lease in lost.iter().filter(|_| !caller.json) {
-        super::tell(&format!(
+        tell(&format!(
             "lease {lease} no longer counts: the item was handed out again, released or removed, or is dead"
         ));
     }

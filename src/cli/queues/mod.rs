@@ -1,16 +1,15 @@
 //! Work queues: `ftqueue send`, `work`, `queues`, `peek`, `set`, `pause`, `resume`, `retry`, `purge`, `delete`, `receive`,
 //! `ack`, `release`.
 
-mod guard;
 mod json;
 mod leases;
 mod manage;
 mod names;
-mod process;
 mod send;
 mod settings;
 mod source;
 mod tables;
+mod variables;
 mod work;
 
 use std::future::Future;
@@ -26,7 +25,7 @@ use super::flags::arguments::{ConnectionArguments, OutputArguments};
 use super::stop::signals::Signals;
 use crate::client::{CallError, Client};
 use crate::operation::work::limits::MAX_NAME;
-use crate::text::{shown, shown_json};
+use crate::text::{shown_apart, shown_json};
 
 /// The commands for work queues.
 #[derive(Subcommand, Debug)]
@@ -70,7 +69,7 @@ pub(crate) enum QueuesCommand {
     /// Give leased items back: for another attempt, or as dead
     Release(leases::ReleaseArguments),
 
-    /// Kill the commands of a worker once it is dead: `work` starts this
+    /// Run the jobs of a worker, and stop them if it dies: `work` starts this
     #[command(hide = true)]
     Guard,
 }
@@ -94,7 +93,7 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Receive(arguments) => interruptible(leases::receive(arguments)).await,
         QueuesCommand::Ack(arguments) => interruptible(leases::ack(arguments)).await,
         QueuesCommand::Release(arguments) => interruptible(leases::release(arguments)).await,
-        QueuesCommand::Guard => guard::run(),
+        QueuesCommand::Guard => work::guard::run().await,
     }
 }
 
@@ -184,5 +183,5 @@ fn items(count: u64) -> String {
 
 /// A queue's name in a sentence.
 fn named(queue: &str) -> String {
-    shown(queue)
+    shown_apart(queue)
 }

@@ -42,7 +42,7 @@ pub(super) async fn failed(
 }
 
 /// Tells a person who waits for the items of a queue that there is no such queue.
-pub(super) async fn tell_if_missing(client: &Client, queue: &str) {
+pub(super) async fn tell_if_missing(client: &Client, queue: &str, tell: impl Fn(&str)) {
     if client.list_items(queue, None, 1, None).await.is_err_and(|error| is_missing(&error)) {
         let meant = nearest(client, queue).await;
         let meant = meant.map(|meant| format!("; did you mean {}?", named(&meant)));

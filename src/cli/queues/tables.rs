@@ -14,7 +14,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::stop::signals::Signals;
 use crate::client::{CallError, Item, ItemState, Queue};
-use crate::text::{beginning, shown};
+use crate::text::{beginning, set_apart, shown};
 
 /// The width of a table, whatever the terminal's: a line can be pasted anywhere.
 const WIDTH: u16 = 80;
@@ -107,7 +107,7 @@ fn queues_table(queues: &[Queue]) -> String {
         let counts =
             [queue.ready, queue.leased, queue.delayed, queue.dead].map(|it| it.to_string());
         let paused = if queue.paused { "yes" } else { "" };
-        let row = [shown(&queue.name)].into_iter().chain(counts).chain([paused.to_owned()]);
+        let row = [named(&queue.name)].into_iter().chain(counts).chain([paused.to_owned()]);
         table.add_row(row);
     }
     table.trim_fmt()
@@ -158,7 +158,7 @@ pub(super) async fn peek(arguments: PeekArguments) -> io::Result<Exit> {
             item.id.to_string(),
             item.state.to_string(),
             item.attempts.to_string(),
-            beginning(&item.body, BODY),
+            set_apart(beginning(&item.body, BODY)),
             shown(&item.last_error),
         ]);
         Ok(())

@@ -11,7 +11,7 @@ use crate::cli::complain;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{OutputArguments, is_stream};
 use crate::queue::Pattern;
-use crate::text::{shown, shown_json};
+use crate::text::{shown_apart, shown_json};
 use crate::watched::File;
 
 /// The arguments of `callers`.
@@ -99,8 +99,10 @@ fn rights(caller: &Caller) -> String {
         return "  admin   everything, on all queues".to_owned();
     }
     let held = Right::ON_QUEUES.into_iter().filter(|right| caller.has_on_some(*right));
-    let line =
-        |right: Right| format!("  {:8}{}", right.name(), shown(queues(caller, right).join(", ")));
+    let line = |right: Right| {
+        let names: Vec<_> = queues(caller, right).iter().map(|name| shown_apart(name)).collect();
+        format!("  {:8}{}", right.name(), names.join(", "))
+    };
     let lines: Vec<_> = held.map(line).collect();
     if lines.is_empty() { "  no rights on queues".to_owned() } else { lines.join("\n") }
 }

@@ -251,6 +251,10 @@ impl Release {
     pub fn dead(self) -> Self {
         Self { dead: true, ..self }
     }
+
+    pub(crate) fn is_untried(&self) -> bool {
+        self.untried
+    }
 }
 
 /// `?` in a worker's job gives the item back with the error's text.

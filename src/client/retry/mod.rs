@@ -214,7 +214,9 @@ fn nobody(failures: &[(Location, Failure)]) -> Option<Failure> {
     }
     let reason = |(why, places): &(_, Vec<_>)| format!("at {} ({why})", places.join(", "));
     let reasons: Vec<_> = reasons.iter().map(reason).collect();
-    Some(Failure::not_connected(format!("no replica answers {}", reasons.join(", nor "))))
+    let message = format!("no replica answers {}", reasons.join(", nor "));
+    let is_misconfigured = failures.iter().all(|(_, failure)| failure.is_misconfigured);
+    Some(Failure { is_misconfigured, ..Failure::not_connected(message) })
 }
 
 #[cfg(test)]

@@ -1,0 +1,77 @@
+//! The command line of `work`.
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::cli::flags::arguments::{ConnectionArguments, duration, positive_duration};
+use crate::cli::queues::queue_name;
+
+/// The arguments of `work`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+The command gets the item's body on standard input, exactly as it was sent. In a script, read it with body=$(cat): \
+`while read` skips a body that has no line end. The item's id, queue and attempt (from 1) are in FTQUEUE_ITEM_ID, \
+FTQUEUE_ITEM_QUEUE and FTQUEUE_ITEM_ATTEMPT, its lease in FTQUEUE_ITEM_LEASE, a header `trace-id` in FTQUEUE_HEADER_TRACE_ID.
+
+If the command exits with 0, the item is done and removed. Otherwise the attempt has failed. The next one begins after 1 s, \
+then 2 s, 4 s and so on, up to 10 minutes. `ftqueue peek` shows how the command ended, and the last lines of its standard error. After 20 failed \
+attempts an item is dead: no worker gets it until you run `ftqueue retry`.
+
+The lease is renewed while the command runs. A command can run twice for one item, so make it idempotent.
+
+After Ctrl-C, SIGTERM or SIGHUP, the worker receives no more items and waits for the commands that run. A second Ctrl-C or SIGTERM \
+stops them and all that they started: by SIGTERM, and by SIGKILL after the grace period or a third signal. Their items \
+then go to the end of the queue, for other workers, and the attempts count as failed.
+
+Examples:
+  ftqueue work mail -- sh -c 'body=$(cat); echo \"item $FTQUEUE_ITEM_ID: $body\"'
+  ftqueue work urgent mail --parallel 4 --time-limit 10m -- ./deliver.sh
+  ftqueue work files --body-arg -- gzip --")]
+pub(crate) struct WorkArguments {
+    /// The names of up to 8 queues. Items of earlier ones are taken first
+    #[arg(value_name = "NAME", required = true, value_parser = queue_name)]
+    pub(super) queues: Vec<String>,
+
+    /// The command and its arguments, after `--`
+    #[arg(value_name = "COMMAND", last = true, required = true)]
+    pub(super) command: Vec<OsString>,
+
+    /// Also pass the body as the command's last argument. No shell interprets it
+    #[arg(long, env = "FTQUEUE_BODY_ARG")]
+    pub(super) body_arg: bool,
+
+    /// How many commands can run at a time
+    #[arg(
+        long,
+        env = "FTQUEUE_PARALLEL",
+        value_name = "N",
+        default_value_t = 1,
+        value_parser = clap::value_parser!(u16).range(1..=1_000)
+    )]
+    pub(super) parallel: u16,
+
+    /// The lease, from 1s to 12h, instead of the queue's setting. If this worker dies, others get its items after that time
+    #[arg(long, env = "FTQUEUE_LEASE", value_name = "TIME", value_parser = positive_duration)]
+    pub(super) lease: Option<Duration>,
+
+    /// Stop a command that runs for longer than this; its attempt has failed [default: no limit]
+    #[arg(long, env = "FTQUEUE_TIME_LIMIT", value_name = "TIME", value_parser = positive_duration)]
+    pub(super) time_limit: Option<Duration>,
+
+    /// The time from SIGTERM to SIGKILL when a command is stopped. If its lease is no longer renewed, at most a third of the lease
+    #[arg(long, env = "FTQUEUE_GRACE_PERIOD", value_name = "TIME", default_value = "5s", value_parser = duration)]
+    pub(super) grace_period: Duration,
+
+    /// Stop a command whose lease cannot be renewed, before another worker can get its item
+    #[arg(long, env = "FTQUEUE_STOP_UNRENEWED")]
+    pub(super) stop_unrenewed: bool,
+
+    /// The longest pause before the next item, once three items have failed in a row; 0s for no pauses
+    #[arg(long, env = "FTQUEUE_MAX_BACKOFF", value_name = "TIME", default_value = "10s", value_parser = duration)]
+    pub(super) max_backoff: Duration,
+
+    #[command(flatten)]
+    pub(super) connection: ConnectionArguments,
+}

@@ -1,0 +1,185 @@
+//! `ftqueue guard`: the process between a worker and a job. It runs one job at a time.
+//!
+//! It is a process of its own because it must outlive the worker: to stop the job if the worker is killed, and to pass on what a
+//! finished job's children write. It also adopts the job's orphans, which shows whose they are, and has no terminal.
+
+use std::io;
+use std::os::fd::AsFd as _;
+use std::time::Duration;
+
+use rustix::process::{Pid, WaitStatus, setsid};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::{sleep, timeout};
+
+use super::descendants::{self, Descendants, reap};
+use super::errors::{Errors, how};
+use super::messages::{Channel, End, Job, Order, Report};
+use super::output::{BACKLOG, Log};
+use super::program;
+use super::stopping::StopSignals;
+use crate::cli::exit::Exit;
+
+/// How long standard error is read after a job has failed, if its children hold it open. One of them may be a filter, as in
+/// `2> >(tee log >&2)`.
+const AFTER_FAILURE: Duration = Duration::from_secs(1);
+/// The same after a success, when no last error is needed.
+const AFTER_SUCCESS: Duration = Duration::from_millis(50);
+
+struct Guard {
+    worker: Channel,
+    signals: StopSignals,
+    child_ended: Signal,
+    log: Log,
+}
+
+/// Why the wait for a job is over.
+enum Event {
+    Exited(WaitStatus),
+    TimeLimit(Duration),
+    Order(Option<Order>),
+}
+
+/// Runs jobs until the worker is gone, or a job leaves processes behind.
+///
+/// # Errors
+/// When the system refuses something that a guard needs.
+pub(crate) async fn run() -> io::Result<Exit> {
+    // Ctrl-C is for the worker. And without a terminal, a job that opens /dev/tty fails, where it would be suspended for ever.
+    setsid()?;
+    descendants::adopt_orphans();
+    let mut guard = Guard {
+        worker: Channel::new(io::stdin().as_fd().try_clone_to_owned()?.into())?,
+        signals: StopSignals::new()?,
+        child_ended: signal(SignalKind::child())?,
+        log: Log::start()?,
+    };
+    guard.worker.tell(&Report::Ready).await;
+    let mut left_behind = None;
+    while left_behind.is_none()
+        && let Some((job, body)) = guard.next_job().await
+    {
+        let end = match program::start(&job, body) {
+            Ok((process, pipe)) => {
+                let mut errors = Errors::new(pipe, guard.log.clone());
+                let end = guard.see_through(&job, process, &mut errors).await;
+                // What is left must not be taken for a part of the next job.
+                left_behind = (reap(|_, _| ()) || errors.is_open()).then_some(errors);
+                guard.wait_for_log(&end, left_behind.is_some()).await;
+                end
+            }
+            Err(end) => end,
+        };
+        guard.worker.tell(&Report::Ended { end, free: left_behind.is_none() }).await;
+    }
+    guard.linger(left_behind).await;
+    Ok(Exit::Ok)
+}
+
+impl Guard {
+    async fn next_job(&mut self) -> Option<(Job, Vec<u8>)> {
+        loop {
+            let order = tokio::select! {
+                biased;
+                order = self.worker.next() => order?,
+                _ = self.signals.next() => return None,
+            };
+            // Any other order came too late for the last job.
+            if let Order::Run(job) = order {
+                let body = self.worker.body(job.body_bytes).await?;
+                return Some((job, body));
+            }
+        }
+    }
+
+    async fn see_through(&mut self, job: &Job, process: Pid, errors: &mut Errors) -> End {
+        self.worker.tell(&Report::Started(process.as_raw_nonzero().get())).await;
+        let event = errors.pass_on_during(self.wait(job, process)).await;
+        let grace = match event {
+            Event::Exited(_) => None,
+            Event::Order(None) => Some(job.short_grace),
+            Event::Order(Some(Order::Kill)) => Some(Duration::ZERO),
+            Event::Order(_) | Event::TimeLimit(_) => Some(job.grace),
+        };
+        if let Some(grace) = grace {
+            let grace = async { drop(timeout(grace, self.hurried(job)).await) };
+            errors.pass_on_during(Descendants::of_guard(process).stop(grace)).await;
+        }
+        let is_done = matches!(event, Event::Exited(status) if status.exit_status() == Some(0));
+        // The last words may be in the pipe while the log has no room.
+        let rest = errors.pass_on(2 * BACKLOG);
+        drop(timeout(if is_done { AFTER_SUCCESS } else { AFTER_FAILURE }, rest).await);
+        let said = errors.tail();
+        match event {
+            Event::Exited(_) if is_done => End::Done,
+            Event::Exited(status) => End::Failed { how: how(status), said },
+            Event::TimeLimit(limit) => {
+                End::Failed { how: format!("stopped at the time limit of {limit:?}"), said }
+            }
+            Event::Order(_) => End::Stopped { said },
+        }
+    }
+
+    async fn wait(&mut self, job: &Job, process: Pid) -> Event {
+        let limit = job.time_limit.unwrap_or(Duration::MAX);
+        let mut time = std::pin::pin!(sleep(limit));
+        loop {
+            let mut event = tokio::select! {
+                biased;
+                _ = self.signals.next() => {
+                    self.worker.tell(&Report::Signalled).await;
+                    None
+                }
+                () = &mut time => Some(Event::TimeLimit(limit)),
+                order = self.worker.next() => Some(Event::Order(order)),
+                _ = self.child_ended.recv() => None,
+            };
+            reap(|child, status| {
+                if child == process {
+                    event = Some(Event::Exited(status));
+                }
+            });
+            if let Some(event) = event {
+                return event;
+            }
+        }
+    }
+
+    /// Ends when a grace period must be cut short.
+    async fn hurried(&mut self, job: &Job) {
+        loop {
+            match self.worker.next().await {
+                Some(Order::Kill) => return,
+                Some(_) => {}
+                None => return sleep(job.short_grace).await,
+            }
+        }
+    }
+
+    /// Holds back the next job while the log stalls, so that neither bytes nor guards pile up.
+    async fn wait_for_log(&mut self, end: &End, is_last_job: bool) {
+        // What the job wrote should come before what the worker says about it.
+        self.log.flush().await;
+        if !matches!(end, End::Stopped { .. }) {
+            tokio::select! {
+                () = self.log.drained_to(if is_last_job { 0 } else { BACKLOG }) => {}
+                _ = self.worker.next::<Order>() => {}
+            }
+        }
+    }
+
+    /// Passes on what is still written to standard error. Without a reader, the writers would die of SIGPIPE.
+    async fn linger(mut self, errors: Option<Errors>) {
+        drop(self.worker);
+        let passed_on = async {
+            if let Some(mut errors) = errors {
+                errors.pass_on(BACKLOG).await;
+            }
+            self.log.drained_to(0).await;
+        };
+        tokio::select! {
+            () = passed_on => {}
+            () = descendants::keep_reaping(self.child_ended) => {}
+            _ = self.signals.next() => {}
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Makes a job of each item, and an ack or a release of each job's end.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::time::{Instant, sleep};
+
+use super::arguments::WorkArguments;
+use super::errors::last_error;
+use super::guards::Guards;
+use super::messages::{End, Job};
+use super::output::{self, Log};
+use super::stopping::Phase;
+use crate::cli::queues::{named, variables};
+use crate::client::{Endpoint, Item, Release};
+use crate::text::shown;
+
+/// How long a place stays taken after its job could not start.
+const RETRY: Duration = Duration::from_secs(1);
+/// How often a warning is repeated, and how many different ones there can be in that time.
+const WARNINGS: (Duration, usize) = (Duration::from_secs(60), 100);
+
+/// What the jobs of a worker share.
+pub(super) struct Jobs {
+    arguments: WorkArguments,
+    guards: Guards,
+    parallel: u16,
+    /// A job keeps its place until its processes are gone, which can be after its lease.
+    places: Arc<Semaphore>,
+    phase: watch::Sender<Phase>,
+    /// Done once the worker has said why it cannot go on.
+    broken: Once,
+    /// The warnings that were given since that time.
+    warned: Mutex<(Instant, BTreeSet<String>)>,
+    log: Log,
+}
+
+impl Jobs {
+    pub(super) fn new(arguments: WorkArguments, parallel: u16, log: Log) -> Self {
+        let connection = &arguments.connection;
+        let endpoints: Vec<_> = connection.endpoints.iter().map(Endpoint::as_str).collect();
+        let mut cluster = connection.credentials.variables();
+        cluster.push(("FTQUEUE_ENDPOINTS", endpoints.join(",").into()));
+        Self {
+            arguments,
+            guards: Guards::new(cluster),
+            parallel,
+            places: Arc::new(Semaphore::new(parallel.into())),
+            phase: watch::Sender::new(Phase::Works),
+            broken: Once::new(),
+            warned: Mutex::new((Instant::now(), BTreeSet::new())),
+            log,
+        }
+    }
+
+    /// Runs the command for an item that is leased for this time. If this is dropped, the command is stopped.
+    pub(super) async fn run(
+        self: Arc<Self>,
+        lease: Duration,
+        mut item: Item,
+    ) -> Result<(), Release> {
+        let place = self.places.clone().acquire_owned().await?;
+        self.check_output();
+        if *self.phase.borrow() > Phase::Works {
+            return Err(Release::untried());
+        }
+        variables::clashes(item.headers.keys()).into_iter().for_each(|warning| self.warn(warning));
+        let WorkArguments { command, body_arg, time_limit, grace_period, .. } = &self.arguments;
+        let job = Job {
+            words: command.clone(),
+            variables: variables::of(&item),
+            body_bytes: item.body.len(),
+            body_is_argument: *body_arg,
+            time_limit: *time_limit,
+            grace: *grace_period,
+            short_grace: (lease / 3).min(*grace_period),
+        };
+        let (mut tell, ended) = oneshot::channel();
+        let (jobs, body) = (self.clone(), std::mem::take(&mut item.body));
+        tokio::spawn(async move {
+            let end = jobs.guards.run(job, &body, &jobs.phase, tell.closed()).await;
+            drop((place, tell.send(end)));
+        });
+        self.judge(&item, ended.await?).await
+    }
+
+    async fn judge(&self, item: &Item, end: End) -> Result<(), Release> {
+        match end {
+            End::Done => Ok(()),
+            End::Failed { how, said } => {
+                let last = said.lines().last().map(|line| shown(line) + "; ").unwrap_or_default();
+                self.log.tell(&format!(
+                    "{} failed, attempt {}: {last}{how}",
+                    which(item),
+                    item.attempts
+                ));
+                Err(Release::failed(last_error(&how, &said)))
+            }
+            End::Stopped { said } => {
+                Err(Release::failed(last_error("the worker was stopped", &said))
+                    .delay(Duration::ZERO))
+            }
+            End::NotNow(why) => {
+                self.warn(format!("a job cannot start now: {why}; trying again"));
+                sleep(RETRY).await;
+                Err(Release::untried())
+            }
+            End::Broken(why) => {
+                self.give_up(&why);
+                Err(Release::untried())
+            }
+        }
+    }
+
+    /// Ends the worker if its output is closed: each job that writes to it would fail.
+    pub(super) fn check_output(&self) {
+        if *self.phase.borrow() == Phase::Works
+            && let Some(output) = output::closed()
+        {
+            self.give_up(&format!("{output} is closed, so the worker ends"));
+        }
+    }
+
+    fn give_up(&self, why: &str) {
+        self.broken.call_once(|| self.log.tell(why));
+        self.advance(Phase::Finishes);
+    }
+
+    /// Whether the worker ends because no job can succeed.
+    pub(super) fn is_broken(&self) -> bool {
+        self.broken.is_completed()
+    }
+
+    pub(super) fn advance(&self, phase: Phase) {
+        self.phase.send_modify(|now| *now = phase.max(*now));
+    }
+
+    pub(super) async fn reached(&self, phase: Phase) {
+        drop(self.phase.subscribe().wait_for(|now| *now >= phase).await);
+    }
+
+    pub(super) fn any_runs(&self) -> bool {
+        self.places.available_permits() < self.parallel.into()
+    }
+
+    /// Waits until no job runs.
+    pub(super) async fn over(&self) {
+        drop(self.places.acquire_many(self.parallel.into()).await);
+    }
+
+    /// Logs what would otherwise be said for each item.
+    fn warn(&self, warning: String) {
+        let (period, most) = WARNINGS;
+        let (since, given) = &mut *self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        if since.elapsed() > period {
+            (*since, *given) = (Instant::now(), BTreeSet::new());
+        }
+        if given.len() < most && !given.contains(&warning) {
+            self.log.tell(&warning);
+            given.insert(warning);
+        }
+    }
+}
+
+/// An item in a sentence.
+pub(super) fn which(item: &Item) -> String {
+    format!("item {} of {}", item.id, named(&item.queue))
+}

@@ -1,0 +1,293 @@
+//! A worker: receives items, runs a job for each, and keeps their leases while it does.
+
+mod leases;
+mod pace;
+
+use std::fmt;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::sleep;
+
+use self::leases::{Asked, Unkept};
+use self::pace::Pace;
+use super::{CallError, Client, Item, Receive, Release};
+
+/// The most items of one receive.
+const MOST: usize = 100;
+/// The longest pause after jobs that failed, unless another is set.
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
+/// How long to wait after a call that failed, until the next one.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Works on the items of queues until it is stopped.
+///
+/// Each item is done at least once: acked if its job ends well, given back if it fails or panics. While a job runs, its
+/// lease is renewed. If the lease is lost all the same, since the item was removed or no replica could be reached for long, the
+/// job is dropped. The worker outlives outages of the cluster. It starts no job whose lease has ended, and slows down while its jobs
+/// keep failing: see [`max_backoff`](Self::max_backoff).
+///
+/// Renewals are tasks on the caller's runtime, so a job must not block its thread: use [`tokio::task::spawn_blocking`].
+///
+/// ```no_run
+/// # async fn run(client: ftqueue::Client) -> Result<(), Box<dyn std::error::Error>> {
+/// use ftqueue::{Item, Release, Worker};
+///
+/// async fn deliver(mail: Item) -> Result<(), Release> {
+///     let text = String::from_utf8(mail.body)?;
+///     println!("{text}");
+///     Ok(())
+/// }
+///
+/// let worker = Worker::new(client, ["mail"]).parallel(4);
+/// // Until Ctrl-C; then what runs is finished.
+/// worker.run(deliver, async { drop(tokio::signal::ctrl_c().await) }).await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct Worker {
+    client: Client,
+    queues: Vec<String>,
+    parallel: usize,
+    lease: Option<Duration>,
+    time_limit: Option<Duration>,
+    max_backoff: Duration,
+    stop_unrenewed: bool,
+    tell: Option<Tell>,
+}
+
+type Tell = Arc<dyn Fn(Trouble<'_>) + Send + Sync>;
+
+/// What a worker meets and goes on after.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Trouble<'a> {
+    /// A call failed. It is made again.
+    Failed(&'a CallError),
+    /// The item's lease no longer counts: others do this work again, or it was removed.
+    Lost(&'a Item),
+    /// Two thirds of the item's lease have passed without a renewal, so another worker may get the item soon. The worker
+    /// keeps trying.
+    Unrenewed(&'a Item),
+    /// The same with [`Worker::stop_unrenewed`]: the job was dropped.
+    Abandoned(&'a Item),
+    /// Jobs keep failing. Until one succeeds, the worker pauses this long before each item.
+    Slowed(Duration),
+}
+
+impl Worker {
+    /// A worker on these queues, up to 8. It takes items of earlier ones first, one at a time.
+    pub fn new(client: Client, queues: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let queues = queues.into_iter().map(Into::into).collect();
+        Self {
+            client,
+            queues,
+            parallel: 1,
+            lease: None,
+            time_limit: None,
+            max_backoff: MAX_BACKOFF,
+            stop_unrenewed: false,
+            tell: None,
+        }
+    }
+
+    /// Runs up to so many jobs at a time; 0 counts as 1.
+    #[must_use]
+    pub fn parallel(self, jobs: usize) -> Self {
+        Self { parallel: jobs.max(1), ..self }
+    }
+
+    /// Leases items for this time, 1 s to 12 h, instead of the queue's. So long after a worker has died, others get its items.
+    #[must_use]
+    pub fn lease(self, lease: Duration) -> Self {
+        Self { lease: Some(lease), ..self }
+    }
+
+    /// Drops a job that runs for longer than this. Its attempt has failed. By default there is no limit.
+    #[must_use]
+    pub fn time_limit(self, limit: Duration) -> Self {
+        Self { time_limit: Some(limit), ..self }
+    }
+
+    /// The longest pause after failures: 10 s by default, zero for no pauses.
+    ///
+    /// After three different items have failed in a row, the worker pauses for 0.5 s before each item. The pause doubles with
+    /// each further item that fails, and ends when a job succeeds. [`Release::untried`] is neither a failure nor a success.
+    #[must_use]
+    pub fn max_backoff(self, longest: Duration) -> Self {
+        Self { max_backoff: longest, ..self }
+    }
+
+    /// Whether to drop a job when two thirds of its lease have passed without a renewal, before another worker can get its item.
+    /// By default the job goes on, so an outage of the cluster wastes no work.
+    #[must_use]
+    pub fn stop_unrenewed(self, stop: bool) -> Self {
+        Self { stop_unrenewed: stop, ..self }
+    }
+
+    /// Has `tell` told of troubles. Renewals wait for it, so it must not block, as a write to a full pipe does.
+    #[must_use]
+    pub fn on_trouble(self, tell: impl Fn(Trouble<'_>) + Send + Sync + 'static) -> Self {
+        Self { tell: Some(Arc::new(tell)), ..self }
+    }
+
+    /// Works until `stop` ends, and finishes what runs then. If this future is dropped, so are the jobs, and others get their
+    /// items when the leases have ended.
+    ///
+    /// # Errors
+    /// When the replicas refuse to hand out anything, as for a queue's name that is too long. Also when the first calls cannot
+    /// connect because of the client's token or TLS settings. Once a replica has answered, the worker waits for these to be corrected.
+    pub async fn run<Job, Running>(
+        &self,
+        job: Job,
+        stop: impl Future<Output = ()>,
+    ) -> Result<(), CallError>
+    where
+        Job: Fn(Item) -> Running,
+        Running: Future<Output = Result<(), Release>> + Send + 'static,
+    {
+        let mut stop = pin!(stop);
+        let mut jobs = JoinSet::new();
+        let pace = Pace::new(self.max_backoff);
+        let (mut items, mut was_answered) = (Vec::new(), false);
+        let ended = loop {
+            // A receive is not given up when a job ends: an answer on its way would be lost, and its items late.
+            let next = async {
+                if jobs.len() == self.parallel {
+                    jobs.join_next().await;
+                }
+                while jobs.try_join_next().is_some() {}
+                let most = pace.turn(self.parallel - jobs.len()).await;
+                let asked = Asked::now();
+                items = self.receive(most, &mut was_answered).await?;
+                self.confirm(&mut items, asked).await
+            };
+            let confirmed = tokio::select! {
+                biased;
+                () = &mut stop => break Ok(()),
+                confirmed = next => confirmed,
+            };
+            match confirmed {
+                Ok(since) => {
+                    for item in items.drain(..) {
+                        pace.started();
+                        let running = job(item.clone());
+                        jobs.spawn(self.clone().see_through(item, since, running, pace.clone()));
+                    }
+                }
+                Err(error) => break Err(error),
+            }
+        };
+        self.give_back(&items).await;
+        while jobs.join_next().await.is_some() {}
+        ended
+    }
+
+    /// The next items; none after a failure that may pass.
+    async fn receive(&self, free: usize, was_answered: &mut bool) -> Result<Vec<Item>, CallError> {
+        let queues: Vec<_> = self.queues.iter().map(String::as_str).collect();
+        let max_items = u32::try_from(free.min(MOST)).unwrap_or(1);
+        let mut options = Receive { max_items, lease: self.lease, ..Receive::default() };
+        if !*was_answered {
+            // A call that waits for items also tries to connect for that long, and a wrong setting would show late.
+            options.wait = Duration::ZERO;
+        }
+        match self.client.receive(&queues, options).await {
+            Ok(received) => {
+                *was_answered = true;
+                Ok(received.answer)
+            }
+            // Later, it is more likely a file that is being replaced.
+            Err(error) if error.failure().is_misconfigured && !*was_answered => Err(error),
+            // Where the queues are full, others that are done make room.
+            Err(error) if error.is_temporary() || error.reason() == "ITEMS_FULL" => {
+                self.tell(Trouble::Failed(&error));
+                sleep(PAUSE).await;
+                Ok(Vec::new())
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Runs the job of an item to its end.
+    async fn see_through(
+        self,
+        item: Item,
+        since: Asked,
+        running: impl Future<Output = Result<(), Release>> + Send + 'static,
+        pace: Pace,
+    ) {
+        // A task of its own: a panic fails this item alone.
+        let mut job = JoinSet::new();
+        job.spawn(running);
+        let limit = self.time_limit.unwrap_or(Duration::MAX);
+        let result = tokio::select! {
+            biased;
+            Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(panicked(error))),
+            () = sleep(limit) => {
+                job.shutdown().await;
+                Err(Release::failed(format!("stopped at the time limit of {limit:?}")))
+            }
+            unkept = self.keep(&item, since) => {
+                job.shutdown().await;
+                return self.tell(match unkept {
+                    Unkept::Lost => Trouble::Lost(&item),
+                    Unkept::Unrenewed => Trouble::Abandoned(&item),
+                });
+            }
+        };
+        match &result {
+            Ok(()) => pace.succeeded(),
+            Err(release) if release.is_untried() => {}
+            Err(_) => {
+                if let Some(pause) = pace.failed(&item.queue, item.id) {
+                    self.tell(Trouble::Slowed(pause));
+                }
+            }
+        }
+        self.settle(&item, result).await;
+    }
+
+    fn tell(&self, trouble: Trouble<'_>) {
+        if let Some(tell) = &self.tell {
+            tell(trouble);
+        }
+    }
+}
+
+/// The failure of a job that panicked, with the panic's message.
+fn panicked(error: JoinError) -> Release {
+    let message = error.try_into_panic().ok().and_then(|panic| {
+        let formatted = panic.downcast_ref::<String>().map(String::as_str);
+        let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied())?;
+        Some(format!(": {message:.1000}"))
+    });
+    Release::failed(format!("the job panicked{}", message.unwrap_or_default()))
+}
+
+impl fmt::Debug for Worker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            client,
+            queues,
+            parallel,
+            lease,
+            time_limit,
+            max_backoff,
+            stop_unrenewed,
+            tell: _,
+        } = self;
+        f.debug_struct("Worker")
+            .field("client", client)
+            .field("queues", queues)
+            .field("parallel", parallel)
+            .field("lease", lease)
+            .field("time_limit", time_limit)
+            .field("max_backoff", max_backoff)
+            .field("stop_unrenewed", stop_unrenewed)
+            .finish_non_exhaustive()
+    }
+}
