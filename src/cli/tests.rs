@@ -26,7 +26,15 @@ fn every_flag_is_an_environment_variable() {
             let no_settings = [
                 &["help", "version", "client", "number", "accept_loss", "yes"][..],
                 &["lines", "headers", "error", "delay", "dead", "untried", "state", "limit"],
-                &["watch", "lease_of_queue", "max_attempts", "create", "max_wait"],
+                &[
+                    "raw",
+                    "skip_empty",
+                    "watch",
+                    "lease_of_queue",
+                    "max_attempts",
+                    "create",
+                    "max_wait",
+                ],
             ];
             if no_settings.concat().contains(&flag.get_id().as_str()) {
                 continue;

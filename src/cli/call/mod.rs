@@ -4,6 +4,7 @@ mod arguments;
 mod numbers;
 mod people;
 mod repeat;
+mod resumed;
 #[cfg(test)]
 mod tests;
 
@@ -14,12 +15,13 @@ use std::pin::{Pin, pin};
 pub(crate) use self::arguments::{Call, CallArguments, NameArguments};
 pub(crate) use self::people::{execute_for_people, explain, still_trying};
 pub(crate) use self::repeat::{line_to_paste, words_for_answer, words_to_repeat};
+pub(crate) use self::resumed::{Resumed, forgotten_through};
 use super::exit::Exit;
 use super::output::record::CallRecord;
 use super::stop::signals::Signals;
 use crate::client::{Called, Client};
 use crate::history::op_name;
-use crate::operation::{Action, RequestName};
+use crate::operation::{Action, Answer, RequestName};
 use crate::text::shown_json;
 
 /// Runs the command. A signal ends it with what is known by then.
@@ -53,9 +55,14 @@ async fn call_for_machines(
     out: &mut impl Write,
     err: &mut impl Write,
 ) -> io::Result<Exit> {
+    let mut resumed = Resumed::default();
     for (done, request) in requests.iter().enumerate() {
+        if resumed.skips(request.1.as_ref()) {
+            continue;
+        }
         let (action, name) = request.clone();
         let called = client.call_until(action, name, stop.as_mut(), |_| ()).await;
+        let Some(called) = judge(&mut resumed, called, requests) else { continue };
         let record = shown_json(serde_json::to_string(&CallRecord::new(request.0, &called))?);
         let written = writeln!(out, "{record}");
         if let Err(failure) = &called.result {
@@ -74,6 +81,17 @@ async fn call_for_machines(
         }
     }
     Ok(Exit::Ok)
+}
+
+/// Skips forgotten requests only if a later one is there to confirm them.
+fn judge(
+    resumed: &mut Resumed<Answer>,
+    called: Called,
+    requests: &[(Action, Option<RequestName>)],
+) -> Option<Called> {
+    let last = requests.last().and_then(|(_, name)| name.as_ref()).map(|name| name.number);
+    let forgotten = called.result.as_ref().err().and_then(forgotten_through);
+    if forgotten >= last { Some(called) } else { resumed.judge(called) }
 }
 
 /// An operation was executed, and nobody will read its answer.
@@ -117,8 +135,17 @@ async fn call_for_people(
     err: &mut impl Write,
 ) -> io::Result<Exit> {
     let mut last = None;
+    let mut resumed = Resumed::default();
     for (done, request) in requests.iter().enumerate() {
-        let (called, text) = execute_for_people(request, client, stop.as_mut(), err).await;
+        if resumed.skips(request.1.as_ref()) {
+            continue;
+        }
+        let (called, mut text) = execute_for_people(request, client, stop.as_mut(), err).await;
+        let was_answered = called.result.is_ok();
+        let Some(called) = judge(&mut resumed, called, requests) else { continue };
+        if let (true, Err(failure)) = (was_answered, &called.result) {
+            text = explain("push", &failure.message, "unknown", failure, &called.location, client);
+        }
         match &called.result {
             Ok(answered) => {
                 if answered.duplicate {

@@ -7,7 +7,6 @@ mod manage;
 mod names;
 mod send;
 mod settings;
-mod source;
 mod tables;
 mod variables;
 mod work;

@@ -1,6 +1,7 @@
 //! The commands for work queues on real replicas, as scripts and people use them.
 
 mod failures;
+mod imports;
 mod input;
 mod leases;
 mod library;
@@ -328,6 +329,7 @@ async fn lines_are_sent_in_batches_and_a_named_send_counts_once() {
         let input = fs::File::open(file.path()).unwrap();
         let output = command(&cluster, &words).stdin(input).output().unwrap();
         let said = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(said.contains("duplicate: 250 items sent before"), is_repeated, "{said}");
         assert_eq!(String::from_utf8(output.stdout).unwrap().lines().collect::<Vec<_>>(), ids);
     }
     let listed = json(&cluster, &["peek", "mail", "--limit", "1000"]);

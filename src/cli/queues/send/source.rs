@@ -1,12 +1,18 @@
 //! Where the items of `ftqueue send` come from, and how many go out at a time.
 
-use std::io::{self, BufRead, Read as _};
+use std::fs::File;
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
+use std::os::fd::AsFd as _;
 use std::os::unix::ffi::OsStringExt as _;
+use std::time::Duration;
 use std::{ffi::OsString, thread};
 
 use prost::Message as _;
 use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
+use super::lines::Lines;
+use crate::cli::queues::tell;
 use crate::client::NewItem;
 use crate::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 use crate::proto;
@@ -16,12 +22,16 @@ use crate::proto;
 const MOST_BYTES: usize = (64 << 10) - 300;
 /// How many lines are read ahead. If all are as long as a body can be, they take 200 MiB.
 const AHEAD: usize = 2 * MAX_ITEMS;
+/// How long lines can wait for the rest of their batch before the user is told.
+const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Items that go out together.
 #[derive(Default)]
 pub(super) struct Batch {
-    /// The number of the first one, from 1.
+    /// The number of the first one's line or argument, from 1.
     pub first: usize,
+    /// That of the last one.
+    pub last: usize,
     /// At least one.
     pub items: Vec<NewItem>,
 }
@@ -34,7 +44,20 @@ pub(super) struct Source {
     kept: Option<NewItem>,
     /// Whether a batch waits until it is full. The same items make the same batches then.
     waits: bool,
-    given: usize,
+    /// How many bodies were read.
+    read: usize,
+    /// None if the bodies are not lines.
+    lines: Option<LineOptions>,
+    told_of_empty: bool,
+    told_of_blank: bool,
+    told_of_waiting: bool,
+}
+
+/// How lines become items.
+#[derive(Clone, Copy)]
+pub(super) struct LineOptions {
+    pub raw: bool,
+    pub skip_empty: bool,
 }
 
 impl Source {
@@ -61,16 +84,17 @@ impl Source {
     }
 
     /// Each line of standard input as an item. Where `waits` is false they go out as soon as they come.
-    pub(super) fn lines(headers: Vec<(String, String)>, waits: bool) -> Self {
-        Self::start(headers, waits, |tell| {
-            let mut input = io::stdin().lock();
-            while let Some(line) = next_line(&mut input).transpose() {
+    pub(super) fn lines(headers: Vec<(String, String)>, waits: bool, options: LineOptions) -> Self {
+        let source = Self::start(headers, waits, move |tell| {
+            let refusal = check_file(options.raw).err().map(Err);
+            for line in refusal.into_iter().chain(Lines::new(io::stdin().lock(), options.raw)) {
                 let goes_on = line.is_ok();
                 if !tell(line) || !goes_on {
                     break;
                 }
             }
-        })
+        });
+        Self { lines: Some(options), ..source }
     }
 
     /// Reads on a thread of its own, which can block: it ends with the process.
@@ -81,7 +105,17 @@ impl Source {
     ) -> Self {
         let (tell, bodies) = mpsc::channel(AHEAD);
         thread::spawn(move || read(&|body| tell.blocking_send(body).is_ok()));
-        Self { bodies, headers, kept: None, waits, given: 0 }
+        Self {
+            bodies,
+            headers,
+            kept: None,
+            waits,
+            read: 0,
+            lines: None,
+            told_of_empty: false,
+            told_of_blank: false,
+            told_of_waiting: false,
+        }
     }
 
     /// The next batch; nothing after the last one. May be dropped only to end the command.
@@ -89,13 +123,20 @@ impl Source {
     /// # Errors
     /// When the input cannot be read, or an item is too long.
     pub(super) async fn next(&mut self) -> io::Result<Option<Batch>> {
-        let mut batch = Batch { first: self.given + 1, items: Vec::new() };
-        let mut bytes = 0;
+        let mut batch = Batch::default();
+        let (mut bytes, mut begun) = (0, None);
         while batch.items.len() < MAX_ITEMS {
             let item = match self.kept.take() {
                 Some(item) => item,
-                None => match self.next_body(batch.items.is_empty()).await {
-                    Some(body) => self.item(body?, batch.first + batch.items.len())?,
+                None => match self.next_body(begun).await.transpose()? {
+                    Some(body) => {
+                        self.read += 1;
+                        if self.skips(&body) {
+                            continue;
+                        }
+                        self.note_blank(&body);
+                        self.item(body, self.read)?
+                    }
                     None => break,
                 },
             };
@@ -105,14 +146,57 @@ impl Source {
                 self.kept = Some(item);
                 break;
             }
+            if batch.items.is_empty() {
+                (batch.first, begun) = (self.read, Some(Instant::now()));
+            }
+            batch.last = self.read;
             batch.items.push(item);
         }
-        self.given += batch.items.len();
         Ok(Some(batch).filter(|batch| !batch.items.is_empty()))
     }
 
-    async fn next_body(&mut self, is_first: bool) -> Option<io::Result<Vec<u8>>> {
-        if is_first || self.waits { self.bodies.recv().await } else { self.bodies.try_recv().ok() }
+    /// `begun` is when the batch got its first item.
+    async fn next_body(&mut self, begun: Option<Instant>) -> Option<io::Result<Vec<u8>>> {
+        match begun {
+            Some(_) if !self.waits => return self.bodies.try_recv().ok(),
+            Some(begun) if self.lines.is_some() && !self.told_of_waiting => {
+                if let Ok(body) = timeout_at(begun + PATIENCE, self.bodies.recv()).await {
+                    return body;
+                }
+                self.told_of_waiting = true;
+                tell(&format!(
+                    "note: with --client, lines are held back until there are {MAX_ITEMS} or the input ends; without it, each is sent at once"
+                ));
+            }
+            _ => {}
+        }
+        self.bodies.recv().await
+    }
+
+    /// Whether the last body is an empty line that is left out. Tells of the first one that is not.
+    fn skips(&mut self, body: &[u8]) -> bool {
+        let Some(options) = self.lines.filter(|_| body.trim_ascii().is_empty()) else {
+            return false;
+        };
+        if !options.skip_empty && !self.told_of_empty {
+            self.told_of_empty = true;
+            tell(&format!(
+                "note: line {} is empty and becomes an item; --skip-empty leaves out such lines",
+                self.read
+            ));
+        }
+        options.skip_empty
+    }
+
+    /// Tells of the first line that ends with a space, which editors do not show.
+    fn note_blank(&mut self, body: &[u8]) {
+        if self.lines.is_some_and(|options| !options.raw)
+            && body.ends_with(b" ")
+            && !self.told_of_blank
+        {
+            self.told_of_blank = true;
+            tell(&format!("note: line {} ends with a space, which stays in its item", self.read));
+        }
     }
 
     fn item(&self, body: Vec<u8>, number: usize) -> io::Result<NewItem> {
@@ -124,35 +208,21 @@ impl Source {
     }
 }
 
-/// A line without its end, which may be that of Windows. No more is read of a line that is too long.
-fn next_line(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
-    let mut line = Vec::new();
-    input.take(MAX_BODY as u64 + 3).read_until(b'\n', &mut line)?;
-    if line.is_empty() {
-        return Ok(None);
+/// If standard input is a file, reads it once in advance, so that a bad line does not leave half an import.
+fn check_file(raw: bool) -> io::Result<()> {
+    let mut input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
+    if input.metadata()?.is_file()
+        && let Ok(start) = input.stream_position()
+    {
+        Lines::new(BufReader::new(&input), raw).try_for_each(|line| line.map(drop))?;
+        input.seek(SeekFrom::Start(start))?;
     }
-    for end in [b'\n', b'\r'] {
-        if line.last() == Some(&end) {
-            line.pop();
-        } else {
-            break;
-        }
-    }
-    Ok(Some(line))
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn lines_lose_their_ends_alone() {
-        let mut input = &b"a\r\n\n b \nc\rd\r"[..];
-        let mut next =
-            || next_line(&mut input).unwrap().map(|line| String::from_utf8(line).unwrap());
-        let lines: Vec<_> = std::iter::from_fn(&mut next).collect();
-        assert_eq!(lines, ["a", "", " b ", "c\rd\r"]);
-    }
 
     #[tokio::test]
     async fn a_batch_has_what_a_call_can_take() {

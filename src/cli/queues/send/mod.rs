@@ -1,5 +1,9 @@
 //! `ftqueue send`: items to a queue.
 
+mod batches;
+mod lines;
+mod source;
+
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::pin::{Pin, pin};
@@ -7,15 +11,16 @@ use std::pin::{Pin, pin};
 use clap::Args;
 use serde_json::json;
 
+use self::batches::{Batches, Counts};
+use self::source::{Batch, LineOptions, Source};
 use super::json::FailedRecord;
-use super::source::{Batch, Source};
-use super::{items, print, queue_name, tell};
+use super::{items, print, queue_name, tell, variables};
 use crate::cli::call::{NameArguments, explain, line_to_paste, still_trying};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::{quoted, quoted_visibly};
 use crate::cli::stop::signals::Signals;
-use crate::client::{Called, Client, Failure, Outcome, push_request};
+use crate::client::{Called, Client, Failure, NewItem, Outcome, push_request};
 use crate::operation::RequestName;
 use crate::proto::PushResponse;
 use crate::text::shown;
@@ -31,13 +36,15 @@ not at all, and only once, however often the call is tried. If the outcome is st
 is 5, and the command prints a line that repeats the batch safely. If that line begins with `sed`, it repeats this batch alone: \
 send the lines after it yourself.
 
-With --client and --number, each batch has a number of its own: N, N + 1 and so on. Use a new --client for each command: if \
-a number comes again with the same items, they are not added.
+With --client and --number, you can run the same command with the same input again. It continues where it ended, and adds no item \
+twice. Each batch has a number of its own: N, N + 1 and so on, so use a new --client for each input. Lines then wait until their batch \
+is full or the input ends.
 
 Examples:
   ftqueue send mail 'to a@example.com' 'to b@example.com'
   date | ftqueue send mail --header type=text/plain
-  seq 1000 | ftqueue send numbers --lines")]
+  seq 1000 | ftqueue send numbers --lines
+  ftqueue send images --lines --skip-empty --client import-7 --number 1 < images.txt")]
 pub(crate) struct SendArguments {
     /// The queue's name; the queue is created if needed
     #[arg(value_name = "NAME", value_parser = queue_name)]
@@ -47,9 +54,17 @@ pub(crate) struct SendArguments {
     #[arg(value_name = "BODY", allow_negative_numbers = true)]
     bodies: Vec<OsString>,
 
-    /// Send each line of standard input as an item
+    /// Send each line of standard input as an item, without its line end or byte order mark. The input must be UTF-8
     #[arg(long, conflicts_with = "bodies")]
     lines: bool,
+
+    /// Leave out lines that are empty or have only blanks
+    #[arg(long, requires = "lines", conflicts_with = "bodies")]
+    skip_empty: bool,
+
+    /// Accept any bytes in lines, and remove only LF or CRLF
+    #[arg(long, requires = "lines", conflicts_with = "bodies")]
+    raw: bool,
 
     /// A header for each item, such as type=text/plain; can be repeated
     #[arg(long = "header", value_name = "KEY=VALUE", value_parser = header)]
@@ -76,7 +91,8 @@ impl SendArguments {
         let headers = self.headers.clone();
         if self.lines {
             // What has a name is repeated with the same items.
-            return Source::lines(headers, self.name.request().is_some());
+            let options = LineOptions { raw: self.raw, skip_empty: self.skip_empty };
+            return Source::lines(headers, self.name.request().is_some(), options);
         }
         if !self.bodies.is_empty() {
             return Source::of(self.bodies.clone(), headers);
@@ -89,8 +105,11 @@ impl SendArguments {
 
     /// The line that sends the items of a batch again by its name, and the bodies after them.
     fn line_to_repeat(&self, batch: &Batch, name: &RequestName) -> String {
+        if self.lines && self.name.request().is_some() {
+            return "the same command with the same input: it continues here".to_owned();
+        }
         let RequestName { client, number } = name;
-        let (first, last) = (batch.first, batch.first + batch.items.len() - 1);
+        let (first, last) = (batch.first, batch.last);
         let bodies: Option<Vec<_>> =
             self.bodies.iter().skip(first - 1).map(|body| body.to_str()).collect();
         let by_hand = format!(
@@ -101,7 +120,10 @@ impl SendArguments {
         let headers = self.headers.iter().map(|(key, value)| format!("{key}={value}"));
         let headers: String =
             headers.map(|header| format!("--header {} ", quoted(&header))).collect();
-        let lines = if self.lines { "--lines " } else { "" };
+        let flags =
+            [(self.lines, "--lines "), (self.skip_empty, "--skip-empty "), (self.raw, "--raw ")];
+        let lines: String =
+            flags.iter().filter_map(|(is_set, flag)| is_set.then_some(*flag)).collect();
         let words = format!("send {lines}{headers}--client {} --number {number}", quoted(client));
         let words = line_to_paste(&words, &self.connection.endpoints)
             + &self.connection.credentials.flags();
@@ -124,15 +146,36 @@ impl SendArguments {
 /// # Errors
 /// When signals cannot be waited for, or the items cannot be read.
 pub(super) async fn run(arguments: SendArguments) -> io::Result<Exit> {
+    let mut keys: Vec<_> = arguments.headers.iter().map(|(key, _)| key).collect();
+    keys.sort();
+    variables::clashes(keys).iter().for_each(|warning| tell(warning));
+    let mut batches = Batches::new(arguments.name.request(), arguments.lines);
+    let exit = send_all(&arguments, &mut batches).await;
+    let Counts { added, duplicate, skipped } = batches.counts;
+    // JSON has a key for it, but no record of what was skipped.
+    if duplicate > 0 && (skipped > 0 || !arguments.output.json) {
+        let before = items(duplicate + skipped);
+        tell(&format!(
+            "duplicate: {before} sent before under this name, and not added again; {added} added now"
+        ));
+        if skipped > 0 {
+            tell(&format!(
+                "the replicas no longer remember the first {skipped}, so these were not compared, and have no ids here"
+            ));
+        }
+    }
+    exit
+}
+
+async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Result<Exit> {
     let client = arguments.connection.client();
     let mut signals = Signals::new()?;
     let mut stop = pin!(async {
         signals.next().await;
     });
     let mut source = arguments.source();
-    let mut name = arguments.name.request();
-    let mut sent = 0;
-    loop {
+    let (called, batch) = loop {
+        let sent = batches.counts.sent();
         let batch = tokio::select! {
             biased;
             () = &mut stop => {
@@ -144,7 +187,10 @@ pub(super) async fn run(arguments: SendArguments) -> io::Result<Exit> {
         };
         let batch = match batch {
             Ok(Some(batch)) => batch,
-            Ok(None) => return Ok(Exit::Ok),
+            Ok(None) => match batches.end() {
+                Ok(()) => return Ok(Exit::Ok),
+                Err(called) => break (called, Batch::default()),
+            },
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
                 let before =
                     if sent > 0 { format!("; {} sent before", items(sent)) } else { String::new() };
@@ -153,34 +199,31 @@ pub(super) async fn run(arguments: SendArguments) -> io::Result<Exit> {
             }
             Err(error) => return Err(error),
         };
-        let called = push(&arguments, &client, &batch, name.clone(), stop.as_mut()).await;
-        match &called.result {
-            Ok(answered) => {
-                sent += batch.items.len() as u64;
-                print_ids(&arguments, &answered.answer);
-            }
-            Err(failure) => {
-                if arguments.output.json {
-                    print(&FailedRecord::new(failure))?;
-                }
-                tell_failure(&arguments, &client, &called, failure, &batch, sent);
-                return Ok(Exit::of_failure(failure));
-            }
+        let push = async |items: &[NewItem], name| {
+            push(arguments, &client, items, name, stop.as_mut()).await
+        };
+        if let Err(called) =
+            batches.send(&batch.items, push, |sent| print_ids(arguments, sent)).await
+        {
+            break (called, batch);
         }
-        if let Some(name) = &mut name {
-            name.number = name.number.saturating_add(1);
-        }
+    };
+    let failure = called.result.as_ref().expect_err("only a failure ends the loop");
+    if arguments.output.json {
+        print(&FailedRecord::new(failure))?;
     }
+    tell_failure(arguments, &client, &called, failure, &batch, batches.counts.sent());
+    Ok(Exit::of_failure(failure))
 }
 
 async fn push(
     arguments: &SendArguments,
     client: &Client,
-    batch: &Batch,
+    items: &[NewItem],
     name: Option<RequestName>,
     stop: Pin<&mut impl Future<Output = ()>>,
 ) -> Called<PushResponse> {
-    let request = push_request(&arguments.queue, batch.items.iter().cloned());
+    let request = push_request(&arguments.queue, items.iter().cloned());
     let unreached = |why: &Failure| {
         if !arguments.output.json {
             tell(&still_trying(&why.message, client));
