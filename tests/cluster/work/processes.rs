@@ -124,8 +124,11 @@ async fn a_job_that_reads_the_terminal_fails() {
     let mut terminal =
         shell(&cluster, r#"exec script -qc "exec '$0' work q -- cat /dev/tty" /dev/null"#);
     terminal.stdin(Stdio::piped());
-    let terminal = Running::start(terminal);
+    let mut terminal = Running::start(terminal);
     while !terminal.line().contains("failed, attempt 1: cat: /dev/tty") {}
+    // Ctrl-C. Killing the terminal would leave the worker waiting for a cluster that is gone.
+    std::io::Write::write_all(terminal.child.stdin.as_mut().unwrap(), b"\x03").unwrap();
+    assert_eq!(terminal.exit_code(), Some(0));
 }
 
 #[cfg(linux_calls)]
