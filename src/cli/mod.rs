@@ -53,6 +53,11 @@ Try it:
   ftqueue work mail -- wc -c       run a command for each item, until Ctrl-C
   ftqueue queues                   show how many items the queues hold
 
+With integers, strictly first in, first out:
+  queue=$(ftqueue create 7)        the id of the queue with the label 7, which is created if needed
+  ftqueue push $queue 17 18 19     push three items
+  ftqueue pop $queue               remove the first item and print it
+
 `ftqueue help COMMAND` has a command's options and examples. Most options can also be set by
 environment variables. An empty variable counts as not set.
 
