@@ -110,8 +110,9 @@ impl List {
         let is_other =
             |id| self.key_id.as_deref().zip(id).is_some_and(|(own, id): (_, &[u8])| own != id);
         match (&self.key, issuer) {
-            (Some(key), _) => Ok(issuer.is_some_and(|issuer| issuer.public_key().raw == key)),
-            (None, None) => Ok(!is_other(issuer_key_id(certificate.extensions()))),
+            (Some(key), Some(issuer)) => Ok(issuer.public_key().raw == key),
+            // The issuer can be in the file all the same, if it signed the certificate with an unsupported algorithm.
+            (_, None) => Ok(!is_other(issuer_key_id(certificate.extensions()))),
             (None, Some(issuer)) if self.is_signed_by(issuer) => Ok(true),
             (None, Some(issuer)) if is_other(own_key_id(issuer.extensions())) => Ok(false),
             (None, Some(_)) => Err(UNVERIFIED),

@@ -4,6 +4,8 @@ use rcgen::{
     BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, KeyUsagePurpose,
     date_time_ymd,
 };
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use rustls::version::TLS13;
 
 use super::line::{Line, STATUS, scrape, tls, tls_with};
@@ -117,6 +119,18 @@ async fn a_revoked_ca_is_refused_although_it_is_in_the_file() {
         (team.pem.clone(), 200, "a CA above it is revoked"),
     ] {
         judges.trust(&[&cas, &root.fresh_list(serial), &team.fresh_list(9)]).await;
+        judges.say(&team, "-crl_check_all", expected).await;
+    }
+}
+
+#[tokio::test]
+async fn a_revoked_ca_is_refused_although_its_signature_is_unsupported() {
+    let (judges, root) = (Judges::start().await, Authority::new());
+    let mut team = Authority::root(ca_named("team"));
+    team.pem = root.sign_with_sha512(&judges.site, &team, 200);
+    team.der = CertificateDer::from_pem_slice(team.pem.as_bytes()).unwrap();
+    for (serial, expected) in [(9, GOOD), (200, "a CA above it is revoked")] {
+        judges.trust(&[&root.pem, &team.pem, &root.fresh_list(serial), &team.fresh_list(9)]).await;
         judges.say(&team, "-crl_check_all", expected).await;
     }
 }

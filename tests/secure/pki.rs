@@ -74,6 +74,16 @@ impl Authority {
         pem("CERTIFICATE", fields.self_signed(self.issuer.key()).unwrap().der())
     }
 
+    /// Signs the self-signed `below` in a way that openssl can verify and a replica cannot: ECDSA with SHA-512.
+    pub(crate) fn sign_with_sha512(&self, site: &Site, below: &Self, serial: u64) -> String {
+        site.write("signer.pem", &self.pem);
+        site.write("signer.key", &pem("PRIVATE KEY", &self.issuer.key().serialize_der()));
+        site.write("below.pem", &below.pem);
+        let files = "-in below.pem -CA signer.pem -CAkey signer.key -out signed.pem";
+        openssl(site, &format!("x509 -sha512 -set_serial {serial} {files}")).unwrap();
+        site.read("signed.pem")
+    }
+
     pub(crate) fn sign(&self, fields: &CertificateParams) -> Pair {
         let key = KeyPair::generate().unwrap();
         Pair(fields.signed_by(&key, &self.issuer).unwrap().into(), key)
