@@ -87,6 +87,13 @@ async fn a_file_from_windows_gives_the_clean_items() {
 }
 
 #[tokio::test]
+async fn a_unicode_line_end_is_content_in_the_last_line_too() {
+    let cluster = with_items(0).await;
+    assert_eq!(import(&cluster, "a\nb\u{2028}c", &[]), (0, String::new()));
+    assert_eq!(bodies(&cluster), "a\nb\u{2028}c\n");
+}
+
+#[tokio::test]
 async fn other_encodings_and_line_ends_are_refused_before_anything_is_sent() {
     let cluster = with_items(0).await;
     let late = [seq(1..=500).as_bytes(), b"caf\xe9\n"].concat();

@@ -36,7 +36,7 @@ impl<R: BufRead> Lines<R> {
             // A large file with CR as its line end looks like one long line.
             false if is_cut && line.contains(&b'\r') => return Err(refused(LONE_CR)),
             false if is_cut => return Err(too_long()),
-            false => text(&line, has_end)
+            false => text(&line, has_end, self.number == 1)
                 .map_err(|why| {
                     refused(&format!("{why}, or send the bytes as they are with --raw"))
                 })?
@@ -61,7 +61,7 @@ const LONE_CR: &str =
     r"has a carriage return (CR) without a line feed: convert such line ends with tr '\r' '\n'";
 
 /// A line without what editors add to it. Encodings are not guessed: a wrong guess would send wrong jobs.
-fn text(line: &[u8], has_end: bool) -> Result<&str, &'static str> {
+fn text(line: &[u8], has_end: bool, is_first: bool) -> Result<&str, &'static str> {
     match line {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
             return Err("is UTF-32: convert the input with iconv -f UTF-32 -t UTF-8");
@@ -86,8 +86,8 @@ fn text(line: &[u8], has_end: bool) -> Result<&str, &'static str> {
     if text.contains('\r') {
         return Err(LONE_CR);
     }
-    // Within a line that ends as usual they are content, as in a string of JSON.
-    if !has_end && text.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
+    // In an input that has line feeds they are content, as in a string of JSON.
+    if is_first && !has_end && text.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
         return Err(
             "has Unicode line ends (NEL, LS or PS) and no line feed: convert them to line feeds",
         );
