@@ -21,6 +21,9 @@ fn generate_grpc() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
     tonic_prost_build::configure()
         .build_transport(false)
+        // Bodies share the buffers that they come from.
+        .bytes(".ftqueue.v1.NewItem.body")
+        .bytes(".ftqueue.v1.Item.body")
         .build_server(env::var_os("CARGO_FEATURE_SERVER").is_some())
         .compile_fds(compiler.file_descriptor_set())?;
     Ok(())

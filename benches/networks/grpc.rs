@@ -70,7 +70,6 @@ impl FtQueue {
         Self { name, connections, overloaded: Cell::new(0), other_retries: Cell::new(0) }
     }
 
-    #[allow(clippy::useless_conversion, reason = "for either type that prost can give a body")]
     pub(crate) fn push_request(&self, jobs: Range<usize>, ledger: &Ledger) -> PushRequest {
         let items = jobs.map(|job| NewItem { body: ledger.body(job).into(), ..NewItem::default() });
         PushRequest { queue: self.name.clone(), items: items.collect(), ..PushRequest::default() }

@@ -99,7 +99,7 @@ impl Caller {
 
     /// Pushes so many items of so many bytes.
     pub(crate) async fn push(&mut self, queue: usize, items: usize, bytes: usize) {
-        let items = vec![NewItem { body: vec![b'x'; bytes], ..NewItem::default() }; items];
+        let items = vec![NewItem { body: vec![b'x'; bytes].into(), ..NewItem::default() }; items];
         let push = PushRequest { queue: name_of(queue), items, request: self.next_name() };
         self.service.push(push).await.unwrap();
     }

@@ -55,7 +55,7 @@ const MAX_OPEN_STREAMS: usize = 4_096;
 const MAX_STREAMS: u32 = 1_024;
 /// The bytes that a caller may have under way: on one call, and on all of a connection. All its calls fit: each small frame that
 /// waits counts as 256 bytes of half of the second, past which h2 takes the caller for an attacker, and closes the connection.
-const WINDOWS: (u32, u32) = (64 << 10, 2 * 256 * MAX_STREAMS);
+const WINDOWS: (u32, u32) = (256 << 10, 2 * 256 * MAX_STREAMS);
 /// The headers of a request, in bytes.
 const MAX_HEADERS: u32 = 16 << 10;
 /// The resets after which a connection is closed: those that the server made for its caller's errors (RUSTSEC-2024-0003), and

@@ -37,7 +37,12 @@ async fn pages_of_items_with_long_errors_have_one_mib_and_skip_nothing() {
     let cluster = Cluster::start(1).await;
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
     for _ in 0..10 {
-        add_failed(&mut client, NewItem { body: vec![0; 1_000], ..Default::default() }, true).await;
+        add_failed(
+            &mut client,
+            NewItem { body: vec![0; 1_000].into(), ..Default::default() },
+            true,
+        )
+        .await;
     }
     let mut request = ListItemsRequest { queue: queue(), page_size: 1_000, ..Default::default() };
     let mut ids = Vec::new();
@@ -55,7 +60,7 @@ async fn a_receive_adds_at_most_128_kib_to_its_bodies_and_headers() {
     let cluster = Cluster::start(1).await;
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
     let headers = ('a'..='p').map(|key| (key.to_string(), "v".repeat(255))).collect();
-    add_failed(&mut client, NewItem { body: vec![0; 6_300], headers }, false).await;
+    add_failed(&mut client, NewItem { body: vec![0; 6_300].into(), headers }, false).await;
     let answer = client.receive(receive()).await.unwrap().into_inner();
     assert_eq!(answer.items.len(), 100);
     assert!(

@@ -36,7 +36,7 @@ fn longest(number: usize) -> PushRequest {
     let mut body = format!("{number:07}").repeat(MAX_BODY / 7 + 1).into_bytes();
     body.truncate(MAX_BODY);
     let header = |key| (format!("{key:02}"), "v".repeat(MAX_HEADER_BYTES / 16 - 2));
-    let items = vec![NewItem { body, headers: (0..16).map(header).collect() }];
+    let items = vec![NewItem { body: body.into(), headers: (0..16).map(header).collect() }];
     let request = Some(RequestName { client: format!("{number:064}"), number: 1 });
     PushRequest { queue: queue(), items, request }
 }
@@ -93,7 +93,7 @@ async fn a_push_that_is_too_long_or_interrupted_can_be_repeated_by_its_name() {
     first.push(within(LIMIT, longest(0))).await.unwrap();
     for (more, expected) in [(1, "FIELD_OUT_OF_RANGE"), (MAX_BODY, "REQUEST_TOO_LARGE")] {
         let mut push = longest(1);
-        push.items[0].body.resize(MAX_BODY + more, 0);
+        push.items[0].body = vec![0; MAX_BODY + more].into();
         let refused = first.push(push).await.unwrap_err();
         assert_eq!(reason(&refused), format!("{expected} not_executed"));
     }
@@ -149,7 +149,7 @@ async fn unfinished_pushes_take_bounded_memory_and_keep_out_no_short_one() {
     let (refused, _) = calls.join_next().await.unwrap().unwrap();
     let refused = Status::from_header_map(refused.headers()).unwrap();
     assert_eq!(reason(&refused), "OVERLOADED not_executed");
-    let items = vec![NewItem { body: vec![1; 100], ..NewItem::default() }; 100];
+    let items = vec![NewItem { body: vec![1; 100].into(), ..NewItem::default() }; 100];
     client.push(PushRequest { queue: "short".to_owned(), items, request: None }).await.unwrap();
 
     calls.join_all().await;

@@ -25,7 +25,8 @@ async fn clients(cluster: &Cluster) -> Vec<Client> {
 
 fn items(bodies: &[Vec<u8>]) -> Vec<NewItem> {
     let headers = [("kind".to_owned(), "test".to_owned())];
-    let new = |body: &Vec<u8>| NewItem { body: body.clone(), headers: headers.clone().into() };
+    let new =
+        |body: &Vec<u8>| NewItem { body: body.clone().into(), headers: headers.clone().into() };
     bodies.iter().map(new).collect()
 }
 
@@ -85,7 +86,7 @@ async fn a_worker_that_waits_has_the_item_at_once_and_its_successor_when_it_dies
     let pushed = Instant::now();
     push(&mut clients[0], "mail", &[b"job".to_vec()]).await;
     let received = worker.await.unwrap().unwrap().into_inner();
-    assert_eq!(received.items[0].body, b"job");
+    assert_eq!(received.items[0].body[..], *b"job");
     assert!(pushed.elapsed() < Duration::from_secs(10), "it waited for the end of its wait");
 
     // It never says anything again.

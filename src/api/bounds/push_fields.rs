@@ -112,7 +112,7 @@ mod tests {
                 // One at most: the order of a map would differ from run to run.
                 let headers = (0..random.index(2)).map(|_| Default::default()).collect();
                 let length = [0, 1, 3, 200][random.index(4)];
-                push.items.push(NewItem { body: random.bytes(length), headers });
+                push.items.push(NewItem { body: random.bytes(length).into(), headers });
             }
             let (bytes, frame) = (push.encode_to_vec(), 1 + random.index(20));
             assert_eq!(counted(&bytes, frame), Some(fields(&push)));
@@ -131,7 +131,7 @@ mod tests {
             [(MAX_ITEMS, MAX_HEADERS, true), (9_000, 0, false), (1, 9_000, false)]
         {
             let headers = (0..headers).map(|key| (key.to_string(), "value".to_owned())).collect();
-            let items = vec![NewItem { body: vec![1], headers }; items];
+            let items = vec![NewItem { body: vec![1].into(), headers }; items];
             let push = PushRequest { items, ..PushRequest::default() };
             assert_eq!(counted(&push.encode_to_vec(), 1_000).is_some(), passes);
         }

@@ -23,7 +23,7 @@ pub(super) fn item(item: Item) -> proto::Item {
         id,
         lease,
         queue: queue.to_string(),
-        body: content.body().to_vec(),
+        body: content.shared_body(),
         headers,
         attempts,
         last_error: last_error.as_deref().unwrap_or_default().to_owned(),

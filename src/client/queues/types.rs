@@ -37,7 +37,7 @@ impl<T: Into<Vec<u8>>> From<T> for NewItem {
 
 impl From<NewItem> for proto::NewItem {
     fn from(NewItem { body, headers }: NewItem) -> Self {
-        Self { body, headers: headers.into_iter().collect() }
+        Self { body: body.into(), headers: headers.into_iter().collect() }
     }
 }
 
@@ -78,7 +78,7 @@ impl From<proto::Item> for Item {
             id,
             lease,
             queue,
-            body,
+            body: body.into(),
             headers: headers.into_iter().collect(),
             attempts,
             last_error,

@@ -1,5 +1,7 @@
 //! What a pushed item holds.
 
+use bytes::Bytes;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -112,6 +114,11 @@ impl Content {
     /// The body.
     pub fn body(&self) -> &[u8] {
         self.parts().2
+    }
+
+    /// The body, without a copy.
+    pub(crate) fn shared_body(&self) -> Bytes {
+        Bytes::from_owner(Arc::clone(&self.0)).slice_ref(self.body())
     }
 
     /// What follows the push time: two pushes of the same items differ in nothing else.
