@@ -3,6 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{
+    AckRequest, Item, ListItemsRequest, ListQueuesRequest, NewItem, PushRequest, RequestName,
+};
+use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
@@ -10,10 +15,11 @@ use crate::tool::{call, run};
 
 /// The key of the cluster that left the directories, and its name.
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
-const NAME: &str = "released";
+const SETTINGS: [(&str, &str); 2] =
+    [("FTQUEUE_CLUSTER_KEY", KEY), ("FTQUEUE_CLUSTER_NAME", "released")];
 
 fn released(what: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-2").join(what)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(what)
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -51,30 +57,80 @@ fn holds_all(cluster: &Cluster) {
     assert_eq!(answer(cluster, 0, &["create", "0"]), json!({ "queue_id": 5 }));
 }
 
-#[tokio::test]
-async fn released_directories_open_whole() {
-    let mut cluster = Cluster::start_some(3, &[]);
-    for (id, replica) in cluster.replicas.iter().enumerate() {
-        copy(&released(&format!("r{id}")), &replica.data);
-    }
-    let settings = [("FTQUEUE_CLUSTER_KEY", KEY), ("FTQUEUE_CLUSTER_NAME", NAME)];
-    // The first start ends in the middle, wherever each replica is then: what it leaves opens, too.
-    cluster.start_all_with(&settings);
-    cluster.kill_all().await;
-    cluster.start_all_with(&settings);
-    assert!(cluster.all_serve().await, "a port is in use");
-    holds_all(&cluster);
-    cluster.kill_all().await;
-    cluster.start_all_with(&settings);
-    assert!(cluster.all_serve().await, "a port is in use");
-    assert_eq!(answer(&cluster, 2, &["pop", "1"]), json!({ "item": 3 }));
+/// An item as `contents.json` has it.
+fn describe(item: &Item) -> Value {
+    let hash = u64::from_be_bytes(*digest(&SHA256, &item.body).as_ref().first_chunk().unwrap());
+    json!({
+        "id": item.id, "state": item.state().as_str_name(), "attempts": item.attempts, "last_error": item.last_error,
+        "headers": item.headers, "pushed": item.push_time.map_or(0, |time| time.seconds), "length": item.body.len(),
+        "sha256": format!("{hash:016x}"),
+    })
 }
 
-#[tokio::test]
-async fn a_released_backup_is_restored_whole() {
+/// Each replica has every queue and item of format 3, the leases count, and the named push is not executed again.
+async fn holds_all_jobs(cluster: &Cluster) {
+    let held: Value =
+        serde_json::from_slice(&fs::read(released("format-3/contents.json")).unwrap()).unwrap();
+    for replica in &cluster.replicas {
+        let mut client = QueuesClient::new(replica.channel().await);
+        let mut queues = Vec::new();
+        for queue in
+            client.list_queues(ListQueuesRequest::default()).await.unwrap().into_inner().queues
+        {
+            let all = ListItemsRequest { queue: queue.name.clone(), ..Default::default() };
+            let items = client.list_items(all).await.unwrap().into_inner().items;
+            queues.push(json!({
+                "name": queue.name, "id": queue.queue_id, "paused": queue.paused, "max_attempts": queue.max_attempts,
+                "lease": queue.lease_duration.unwrap().seconds, "items": Vec::from_iter(items.iter().map(describe)),
+            }));
+        }
+        assert_eq!(json!(queues), held["queues"]);
+    }
+    let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
+    let headers = [("a".into(), "1".into()), ("b".into(), "2".into())].into();
+    let request = Some(RequestName { client: "fixture-b".into(), number: 1 });
+    let push = PushRequest {
+        queue: "mail".into(),
+        items: vec![NewItem { body: "once".into(), headers }],
+        request,
+    };
+    let again = client.push(push).await.unwrap().into_inner();
+    assert_eq!((&json!(again.ids), again.duplicate), (&held["named"], true));
+    let leases = serde_json::from_value(held["leases"].clone()).unwrap();
+    assert!(
+        client
+            .ack(AckRequest { leases, request: None })
+            .await
+            .unwrap()
+            .into_inner()
+            .lost
+            .is_empty()
+    );
+}
+
+async fn restart(cluster: &mut Cluster) {
+    cluster.kill_all().await;
+    cluster.start_all_with(&SETTINGS);
+    assert!(cluster.all_serve().await, "a port is in use");
+}
+
+/// A cluster that serves from the directories of a format.
+async fn opened(format: &str) -> Cluster {
     let mut cluster = Cluster::start_some(3, &[]);
     for (id, replica) in cluster.replicas.iter().enumerate() {
-        let (backup, id) = (released("all.backup"), id.to_string());
+        copy(&released(&format!("{format}/r{id}")), &replica.data);
+    }
+    // The first start ends in the middle, wherever each replica is then: what it leaves opens, too.
+    cluster.start_all_with(&SETTINGS);
+    restart(&mut cluster).await;
+    cluster
+}
+
+/// The same from its backup.
+async fn restored(format: &str) -> Cluster {
+    let mut cluster = Cluster::start_some(3, &[]);
+    for (id, replica) in cluster.replicas.iter().enumerate() {
+        let (backup, id) = (released(&format!("{format}/all.backup")), id.to_string());
         let (backup, data) = (backup.to_str().unwrap(), replica.data.to_str().unwrap());
         let words = ["restore", backup, "--id", &id, "--data", data, "--cluster-name", "next"];
         let ran = run(&words);
@@ -82,5 +138,28 @@ async fn a_released_backup_is_restored_whole() {
     }
     cluster.start_all_with(&[("FTQUEUE_CLUSTER_NAME", "next")]);
     assert!(cluster.all_serve().await, "a port is in use");
+    cluster
+}
+
+#[tokio::test]
+async fn directories_of_format_2_open_whole() {
+    let mut cluster = opened("format-2").await;
     holds_all(&cluster);
+    restart(&mut cluster).await;
+    assert_eq!(answer(&cluster, 2, &["pop", "1"]), json!({ "item": 3 }));
+}
+
+#[tokio::test]
+async fn directories_of_format_3_open_whole() {
+    let mut cluster = opened("format-3").await;
+    // Now with segments of both formats.
+    answer(&cluster, 0, &["id", "7"]);
+    restart(&mut cluster).await;
+    holds_all_jobs(&cluster).await;
+}
+
+#[tokio::test]
+async fn released_backups_are_restored_whole() {
+    holds_all(&restored("format-2").await);
+    holds_all_jobs(&restored("format-3").await).await;
 }
