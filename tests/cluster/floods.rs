@@ -18,11 +18,13 @@ fn overheard(ring: SocketAddr) -> Vec<Vec<u8>> {
     let socket = UdpSocket::bind(ring).unwrap();
     socket.set_read_timeout(Some(LIMIT)).unwrap();
     let mut buffer = [0; 2_000];
-    let mut take = || {
+    let take = || {
         let length = socket.recv(&mut buffer).expect("replicas say that they are there");
         buffer[..length].to_vec()
     };
-    (0..8).map(|_| take()).collect()
+    // Four of each: the eleventh byte names the sender.
+    let mut all = std::iter::repeat_with(take);
+    (0..8).map(|number| all.find(|datagram| datagram[10] == number / 4).unwrap()).collect()
 }
 
 /// The counts in what a replica says when it ends.
@@ -44,6 +46,9 @@ async fn a_flood_of_datagrams_is_counted_and_dropped() {
     for replica in &cluster.replicas {
         replica.until(ServingStatus::Serving).await;
     }
+    let view = |cluster: &Cluster| crate::tool::status(cluster).1["replicas"][0]["view"].clone();
+    let first_view = view(&cluster);
+    assert!(!first_view.is_null());
     let bystander = Bystander::start(&cluster, 1).await;
 
     // Authentic ones that came before, cut, changed, as long as UDP carries, of strangers, and garbage.
@@ -75,6 +80,7 @@ async fn a_flood_of_datagrams_is_counted_and_dropped() {
     }
     assert_flat(&cluster, before);
     bystander.stop().await;
+    assert_eq!(view(&cluster), first_view);
 
     let replica = &mut cluster.replicas[0];
     replica.signal(Signal::TERM);
@@ -85,7 +91,7 @@ async fn a_flood_of_datagrams_is_counted_and_dropped() {
     for count in ["datagrams_dropped", "datagrams_replayed", "datagrams_oversized"] {
         assert!(counts[count] > 100, "{count}: {counts:?}");
     }
-    for nothing in ["views_installed", "conflicting_numberings", "foreign_names"] {
-        assert!(counts[nothing] <= 1, "{nothing}: {counts:?}");
+    for nothing in ["conflicting_numberings", "foreign_names"] {
+        assert_eq!(counts[nothing], 0, "{nothing}: {counts:?}");
     }
 }

@@ -41,7 +41,11 @@ fn one_that_counts(data: &Path, kind: &str) -> PathBuf {
 }
 
 async fn has_snapshot(load: &mut Load, replica: &Replica) {
-    let there = || files(&replica.data).iter().any(|file| is_kind(file, "snapshot-"));
+    let there = || {
+        files(&replica.data)
+            .iter()
+            .any(|file| is_kind(file, "snapshot-") && file.extension().is_none())
+    };
     load.works_until("a snapshot", now(), |_| there()).await;
 }
 
