@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use crate::entry::MAX_MESSAGE;
 use crate::planted::PlantedBug;
 use crate::queue::Limits;
-use crate::types::{MAX_REPLICAS, ReplicaId};
+use crate::types::{Level, MAX_REPLICAS, ReplicaId};
 
 /// A cluster's and a replica's settings, as the protocol core needs them.
 #[derive(Clone, Debug)]
@@ -15,13 +16,17 @@ pub struct Config {
     pub replicas: usize,
     /// The largest datagram, in bytes. 1,400 fits an Ethernet frame with room for tunnels' headers.
     pub max_datagram: usize,
+    /// The longest message, in bytes: at most 256 KiB. Tests have shorter ones.
+    pub max_message: usize,
+    /// The size of the socket's receive buffer as the system counts it, in bytes. It bounds the windows.
+    pub receive_buffer: usize,
     /// How many of its own messages a replica lets be unnumbered. A small window makes batches grow with load
     /// instead of queues of small messages.
     pub unnumbered_window: u64,
-    /// How far numbers may run ahead of the delivered one, in messages.
+    /// How far numbers may run ahead of the delivered one, by weight: an entry counts once for each 4 KiB begun.
     pub undelivered_window: u64,
-    /// How far numbers may run ahead of the one that all members hold durably, in messages: what is kept for
-    /// repair. 8,192 messages of 1,400 bytes are 11 MB.
+    /// How far numbers may run ahead of the one that all members hold durably, by weight: what is kept for
+    /// repair. 8,192 are 32 MiB at most.
     pub unstable_window: u64,
     /// How many operations may wait to be multicast.
     pub max_waiting: usize,
@@ -42,7 +47,7 @@ pub struct Config {
     /// How long a member may keep an entry from a majority by not acking it: longer than a sync takes on a disk that still
     /// works.
     pub ack_timeout: Duration,
-    /// How many entries a replica may be behind and be taken into a view: it fetches them while the others wait.
+    /// How far a replica may be behind, by weight, and be taken into a view: it fetches that while the others wait.
     pub join_bound: u64,
     /// How much memory past entries may take, roughly, in bytes: what replicas that were away can fetch.
     pub log_memory: usize,
@@ -53,10 +58,10 @@ pub struct Config {
     pub resends_per_ms: u32,
     /// How much the state machine may hold: [`Limits::DEFAULT`] in every cluster; tests have smaller ones.
     pub limits: Limits,
-    /// Whether it can read the calls of `Queues`. Every replica of this version can; tests have some that are like earlier ones.
-    pub knows_work: bool,
-    /// Whether it seals and opens only the datagrams of the release before. Tests of rolling upgrades set this.
-    pub old_datagrams: bool,
+    /// The highest level of operations that it knows. Tests of upgrades imitate earlier releases with a lower one.
+    pub level: Level,
+    /// Whether it raises the cluster's level once all replicas know a higher one. Stories are easier to read without that.
+    pub raises_level: bool,
     /// A bug to see caught; of no effect without the feature `planted-bugs`.
     pub planted: Option<PlantedBug>,
 }
@@ -83,7 +88,10 @@ impl Config {
             id,
             replicas,
             max_datagram: 1_400,
-            unnumbered_window: 8,
+            max_message: MAX_MESSAGE,
+            // What Linux long granted at most by default.
+            receive_buffer: 2 * 212_992,
+            unnumbered_window: 2,
             undelivered_window: 1_024,
             unstable_window: 8_192,
             max_waiting: 16_384,
@@ -99,8 +107,8 @@ impl Config {
             longest_repair_wait: Duration::from_millis(50),
             resends_per_ms: 64,
             limits: Limits::DEFAULT,
-            knows_work: true,
-            old_datagrams: false,
+            level: Level::HIGHEST,
+            raises_level: true,
             planted: None,
         })
     }

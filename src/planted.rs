@@ -19,8 +19,28 @@ pub enum PlantedBug {
     NoUnnumberedWindow,
     /// All that is asked for is resent at once.
     NoResendBudget,
-    /// All that a replica copies is read for it at once.
-    LendAtOnce,
+    /// A fragment that comes twice counts as two.
+    CountFragmentTwice,
+    /// A message counts as held once its last fragment is there.
+    NumberPartial,
+    /// Windows ignore losses and queues.
+    WindowNeverShrinks,
+    /// A single loss shrinks a window.
+    ShrinkOnAnyLoss,
+    /// More is asked for than the receive buffer holds.
+    IgnoreReceiveBuffer,
+    /// Messages are as long as they can be, however slow the links are.
+    FixedLimit,
+    /// A lost fragment that nothing overtakes is not asked for again.
+    NoLastFragmentRetry,
+    /// A long entry counts like a short one in the ring's bounds.
+    CountNotWeigh,
+    /// The members do not slow down for a replica that catches up.
+    NoBrake,
+    /// A replica that is stuck goes on slowing the members down.
+    BrakeForEver,
+    /// The fragments of an entry are taken from another view's entry with its number.
+    MixEntriesOfViews,
     /// What is durable here is delivered, majority or not.
     DeliverAtMinority,
     /// Nothing that is missing is asked for.
@@ -139,8 +159,8 @@ pub enum PlantedBug {
     WakeOne,
     /// What was handed to a caller that is gone stays leased.
     KeepForGone,
-    /// Calls of `Queues` are accepted while a replica of the release before is heard.
-    WorkBeforeUpgrade,
+    /// The level is raised while a replica of the release before is heard.
+    WidenEarly,
     /// A replica that was put back to the release before still counts as upgraded.
     OverlookDowngrade,
     /// A cluster that goes on after a loss, or from a backup, gives out leases of before again.
@@ -148,14 +168,23 @@ pub enum PlantedBug {
 }
 
 impl PlantedBug {
-    /// Those that the simulator finds: all but [`Self::ReuseLeases`], which a test of the state machine does.
-    pub const ALL: [Self; 67] = [
+    /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
+    pub const ALL: [Self; 76] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
         Self::NoUnnumberedWindow,
         Self::NoResendBudget,
-        Self::LendAtOnce,
+        Self::CountFragmentTwice,
+        Self::NumberPartial,
+        Self::WindowNeverShrinks,
+        Self::ShrinkOnAnyLoss,
+        Self::IgnoreReceiveBuffer,
+        Self::FixedLimit,
+        Self::NoLastFragmentRetry,
+        Self::CountNotWeigh,
+        Self::NoBrake,
+        Self::BrakeForEver,
         Self::DeliverAtMinority,
         Self::NoNacks,
         Self::NoHandoverTimer,
@@ -215,7 +244,7 @@ impl PlantedBug {
         Self::WaitUnwatched,
         Self::WakeOne,
         Self::KeepForGone,
-        Self::WorkBeforeUpgrade,
+        Self::WidenEarly,
         Self::OverlookDowngrade,
     ];
 }

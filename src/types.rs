@@ -12,6 +12,9 @@ pub const MAX_REPLICAS: usize = 9;
 pub struct Level(pub u8);
 
 impl Level {
+    /// The tag of the operation that raises the level. Storage looks for it, to begin the new format in time.
+    pub(crate) const RAISE_TAG: u8 = 37;
+
     /// Release 0.1.0: the seven calls on queues of integers.
     pub const INTEGERS: Self = Self(0);
     /// Release 0.2.0: work queues.

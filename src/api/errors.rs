@@ -133,6 +133,14 @@ fn row(failure: Failure) -> Row {
             ),
             metadata: vec![outcome(false), ("limit", limit.to_string())],
         },
+        Failure::Refused(Refusal::Backlogged { limit }) => Row {
+            code: Code::ResourceExhausted,
+            reason: "OVERLOADED",
+            message: format!(
+                "pushes arrive faster than the replicas can store them, and only {limit} bytes can wait: slow down and try again"
+            ),
+            metadata: vec![outcome(false), ("limit", limit.to_string())],
+        },
         Failure::TooManyBytes { limit } => Row {
             code: Code::ResourceExhausted,
             reason: "OVERLOADED",

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Body, Entry, MAX_PAYLOAD, Record};
+use super::{Body, Entry, MAX_MESSAGE, Record};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{
     DiskId, Incarnation, LocalSeq, MAX_REPLICAS, Member, MessageName, ReplicaId, Seq, ViewNumber,
@@ -29,7 +29,7 @@ pub(crate) fn encode_entry(entry: &Entry, out: &mut Vec<u8>) {
     encode_view_number(entry.view, writer);
     match &entry.body {
         Body::Message { name, payload } => {
-            assert!((1..=MAX_PAYLOAD).contains(&payload.len()), "a payload fits an entry");
+            assert!((1..=MAX_MESSAGE).contains(&payload.len()), "a payload fits an entry");
             writer.u8(MESSAGE);
             encode_member(Member { id: name.origin, incarnation: name.incarnation }, writer);
             writer.varint(name.local.0);
@@ -110,7 +110,7 @@ pub(crate) fn decode_entry(reader: &mut Reader<'_>) -> Result<Entry, Malformed> 
         MESSAGE => {
             let Member { id: origin, incarnation } = decode_member(reader)?;
             let local = LocalSeq(reader.varint()?);
-            let length = reader.count(MAX_PAYLOAD)?;
+            let length = reader.count(MAX_MESSAGE)?;
             if local == LocalSeq(0) || length == 0 {
                 return Err(Malformed("a message has no number or no operations"));
             }

@@ -21,7 +21,7 @@ pub(crate) use self::encoding::{
 pub use self::record::Record;
 pub(crate) use self::replay::MAX_PART;
 pub use self::replay::{Fold, Replacement, Replay, Salvage};
-use crate::types::{Member, MessageName, Seq, ViewNumber};
+use crate::types::{Level, Member, MessageName, Seq, ViewNumber};
 
 /// One position of the log.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,15 +42,18 @@ pub enum Body {
     Message {
         /// Its name.
         name: MessageName,
-        /// Its operations: 1 to 65,535 bytes.
+        /// Its operations: 1 byte to 256 KiB.
         payload: Bytes,
     },
     /// The entry's view begins here, with these members in id order; at least one.
     View(Vec<Member>),
 }
 
-/// The most bytes of a message's operations that an entry may have: more than any datagram carries.
-pub(crate) const MAX_PAYLOAD: usize = 65_535;
+/// The most bytes of a message's operations.
+pub(crate) const MAX_MESSAGE: usize = 256 << 10;
+
+/// The same below [`Level::WIDE`].
+const MAX_NARROW_MESSAGE: usize = 65_535;
 
 impl Entry {
     /// The message's name, if it is one.
@@ -59,6 +62,13 @@ impl Entry {
             Body::Message { name, .. } => Some(*name),
             Body::View(_) => None,
         }
+    }
+
+    /// Whether it needs the files of [`Level::WIDE`]. An operation that raises the level is the first of its message, and
+    /// comes before all that need that level.
+    pub(crate) fn is_wide(&self) -> bool {
+        matches!(&self.body, Body::Message { payload, .. }
+        if payload.first() == Some(&Level::RAISE_TAG) || payload.len() > MAX_NARROW_MESSAGE)
     }
 
     /// Roughly what the entry takes in memory, in bytes.

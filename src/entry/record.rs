@@ -32,3 +32,13 @@ pub enum Record {
     /// What the lost disk held and is not here does not count any more, on an operator's word.
     Accepted,
 }
+
+impl Record {
+    /// Roughly how many bytes it takes.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Append(entry) => entry.memory(),
+            _ => size_of::<Self>(),
+        }
+    }
+}

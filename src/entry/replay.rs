@@ -52,6 +52,8 @@ pub struct Replacement {
     pub boundaries: Vec<Boundary>,
     /// The snapshot's parts, as [`Fold::encode`] gives them.
     pub parts: Vec<Vec<u8>>,
+    /// Whether the parts hold anything that needs the files of `Level::WIDE`.
+    pub is_wide: bool,
 }
 
 /// What records come to, and can be written down in their place.

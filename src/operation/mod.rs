@@ -11,6 +11,8 @@ pub(crate) mod options;
 mod upkeep;
 pub mod work;
 
+use bytes::Bytes;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -245,7 +247,7 @@ impl Operation {
         match &self.command {
             Command::Action(_) => Level::INTEGERS,
             Command::Work(work) => work.level(),
-            Command::Upkeep(_) => Level::WORK,
+            Command::Upkeep(upkeep) => upkeep.level(),
         }
     }
 
@@ -275,23 +277,27 @@ impl Operation {
         }
     }
 
-    /// The length of its bytes, where that is known without making them: of the seven calls.
+    /// The length of its bytes, where that is known without making them: of the seven calls, and of a push within its limits.
     pub fn known_len(&self) -> Option<usize> {
-        let Command::Action(action) = &self.command else {
-            return None;
+        let fields = match &self.command {
+            Command::Action(action) => {
+                let (_, first, second) = action.parts();
+                zigzag_len(first) + second.map_or(0, zigzag_len)
+            }
+            Command::Work(work) => work.known_len()?,
+            Command::Upkeep(_) => return None,
         };
-        let (_, first, second) = action.parts();
         let name = self.request.as_ref().map_or(0, |request| {
             varint_len(request.number) + 1 + request.client.len() + varint_len(self.unknown_at)
         });
-        Some(1 + zigzag_len(first) + second.map_or(0, zigzag_len) + name)
+        Some(1 + fields + name)
     }
 
-    fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn decode(reader: &mut Reader<'_>, keep: &impl Fn(&[u8]) -> Bytes) -> Result<Self, Malformed> {
         let tag = reader.u8()?;
         let command = match tag & !NAMED {
             work if work::is_work(work) => Work::decode(work, reader)?.into(),
-            upkeep if Upkeep::has_tag(upkeep) => Upkeep::decode(upkeep, reader)?.into(),
+            upkeep if Upkeep::has_tag(upkeep) => Upkeep::decode(upkeep, reader, keep)?.into(),
             action => Action::decode(action, reader)?.into(),
         };
         if tag & NAMED == 0 {
@@ -306,10 +312,19 @@ impl Operation {
 ///
 /// The result takes a bounded number of bytes for each byte of `payload`: an operation has two at least.
 pub fn decode_operations(payload: &[u8]) -> Result<Vec<Operation>, Malformed> {
+    decode_with(payload, Bytes::copy_from_slice)
+}
+
+/// As [`decode_operations`], but pieces share the payload's memory.
+pub(crate) fn decode_message(payload: &Bytes) -> Result<Vec<Operation>, Malformed> {
+    decode_with(payload, |piece| payload.slice_ref(piece))
+}
+
+fn decode_with(payload: &[u8], keep: impl Fn(&[u8]) -> Bytes) -> Result<Vec<Operation>, Malformed> {
     let mut reader = Reader::new(payload);
     let mut operations = Vec::new();
     while operations.is_empty() || !reader.is_empty() {
-        operations.push(Operation::decode(&mut reader)?);
+        operations.push(Operation::decode(&mut reader, &keep)?);
     }
     Ok(operations)
 }

@@ -5,6 +5,7 @@ use bytes::Bytes;
 
 use super::work::{limits::MAX_IDS, list_of_numbers, number_list};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::types::Level;
 
 /// One of them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -40,6 +41,11 @@ pub enum Upkeep {
         /// Their hash.
         check: u64,
     },
+    /// All replicas know this level, so what it brings can be used from here on. Always the first of its message.
+    Raise {
+        /// [`Level::WIDE`] to [`Level::HIGHEST`].
+        level: Level,
+    },
 }
 
 const TICK: u8 = 32;
@@ -47,6 +53,7 @@ const SWEEP: u8 = 33;
 const GIVE_BACK: u8 = 34;
 const PIECE: u8 = 35;
 const WHOLE: u8 = 36;
+const RAISE: u8 = Level::RAISE_TAG;
 
 impl Upkeep {
     /// How many bytes a piece takes besides its own.
@@ -55,7 +62,7 @@ impl Upkeep {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=WHOLE).contains(&tag)
+        (TICK..=RAISE).contains(&tag)
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -65,6 +72,14 @@ impl Upkeep {
             Self::GiveBack { .. } => GIVE_BACK,
             Self::Piece { .. } => PIECE,
             Self::Whole { .. } => WHOLE,
+            Self::Raise { .. } => RAISE,
+        }
+    }
+
+    pub(super) fn level(&self) -> Level {
+        match self {
+            Self::Raise { level } => *level,
+            _ => Level::WORK,
         }
     }
 
@@ -83,11 +98,16 @@ impl Upkeep {
                 writer.varint(*length);
                 writer.u64(*check);
             }
+            Self::Raise { level } => writer.u8(level.0),
         }
     }
 
-    /// Reads what [`Self::encode`] wrote after this tag.
-    pub(super) fn decode(tag: u8, reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+    /// Reads what [`Self::encode`] wrote after this tag. `keep` copies or shares the bytes of a piece.
+    pub(super) fn decode(
+        tag: u8,
+        reader: &mut Reader<'_>,
+        keep: &impl Fn(&[u8]) -> Bytes,
+    ) -> Result<Self, Malformed> {
         Ok(match tag {
             TICK => Self::Tick { from: reader.varint()? },
             SWEEP => Self::Sweep { at: reader.varint()? },
@@ -98,12 +118,16 @@ impl Upkeep {
                 if length == 0 {
                     return Err(Malformed("a piece has no bytes"));
                 }
-                Self::Piece { upload, bytes: Bytes::copy_from_slice(reader.take(length)?) }
+                Self::Piece { upload, bytes: keep(reader.take(length)?) }
             }
             WHOLE => Self::Whole {
                 upload: reader.varint()?,
                 length: reader.varint()?,
                 check: reader.u64()?,
+            },
+            RAISE => match Level(reader.u8()?) {
+                level if (Level::WIDE..=Level::HIGHEST).contains(&level) => Self::Raise { level },
+                _ => return Err(Malformed("a level of operations is unknown")),
             },
             _ => return Err(Malformed("an operation's tag is unknown")),
         })

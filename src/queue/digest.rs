@@ -1,5 +1,9 @@
 //! A hash that is the same on every machine and in every version of the program's libraries.
 
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::types::Level;
+
 /// FNV-1a over 64-bit words, with a shift after each so that high bits reach the low ones. Each step is a bijection:
 /// two inputs of one length that differ in a single word never collide. Not for use against an adversary.
 #[derive(Debug)]
@@ -26,6 +30,11 @@ impl Digest {
         let (words, rest) = bytes.as_chunks::<8>();
         words.iter().for_each(|word| self.add(u64::from_le_bytes(*word)));
         self.add(rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)));
+    }
+
+    /// Adds bytes that can be many. From [`Level::WIDE`] on they go through XXH3, which is several times as fast.
+    pub(super) fn add_long(&mut self, bytes: &[u8], level: Level) {
+        if level >= Level::WIDE { self.add(xxh3_64(bytes)) } else { self.add_bytes(bytes) }
     }
 
     /// The hash.

@@ -7,7 +7,7 @@ use crate::operation::work::{Content, Done, Work};
 use crate::operation::{
     Command, Executed, Name, Operation, Rejection, Reply, Upkeep, decode_operations,
 };
-use crate::types::Member;
+use crate::types::{Level, Member};
 
 impl Queues {
     /// Executes the next operation in the order, which `origin` sent. Gives its caller's answer, if it has one.
@@ -24,11 +24,23 @@ impl Queues {
     /// changes nothing of the queues.
     pub fn apply(&mut self, operation: &Operation) -> Executed {
         self.sequence += 1;
-        let named = operation.request.as_ref().zip(Asked::of(&operation.command));
+        let named = operation
+            .request
+            .as_ref()
+            .and_then(|name| Some((name, Asked::of(&operation.command, self.level)?)));
         let Some((name, asked)) = named else {
             return self.execute(&operation.command);
         };
-        match self.requests.judge(name, asked, operation.unknown_at, self.sequence) {
+        let mut judge =
+            |asked| self.requests.judge(name, asked, operation.unknown_at, self.sequence);
+        let judgement = match judge(asked) {
+            // The first try may have come before the level rose, when pushes had another hash.
+            reused @ Judgement::Refuse(Rejection::RequestReused) => {
+                Asked::of(&operation.command, Level::WORK).map_or(reused, judge)
+            }
+            other => other,
+        };
+        match judgement {
             Judgement::Execute => {
                 let executed = self.execute(&operation.command);
                 self.requests.keep(name, asked, &executed);
@@ -107,6 +119,7 @@ impl Queues {
         match upkeep {
             Upkeep::Tick { from } => self.tick(*from),
             Upkeep::Sweep { at } => self.sweep(*at),
+            Upkeep::Raise { level } => self.level = self.level.max(*level),
             Upkeep::GiveBack { leases } => self.give_back(leases),
             Upkeep::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),
             Upkeep::Whole { upload, length, check } => {

@@ -35,7 +35,7 @@ pub(crate) use uploads::check_of;
 use crate::codec::Malformed;
 use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, work};
 use crate::planted::PlantedBug;
-use crate::types::{Member, ViewNumber};
+use crate::types::{Level, Member, ViewNumber};
 
 pub use stats::{ItemEvents, LONGEST, QueueLength, QueueStats};
 
@@ -98,7 +98,9 @@ pub struct Queues {
     first_id: u64,
     least_id: u64,
 
-    /// Whether a call of `Queues` was ever executed: replicas that do not know them cannot take part any more.
+    /// The highest level that was executed: replicas that do not know it cannot take part any more.
+    level: Level,
+    /// Whether a call of `Queues` was ever executed: from then on callers see items' ids.
     has_worked: bool,
     /// The round of the view of what was delivered last. No part of the state: the log has it.
     round: u64,
@@ -137,6 +139,7 @@ impl Queues {
             due: BTreeSet::new(),
             first_id: 1,
             least_id: 1,
+            level: Level::INTEGERS,
             has_worked: false,
             round: 0,
             uploads: uploads::Uploads::default(),
@@ -179,6 +182,7 @@ impl Queues {
     /// replicas that began with different ones would number the same integers differently; hence all renumber here.
     fn begin_work(&mut self) {
         self.has_worked = true;
+        self.level = self.level.max(Level::WORK);
         self.first_id = 1;
         for queue in self.queues.values_mut() {
             queue.renumber();
@@ -186,9 +190,9 @@ impl Queues {
         self.begin_numbers();
     }
 
-    /// Whether a call of `Queues` was ever executed.
-    pub(crate) fn has_worked(&self) -> bool {
-        self.has_worked
+    /// The highest level that was executed.
+    pub fn level(&self) -> Level {
+        self.level
     }
 
     /// The sequence of the last executed call; 0 before the first.
@@ -217,6 +221,9 @@ impl Queues {
         if self.has_worked || more != [0; 4] || self.uploads.len() > 0 {
             more.into_iter().for_each(|word| digest.add(word));
             self.uploads.add_to(&mut digest);
+        }
+        if self.level > Level::WORK {
+            digest.add(self.level.0.into());
         }
         digest.finish()
     }

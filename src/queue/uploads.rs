@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::digest::Digest;
 use crate::codec::{Malformed, Reader, Writer};
 use crate::operation::work::limits::{MAX_ITEMS, MAX_PUSH};
-use crate::types::{Incarnation, Member, ReplicaId};
+use crate::types::{Incarnation, Level, Member, ReplicaId};
 
 /// The longest operation, in bytes: the longest push, whose items each get a time and lengths. Like
 /// [`super::Limits`] it decides what is executed, so a change after a release needs a new format and datagram version.
@@ -18,9 +18,9 @@ const UPLOADS: usize = 8;
 pub(super) struct Uploads(BTreeMap<(ReplicaId, Incarnation, u64), Vec<u8>>);
 
 /// The hash that goes with an upload.
-pub(crate) fn check_of(bytes: &[u8]) -> u64 {
+pub(crate) fn check_of(bytes: &[u8], level: Level) -> u64 {
     let mut digest = Digest::new();
-    digest.add_bytes(bytes);
+    digest.add_long(bytes, level);
     digest.finish()
 }
 
@@ -41,6 +41,10 @@ impl Uploads {
         if pieces.len() + bytes.len() > MAX_OPERATION {
             self.0.remove(&key);
         } else {
+            if bytes.len() >= PART {
+                // Growing step by step would copy it again and again.
+                pieces.reserve_exact(MAX_OPERATION - pieces.len());
+            }
             pieces.extend_from_slice(bytes);
         }
     }
@@ -54,7 +58,10 @@ impl Uploads {
         check: u64,
     ) -> Option<Vec<u8>> {
         let bytes = self.0.remove(&(origin.id, origin.incarnation, upload))?;
-        (bytes.len() as u64 == length && check_of(&bytes) == check).then_some(bytes)
+        // Its origin may not have known yet that the level has risen.
+        let fits =
+            [Level::WIDE, Level::WORK].into_iter().any(|level| check_of(&bytes, level) == check);
+        (bytes.len() as u64 == length && fits).then_some(bytes)
     }
 
     /// Only these replicas go on: what others began in an earlier life, or before they were left out, never becomes whole.
@@ -131,7 +138,7 @@ mod tests {
     #[test]
     fn an_operation_is_whole_once_all_its_pieces_are_there() {
         let mut uploads = Uploads::default();
-        let check = check_of(b"operation");
+        let check = check_of(b"operation", Level::WORK);
         let other = Member { incarnation: Incarnation(8), ..ORIGIN };
         uploads.add(ORIGIN, 1, b"oper");
         uploads.add(other, 1, b"else");

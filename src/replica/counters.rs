@@ -62,6 +62,16 @@ counters! {
         handovers_resent,
         /// Acks asked for, because an entry stayed undelivered.
         acks_asked_for,
+        /// Fragments of long messages, entries and copies that arrived and were needed.
+        fragments_taken,
+        /// Fragments that were dropped: held already, no longer wanted, or at odds with their transfer.
+        fragments_dropped,
+        /// Fragments that were overtaken by later ones, and asked for again.
+        fragments_lost,
+        /// Requests for fragments that were sent.
+        fragment_nacks_sent,
+        /// Requests for fragments that were dropped, because this replica does not hold what they name.
+        fragment_nacks_dropped,
         /// Views installed.
         views_installed,
         /// Views proposed by this replica.

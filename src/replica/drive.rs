@@ -47,6 +47,7 @@ impl Replica {
         self.take_over_copied(now, effects);
         let before = self.writes.last();
         self.plant_in_ring(now, effects);
+        self.raise_level_if_all_take_part();
         self.run_ring(now, effects);
         if self.writes.last() > before {
             self.write_delivered(effects);
@@ -66,6 +67,7 @@ impl Replica {
         self.inquire(now);
         self.ask_for_entries(now);
         self.ask_for_copy(now);
+        self.ask_for_fragments(now);
         self.ask_what_was_lost(now);
         if self.status.is_member() {
             self.plant_in_ack();
@@ -85,6 +87,8 @@ impl Replica {
             self.watch_disks(now);
             self.assess_readiness(now);
             self.refuse_unsent_calls(now, effects);
+            self.shed_load(now, effects);
+            self.set_brake(now);
             self.consider_proposing(now, effects);
             self.write_delivered(effects);
             self.send_heartbeats(now);
@@ -97,7 +101,7 @@ impl Replica {
             self.ask_for_missing(now);
             self.repeat_handovers(now);
         }
-        self.go_on_lending(now, effects);
+
         self.end_waits(now, effects);
         self.tick(now);
         self.refuse_overdue_calls(now, effects);
@@ -133,6 +137,7 @@ impl Replica {
             self.wish.due(),
             self.fetch_due(),
             self.copies.due(),
+            self.incoming.due(),
             self.own_disk.due(),
             proposal,
         ];

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::loan::Loan;
 use crate::entry::{Record, Replacement};
 use crate::operation::{Executed, Operation};
 use crate::types::{Instant, ReplicaId};
-use crate::wire::{Chunk, CopyPlace};
+use crate::wire::Chunk;
 
 /// A call that waits for its answer, named by the runtime; never used twice in one incarnation of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -60,7 +61,7 @@ pub enum Event {
     Lent {
         /// For whom.
         to: ReplicaId,
-        /// The pieces, in order: `Chunk::Copy`.
+        /// What [`Loan::answer`] gave.
         pieces: Vec<Chunk>,
     },
     /// What [`Effect::ReadCopy`] gave is not what a replica's storage holds.
@@ -98,16 +99,12 @@ pub enum Effect {
     Replace(Arc<Replacement>),
     /// The same with all that was written so far: what was durable is that until this is.
     Rewrite(Arc<Replacement>),
-    /// Read at most so many pieces of at most `length` bytes from storage; answer with [`Event::Lent`], or not at all.
+    /// Read from storage for another replica; answer with [`Event::Lent`], or not at all.
     Lend {
         /// For whom.
         to: ReplicaId,
-        /// From where on. Where there is a newer snapshot, from its beginning.
-        at: CopyPlace,
-        /// How many.
-        pieces: u64,
-        /// How long each is but the last, in bytes.
-        length: usize,
+        /// What.
+        loan: Loan,
     },
     /// Read what was copied of another replica's storage; answer by [`super::Replica::take_over`] or with
     /// [`Event::CopyUnreadable`].
@@ -144,6 +141,11 @@ pub enum Refusal {
     /// As many calls wait as may. Nothing was executed.
     Overloaded {
         /// How many may wait.
+        limit: usize,
+    },
+    /// More bytes wait to be multicast than can leave in time. Nothing was executed.
+    Backlogged {
+        /// How many bytes can wait, at the present speed of the ring.
         limit: usize,
     },
     /// Storage has no room left, and every operation takes some. Nothing was executed.

@@ -17,6 +17,7 @@
 //! ring       one operation in one view
 //! log        what this replica holds, and what it gave to storage
 //! repair     datagrams of the ring that were lost
+//! transfer   what is longer than a datagram
 //! detector   which replicas are there, and fit to be members
 //! views      a change of view
 //! catch_up   how a replica that is behind catches up
@@ -39,6 +40,7 @@ mod disk;
 mod log;
 mod repair;
 mod ring;
+mod transfer;
 mod views;
 
 // What all rooms share.
@@ -46,6 +48,7 @@ mod backoff;
 mod counters;
 mod event;
 mod ids;
+mod loan;
 mod round_trip;
 mod status;
 mod view;
@@ -54,10 +57,10 @@ mod view;
 mod readiness;
 mod report;
 
-pub use catch_up::lend::pieces_of;
 pub use counters::Counters;
 pub use detector::peers::Unreached;
 pub use event::{CallId, Copied, Effect, Event, Readiness, Reason, Refusal, Unavailable};
+pub use loan::Loan;
 pub use log::snapshot::{Recovery, Snapshot};
 pub use report::{Marks, PeerReport, Report};
 pub use ring::deliver::Unreadable;
@@ -68,6 +71,7 @@ use self::calls::open::Calls;
 use self::calls::parked::Parked;
 use self::calls::ticks::Ticks;
 use self::catch_up::Copies;
+use self::catch_up::brake::Brake;
 use self::catch_up::learner::Learner;
 use self::datagrams::Datagrams;
 use self::datagrams::outbox::Outbox;
@@ -83,6 +87,8 @@ use self::ring::commit::Quorum;
 use self::ring::messages::Messages;
 use self::ring::state::Ring;
 use self::status::Status;
+use self::transfer::capacity::Capacities;
+use self::transfer::incoming::Incoming;
 use self::views::promise_time::PromiseTime;
 use self::views::wish::Wish;
 use crate::config::Config;
@@ -116,6 +122,8 @@ pub struct Replica {
     /// Its last message; 0 before the first.
     last_local: LocalSeq,
     messages: Messages,
+    incoming: Incoming,
+    capacities: Capacities,
     log: Log,
     writes: Writes,
     queues: Queues,
@@ -132,6 +140,7 @@ pub struct Replica {
     /// Something happened that can call for another view.
     view_attention: bool,
     copies: Copies,
+    brake: Brake,
     own_disk: OwnDisk,
 
     // What it says.
@@ -176,6 +185,8 @@ impl Replica {
             ticks: Ticks::default(),
             last_local: LocalSeq(0),
             messages: Messages::new(replicas, message_window),
+            incoming: Incoming::new(&config),
+            capacities: Capacities::default(),
             log: Log::default(),
             writes: Writes::default(),
             unreadable: None,
@@ -188,6 +199,7 @@ impl Replica {
             promise_time: PromiseTime::new(config.ack_timeout),
             view_attention: true,
             copies: Copies::default(),
+            brake: Brake::default(),
             outbox: Outbox::new(replicas),
             counters: Counters::default(),
             item_events: ItemEvents::default(),
@@ -322,8 +334,7 @@ impl Replica {
         let sent = self.calls.sent_messages() as u64;
         assert!(sent <= self.message_window(), "the multicast window bounds");
         assert!(
-            self.calls.waiting()
-                <= self.config.max_waiting + self.parked.len() + self.calls.uploads.leaving(),
+            self.calls.waiting() <= self.config.max_waiting + self.parked.len(),
             "the wait for multicast is bounded"
         );
         assert!(self.parked.len() <= self.calls.open(), "who waits for items is not answered");

@@ -13,12 +13,14 @@ const MOST: Duration = Duration::from_millis(500);
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RoundTrip {
     estimate: Option<(Duration, Duration)>,
+    quickest: Option<Duration>,
 }
 
 impl RoundTrip {
     /// Takes a measured round trip in.
     pub(super) fn sample(&mut self, measured: Duration) {
         let measured = measured.min(MOST);
+        self.quickest = Some(self.quickest.map_or(measured, |other| other.min(measured)));
         self.estimate = Some(match self.estimate {
             None => (measured, measured / 2),
             Some((smoothed, variation)) => {
@@ -26,6 +28,11 @@ impl RoundTrip {
                 ((smoothed * 7 + measured) / 8, (variation * 3 + deviation) / 4)
             }
         });
+    }
+
+    /// The quickest sample: the distance, without queues and busy processors.
+    pub(super) fn quickest(&self) -> Option<Duration> {
+        self.quickest
     }
 
     /// What a round trip takes at present.

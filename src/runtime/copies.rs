@@ -10,18 +10,18 @@ use std::thread;
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
-use crate::replica::{Copied, Snapshot, pieces_of};
+use crate::replica::{Copied, Loan, Snapshot};
 use crate::storage::{self, Folder, Piece, read_piece};
 use crate::types::ReplicaId;
 use crate::wire::{Chunk, CopyPlace};
 
-/// How many jobs may wait. Who is not served asks again.
-const WAITING: usize = 64;
+/// How many jobs may wait: the requests of several full windows. A replica that is not served asks again.
+const WAITING: usize = 256;
 
 /// What is to be read.
 pub(super) enum Job {
     /// Pieces for another replica.
-    Lend { to: ReplicaId, at: CopyPlace, pieces: u64, length: usize },
+    Lend { to: ReplicaId, loan: Loan },
     /// What was copied of another.
     Read(Arc<Copied>),
 }
@@ -74,8 +74,8 @@ impl CopyThread {
 
 fn work(disk: &Folder, job: Job) -> Option<Done> {
     match job {
-        Job::Lend { to, at, pieces, length } => {
-            let pieces = lend(disk, at, pieces, length)
+        Job::Lend { to, loan } => {
+            let pieces = lend(disk, loan)
                 .inspect_err(|error| match error.kind() {
                     // The file went with a newer snapshot.
                     io::ErrorKind::NotFound => debug!(%to, "a newer snapshot has replaced what was asked for"),
@@ -106,10 +106,10 @@ fn read(snapshot: u64, files: BTreeMap<u64, Vec<u8>>) -> Option<Box<Snapshot>> {
 }
 
 /// Reads pieces that follow each other in a file.
-fn lend(disk: &Folder, at: CopyPlace, pieces: u64, length: usize) -> io::Result<Vec<Chunk>> {
-    let most = usize::try_from(pieces).unwrap_or(usize::MAX).saturating_mul(length);
+fn lend(disk: &Folder, loan: Loan) -> io::Result<Vec<Chunk>> {
+    let (at, most) = loan.span();
     let read = read_piece(disk, at.snapshot, (at.segment, at.offset), most)?;
     let Piece { snapshot, segment, offset, length: file, last_segment, bytes } = read;
     let at = CopyPlace { snapshot, segment, offset };
-    Ok(pieces_of(at, (file, last_segment), bytes.into(), length))
+    Ok(loan.answer(at, (file, last_segment), bytes.into()))
 }

@@ -1,10 +1,12 @@
 //! The task that owns the replica: waits for something to happen, hands over all that happened in one bounded batch,
 //! lets the replica send once, and carries out what it asks for.
 
+use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, info, trace, warn};
 
@@ -26,11 +28,14 @@ use crate::types::{Incarnation, Instant, ReplicaId};
 
 /// How many datagrams are taken in one turn at most. Enough for one turn to answer many, few enough that callers'
 /// connections, which share the thread, get their turn within a fraction of a millisecond.
-const DATAGRAMS_PER_TURN: usize = 64;
+const DATAGRAMS_PER_TURN: usize = 256;
 /// How many calls are taken in one turn at most.
 const CALLS_PER_TURN: usize = 1_024;
 /// How long records wait for those that follow. Each sync costs every replica wake-ups and acks, which slow the ring down.
 const GATHER_TIME: Duration = Duration::from_millis(3);
+
+/// So many bytes are worth a sync of their own.
+const GATHER_BYTES: usize = 64 << 10;
 /// How long the stop may take: calls go on at first, then the others go on without this replica.
 pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
 /// How much of that is for leaving.
@@ -382,16 +387,23 @@ impl EventLoop {
         self.write_unless_more_follow();
         let mut unread = false;
         let mut unheard = Vec::new();
+        // By receiver, so that they can leave in runs.
+        let mut datagrams: Vec<(ReplicaId, Vec<Bytes>)> = Vec::new();
         for effect in others {
             match effect {
-                Effect::Send { to, datagram } => self.send(to, &datagram),
+                Effect::Send { to, datagram } => {
+                    match datagrams.iter_mut().find(|(other, _)| *other == to) {
+                        Some((_, earlier)) => earlier.push(datagram),
+                        None => datagrams.push((to, vec![datagram])),
+                    }
+                }
                 Effect::Tell { id, address, datagram } => self.tell(id, address, &datagram),
                 Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
                     unreachable!("taken out before")
                 }
-                Effect::Lend { to, at, pieces, length } => {
+                Effect::Lend { to, loan } => {
                     // Who is not served asks again.
-                    self.copies.give(Job::Lend { to, at, pieces, length });
+                    self.copies.give(Job::Lend { to, loan });
                 }
                 Effect::ReadCopy(copied) => unread |= !self.copies.give(Job::Read(copied)),
                 Effect::Waits { call } => {
@@ -404,6 +416,7 @@ impl EventLoop {
                 }
             }
         }
+        self.send_all(&datagrams);
         // Its memory is used again.
         self.effects = effects;
         if unread {
@@ -438,7 +451,12 @@ impl EventLoop {
         if !self.records.is_empty() {
             let now = self.clock.now();
             let by = *self.write_by.get_or_insert(now + GATHER_TIME);
-            if now < by && self.stopped_by.is_none() && self.replica.message_waits() {
+            let is_little = self.records.iter().map(Record::bytes).sum::<usize>() < GATHER_BYTES;
+            if now < by
+                && is_little
+                && self.stopped_by.is_none()
+                && self.replica.entry_follows_soon()
+            {
                 return;
             }
             self.disk.write(std::mem::take(&mut self.records));
@@ -446,24 +464,38 @@ impl EventLoop {
         self.write_by = None;
     }
 
-    /// Sends a datagram, or counts why not: the ring repairs what was lost.
-    fn send(&mut self, to: ReplicaId, datagram: &[u8]) {
+    /// Sends to the receivers in turn, so that the acks and numbers for one do not wait behind all fragments for another.
+    fn send_all(&mut self, datagrams: &[(ReplicaId, Vec<Bytes>)]) {
+        let mut turns: VecDeque<_> =
+            datagrams.iter().map(|(to, all)| (*to, all.as_slice())).collect();
+        while let Some((to, waiting)) = turns.pop_front() {
+            let rest = &waiting[self.send(to, waiting)..];
+            if !rest.is_empty() {
+                turns.push_back((to, rest));
+            }
+        }
+    }
+
+    /// Sends the first of these datagrams, or counts why not: the ring repairs what was lost. Says how many they were.
+    fn send(&mut self, to: ReplicaId, datagrams: &[Bytes]) -> usize {
         let Some(target) = self.peers.target(to) else {
-            self.counters.sends_unresolved += 1;
-            return;
+            self.counters.sends_unresolved += datagrams.len() as u64;
+            return datagrams.len();
         };
-        let sent = self.links.send(to, target, datagram);
+        let sent = self.links.send(to, target, datagrams);
         if sent.refused {
             self.refused(to);
         }
-        match sent.result {
-            Ok(()) => self.counters.datagrams_sent += 1,
-            Err(NotSent::Full) => self.counters.sends_full += 1,
+        let counter = match sent.result {
+            Ok(()) => &mut self.counters.datagrams_sent,
+            Err(NotSent::Full) => &mut self.counters.sends_full,
             Err(NotSent::Failed(error)) => {
-                self.counters.sends_refused += 1;
                 trace!(%to, %target, %error, "sending failed");
+                &mut self.counters.sends_refused
             }
-        }
+        };
+        *counter += sent.count as u64;
+        sent.count
     }
 
     /// Sends a datagram to a second replica with an id that is in use.

@@ -7,14 +7,22 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 
+use bytes::Bytes;
+use rustix::io::Errno;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
+use tracing::info;
 
+use super::offload;
 use super::socket::KERNEL_BUFFER;
 use crate::types::{MAX_REPLICAS, ReplicaId};
+use crate::wire::MAX_DATAGRAM;
+
+/// How many datagrams leave in one system call. They leave at the speed of the wire, which a switch must absorb.
+const RUN: usize = 32;
 
 /// The links to all peers.
 pub(crate) struct Links {
@@ -32,14 +40,18 @@ struct Link {
     /// Watched for errors only: sending never wakes anybody.
     socket: Arc<AsyncFd<UdpSocket>>,
     watcher: AbortHandle,
+    /// Whether several datagrams can leave in one system call.
+    sends_runs: bool,
 }
 
-/// What became of a datagram.
+/// What became of some datagrams.
 #[derive(Debug)]
 pub(crate) struct Sent {
-    /// Whether this one, or one before it, came back refused.
+    /// How many they are; at least 1.
+    pub count: usize,
+    /// Whether one of these, or an earlier one, came back refused.
     pub refused: bool,
-    /// Whether it was handed to the kernel.
+    /// Whether they were handed to the kernel.
     pub result: Result<(), NotSent>,
 }
 
@@ -59,15 +71,25 @@ impl Links {
         Self { from, links: Default::default(), refusals, report }
     }
 
-    /// Hands a datagram to the kernel, without ever waiting.
-    pub(crate) fn send(&mut self, to: ReplicaId, target: SocketAddr, datagram: &[u8]) -> Sent {
+    /// Hands the first of these datagrams to the kernel, as many as one system call takes, without ever waiting.
+    pub(crate) fn send(&mut self, to: ReplicaId, target: SocketAddr, datagrams: &[Bytes]) -> Sent {
         let link = match self.link(to, target) {
             Ok(link) => link,
-            Err(error) => return Sent { refused: false, result: Err(NotSent::Failed(error)) },
+            Err(error) => {
+                return Sent {
+                    count: datagrams.len(),
+                    refused: false,
+                    result: Err(NotSent::Failed(error)),
+                };
+            }
         };
+        let count = if link.sends_runs { run_of(datagrams) } else { 1 };
         let mut refused = false;
         let mut send = || {
-            let sent = link.socket.get_ref().send(datagram).map(|_bytes| ());
+            let sent = match &datagrams[..count] {
+                [one] => link.socket.get_ref().send(one).map(|_bytes| ()),
+                run => offload::send_run(link.socket.get_ref(), run),
+            };
             refused |= sent.as_ref().is_err_and(is_refused);
             sent
         };
@@ -76,6 +98,15 @@ impl Links {
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => send(),
             result => result,
         };
+        if count > 1
+            && let Err(error) = &result
+            && rejects_runs(error)
+        {
+            info!(peer = %to, %error, "no UDP segmentation offload on this path: datagrams are sent one by one");
+            link.sends_runs = false;
+            let sent = self.send(to, target, datagrams);
+            return Sent { refused: refused || sent.refused, ..sent };
+        }
         let result = result.map_err(|error| {
             if error.kind() == io::ErrorKind::WouldBlock {
                 return NotSent::Full;
@@ -86,7 +117,7 @@ impl Links {
             }
             NotSent::Failed(error)
         });
-        Sent { refused, result }
+        Sent { count, refused, result }
     }
 
     /// Waits until a datagram comes back refused, and says by whom. May be dropped while it waits.
@@ -99,7 +130,7 @@ impl Links {
     }
 
     /// The link to a peer; made anew where the peer has moved.
-    fn link(&mut self, to: ReplicaId, target: SocketAddr) -> io::Result<&Link> {
+    fn link(&mut self, to: ReplicaId, target: SocketAddr) -> io::Result<&mut Link> {
         let place = &mut self.links[to.index()];
         if place.as_ref().is_some_and(|link| link.target != target) {
             *place = None;
@@ -110,7 +141,8 @@ impl Links {
                 let socket = Arc::new(connect(self.from, target)?);
                 let watched = watch(to, Arc::clone(&socket), self.report.clone());
                 let watcher = tokio::spawn(watched).abort_handle();
-                Ok(place.insert(Link { target, socket, watcher }))
+                let sends_runs = offload::can_send_runs(socket.get_ref());
+                Ok(place.insert(Link { target, socket, watcher, sends_runs }))
             }
         }
     }
@@ -120,6 +152,19 @@ impl Drop for Link {
     fn drop(&mut self) {
         self.watcher.abort();
     }
+}
+
+/// How many of the first datagrams can leave together: those of one length, and a shorter one after them.
+fn run_of(datagrams: &[Bytes]) -> usize {
+    let each = datagrams[0].len();
+    let equal = datagrams.iter().take(RUN).take_while(|datagram| datagram.len() == each).count();
+    let shorter = equal > 1 && datagrams.get(equal).is_some_and(|next| next.len() < each);
+    (equal + usize::from(shorter)).min(MAX_DATAGRAM / each).max(1)
+}
+
+/// Whether the device cannot segment, or the path needs datagrams of this length fragmented.
+fn rejects_runs(error: &io::Error) -> bool {
+    matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::INVAL | Errno::MSGSIZE))
 }
 
 fn is_refused(error: &io::Error) -> bool {
@@ -187,11 +232,11 @@ mod tests {
             let peer = socket("127.0.0.1:0");
             let own = peer.local_addr().unwrap();
             let target = if is_mapped { mapped(own) } else { own };
-            let sent = links.send(PEER, target, b"one");
-            assert!(matches!(sent, Sent { refused: false, result: Ok(()) }), "{sent:?}");
+            let sent = links.send(PEER, target, &["one".into()]);
+            assert!(matches!(sent, Sent { refused: false, result: Ok(()), .. }), "{sent:?}");
             assert_eq!(received(&peer), b"one");
             drop(peer);
-            let sent = links.send(PEER, target, b"two");
+            let sent = links.send(PEER, target, &["two".into()]);
             assert!(sent.result.is_ok(), "{sent:?}");
             let refused = tokio::time::timeout(LONG, links.refused()).await.unwrap();
             assert_eq!(refused, PEER, "from {from}");
@@ -204,11 +249,11 @@ mod tests {
         let peer = socket("127.0.0.1:0");
         let target = peer.local_addr().unwrap();
         drop(peer);
-        assert!(links.send(PEER, target, b"one").result.is_ok());
+        assert!(links.send(PEER, target, &["one".into()]).result.is_ok());
         // The watcher has not run yet: the refusal is told to this send, which goes out all the same.
         let peer = socket(&target.to_string());
-        let sent = links.send(PEER, target, b"two");
-        assert!(matches!(sent, Sent { refused: true, result: Ok(()) }), "{sent:?}");
+        let sent = links.send(PEER, target, &["two".into()]);
+        assert!(matches!(sent, Sent { refused: true, result: Ok(()), .. }), "{sent:?}");
         assert_eq!(received(&peer), b"two");
     }
 
@@ -217,7 +262,7 @@ mod tests {
         let mut links = Links::new([127, 0, 0, 1].into());
         for _ in 0..2 {
             let peer = socket("127.0.0.1:0");
-            assert!(links.send(PEER, peer.local_addr().unwrap(), b"here").result.is_ok());
+            assert!(links.send(PEER, peer.local_addr().unwrap(), &["here".into()]).result.is_ok());
             assert_eq!(received(&peer), b"here");
         }
     }
@@ -225,8 +270,38 @@ mod tests {
     #[tokio::test]
     async fn a_target_out_of_reach_is_an_error_and_no_refusal() {
         let mut links = Links::new([127, 0, 0, 1].into());
-        let sent = links.send(PEER, "[::1]:9".parse().unwrap(), b"one");
+        let sent = links.send(PEER, "[::1]:9".parse().unwrap(), &["one".into()]);
         assert!(!sent.refused);
         assert!(matches!(sent.result, Err(NotSent::Failed(_))), "{sent:?}");
+    }
+
+    /// With offload or without, and whatever their lengths are.
+    #[tokio::test]
+    async fn datagrams_arrive_as_they_were_sent() {
+        use crate::runtime::socket::{Received, RingSocket};
+
+        let listed = "127.0.0.1:0".parse().unwrap();
+        let mut peer = RingSocket::bind(&listed, None, 1_400, KERNEL_BUFFER).await.unwrap();
+        let lengths = [[60, 60].as_slice(), &[1_400; 40], &[700, 700, 1_400, 9]].concat();
+        let datagrams: Vec<Bytes> =
+            (0..).zip(lengths).map(|(byte, length)| vec![byte; length].into()).collect();
+        let mut links = Links::new(peer.local().ip());
+        let (mut rest, mut calls) = (datagrams.as_slice(), 0);
+        while !rest.is_empty() {
+            let sent = links.send(PEER, peer.local(), rest);
+            sent.result.unwrap();
+            (rest, calls) = (&rest[sent.count..], calls + 1);
+        }
+        assert_eq!(calls, if links.link(PEER, peer.local()).unwrap().sends_runs { 6 } else { 46 });
+        let mut arrived = Vec::new();
+        while arrived.len() < datagrams.len() {
+            peer.readable().await.unwrap();
+            match peer.receive() {
+                Received::Datagram(_, datagram) => arrived.push(datagram),
+                Received::Nothing => {}
+                other => panic!("{other:?}"),
+            }
+        }
+        assert_eq!(arrived, datagrams);
     }
 }

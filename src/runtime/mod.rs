@@ -17,6 +17,7 @@ mod event_loop;
 mod handle;
 mod links;
 mod log_store;
+mod offload;
 mod peers;
 mod service_log;
 mod snapshots;
@@ -44,6 +45,7 @@ use links::Links;
 use peers::Peers;
 use service_log::ServiceLog;
 use snapshots::SnapshotThread;
+pub(crate) use socket::KERNEL_BUFFER;
 use socket::RingSocket;
 use timer::Timer;
 
@@ -84,6 +86,8 @@ pub(crate) struct Start {
     pub addresses: Vec<Address>,
     /// Where the own ring listens, if not at its address in the list.
     pub listen: Option<Address>,
+    /// The receive buffer to ask the system for, in bytes.
+    pub receive_buffer: usize,
     /// Seeds the replica's choices, such as the jitter of its timers.
     pub seed: u64,
 }
@@ -120,7 +124,8 @@ pub(crate) async fn start(
     stop: watch::Receiver<bool>,
 ) -> Result<(Handle, EventLoop), NotStarted> {
     let Start {
-        config,
+        mut config,
+        receive_buffer,
         incarnation,
         directory,
         distrusted,
@@ -132,14 +137,17 @@ pub(crate) async fn start(
         listen,
         seed,
     } = start;
+    keep_freed_memory();
     let own = config.id;
     let listed =
         addresses.get(own.index()).ok_or_else(|| "the replica is not in the list".to_owned())?;
-    let socket =
-        RingSocket::bind(listed, listen.as_ref(), config.max_datagram).await.map_err(|error| {
+    let socket = RingSocket::bind(listed, listen.as_ref(), config.max_datagram, receive_buffer)
+        .await
+        .map_err(|error| {
             let at = listen.as_ref().unwrap_or(listed);
             format!("the ring cannot listen on UDP {at}: {error}")
         })?;
+    config.receive_buffer = socket.capacity();
     let timer = Timer::new().map_err(|error: io::Error| format!("no timer: {error}"))?;
     let clock = Clock::start();
     let (submit, submissions) = mpsc::channel(config.max_waiting);
@@ -193,4 +201,10 @@ pub(crate) async fn start(
         leaving: false,
     };
     Ok((handle, event_loop))
+}
+
+/// Makes glibc keep up to 32 MiB that were freed, instead of giving them back at once and faulting them in again for the next
+/// long message. It raises its thresholds when a block of this size is freed: see mallopt(3). Other allocators do not care.
+fn keep_freed_memory() {
+    drop(std::hint::black_box(Vec::<u8>::with_capacity(16 << 20)));
 }

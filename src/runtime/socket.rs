@@ -10,10 +10,11 @@ use tokio::io::unix::AsyncFd;
 use tracing::{debug, info};
 
 use super::address::Address;
+use super::offload::{self, Read};
 use super::peers::Family;
 
 /// What is asked of the kernel for each direction, in bytes; it may give less. A burst of 2,000 datagrams fits.
-pub(super) const KERNEL_BUFFER: usize = 4 << 20;
+pub(crate) const KERNEL_BUFFER: usize = 4 << 20;
 /// No UDP datagram is larger.
 const LARGEST_DATAGRAM: usize = 65_536;
 
@@ -25,6 +26,10 @@ pub(crate) struct RingSocket {
     local: SocketAddr,
     buffer: Box<[u8]>,
     max_datagram: usize,
+    /// What is left of the last read: the sender, the length of each datagram, and their bytes.
+    unread: (IpAddr, usize, Bytes),
+    /// The size of the kernel's buffer as the kernel counts it, in bytes.
+    capacity: usize,
 }
 
 /// What a look into the socket gave.
@@ -50,6 +55,7 @@ impl RingSocket {
         listed: &Address,
         listen: Option<&Address>,
         max_datagram: usize,
+        wanted_buffer: usize,
     ) -> io::Result<Self> {
         let socket = match listen {
             Some(address) => bind_first(&address.resolve().await?)?,
@@ -57,22 +63,37 @@ impl RingSocket {
         };
         let local =
             socket.local_addr()?.as_socket().ok_or_else(|| io::Error::other("no address"))?;
-        let receive_buffer = receive_buffer(&socket)?;
-        debug!(ring = %local, receive_buffer, "ring socket");
-        if receive_buffer < KERNEL_BUFFER {
+        socket.set_recv_buffer_size(wanted_buffer)?;
+        let (receive_buffer, capacity) = (receive_buffer(&socket)?, socket.recv_buffer_size()?);
+        let socket = UdpSocket::from(socket);
+        let offload = offload::enable_receiving(&socket);
+        debug!(ring = %local, receive_buffer, offload, "ring socket");
+        if receive_buffer < wanted_buffer {
             info!(
                 receive_buffer,
                 "small receive buffer, which slows calls down under load: allow more with 'sysctl -w \
-                 net.core.rmem_max={KERNEL_BUFFER}'"
+                 net.core.rmem_max={wanted_buffer}'"
             );
         }
         #[expect(
             deprecated,
             reason = "its successor is unsafe; a UdpSocket keeps what that asks for"
         )]
-        let socket = AsyncFd::with_interest(socket.into(), Interest::READABLE)?;
+        let socket = AsyncFd::with_interest(socket, Interest::READABLE)?;
         let buffer = vec![0; LARGEST_DATAGRAM].into_boxed_slice();
-        Ok(Self { socket, local, buffer, max_datagram })
+        Ok(Self {
+            socket,
+            local,
+            buffer,
+            max_datagram,
+            unread: (local.ip(), 0, Bytes::new()),
+            capacity,
+        })
+    }
+
+    /// The size of the kernel's buffer as the kernel counts it, in bytes.
+    pub(crate) fn capacity(&self) -> usize {
+        self.capacity
     }
 
     /// Where it listens.
@@ -90,25 +111,35 @@ impl RingSocket {
     /// # Errors
     /// When the runtime is gone.
     pub(crate) async fn readable(&self) -> io::Result<()> {
+        if !self.unread.2.is_empty() {
+            return Ok(());
+        }
         // The guard is for clearing what `receive` clears.
         self.socket.readable().await.map(drop)
     }
 
     /// Takes the next datagram out of the kernel.
     pub(crate) fn receive(&mut self) -> Received {
-        let buffer = &mut self.buffer;
-        match self.socket.try_io(Interest::READABLE, |socket| socket.recv_from(buffer)) {
-            Ok((length, from)) => {
-                let from = from.ip().to_canonical();
-                let datagram = Bytes::copy_from_slice(&self.buffer[..length]);
-                if length > self.max_datagram {
-                    Received::Oversized(from, datagram)
-                } else {
-                    Received::Datagram(from, datagram)
+        if self.unread.2.is_empty() {
+            let buffer = &mut self.buffer;
+            match self.socket.try_io(Interest::READABLE, |socket| offload::receive(socket, buffer))
+            {
+                Ok(Read { from, length, each }) => {
+                    self.unread =
+                        (from.to_canonical(), each, Bytes::copy_from_slice(&buffer[..length]));
                 }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    return Received::Nothing;
+                }
+                Err(error) => return Received::Failed(error),
             }
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Received::Nothing,
-            Err(error) => Received::Failed(error),
+        }
+        let (from, each, unread) = &mut self.unread;
+        let datagram = unread.split_to(unread.len().min(*each));
+        if datagram.len() > self.max_datagram {
+            Received::Oversized(*from, datagram)
+        } else {
+            Received::Datagram(*from, datagram)
         }
     }
 
@@ -176,7 +207,7 @@ fn bind(address: SocketAddr) -> io::Result<Socket> {
         socket.set_only_v6(false)?;
     }
     socket.set_nonblocking(true)?;
-    socket.set_recv_buffer_size(KERNEL_BUFFER)?;
+
     socket.set_send_buffer_size(KERNEL_BUFFER)?;
     socket.bind(&address.into())?;
     Ok(socket)
@@ -187,7 +218,7 @@ mod tests {
     use super::*;
 
     async fn socket(listed: &str) -> RingSocket {
-        RingSocket::bind(&listed.parse().unwrap(), None, 1_400).await.unwrap()
+        RingSocket::bind(&listed.parse().unwrap(), None, 1_400, KERNEL_BUFFER).await.unwrap()
     }
 
     #[tokio::test]
@@ -200,7 +231,7 @@ mod tests {
     async fn an_address_in_use_is_an_error() {
         let first = socket("127.0.0.1:0").await;
         let listed = first.local().to_string().parse().unwrap();
-        let error = RingSocket::bind(&listed, None, 1_400).await.err().unwrap();
+        let error = RingSocket::bind(&listed, None, 1_400, KERNEL_BUFFER).await.err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
     }
 

@@ -22,7 +22,7 @@ pub fn make_snapshot(
 ) -> Result<Made, Error> {
     let scan = scan_before(disk, owner, below, state)?;
     assert!(scan.first() < below, "a snapshot covers more than the one before it");
-    let header = SegmentHeader { segment: below, owner, chain: scan.chain };
+    let header = SegmentHeader { format: scan.format, segment: below, owner, chain: scan.chain };
     let mut encode = |each: &mut dyn FnMut(&[u8]) -> io::Result<()>| state.encode(each);
     put(disk, &header, &scan.rules, &mut encode)
 }

@@ -14,7 +14,7 @@ use super::foreign::refuse_foreign;
 use super::log::{SEGMENT_LENGTH, Storage};
 use super::names::{name_of, segment_of, snapshot_of};
 use super::segment::{SEGMENT_HEADER_LEN, SegmentHeader};
-use super::version::{FORMAT, is_read, of_other_format};
+use super::version::{FORMAT_BEFORE, is_read, of_other_format};
 use crate::entry::Record;
 use crate::types::{Incarnation, ReplicaId};
 
@@ -22,7 +22,7 @@ use crate::types::{Incarnation, ReplicaId};
 const FILE: &str = "incarnation";
 /// How many numbers are skipped at most where the next life has one by chance.
 const MOST_SKIPPED: u64 = 1 << 20;
-/// What the first line begins with; the format of all that is in the directory follows.
+/// What the first line begins with; the oldest format that a program must know follows.
 const TITLE: &str = "ftqueue incarnation ";
 /// The file's bound, in bytes: with the longest cluster name it is far below.
 const LIMIT: u64 = 4_096;
@@ -184,7 +184,7 @@ fn random_below(most: u64) -> Result<u64, Error> {
 
 fn print(owner: &Owner, incarnation: Incarnation) -> String {
     let text = format!(
-        "{TITLE}{FORMAT}\ncluster {}\nreplica {}\nincarnation {}\n",
+        "{TITLE}{FORMAT_BEFORE}\ncluster {}\nreplica {}\nincarnation {}\n",
         owner.cluster, owner.replica.0, incarnation.0
     );
     let checksum = checksum(&text);
@@ -365,7 +365,7 @@ mod tests {
         let of_before = format!("{body}sha256 {}\n", checksum(&body));
         fs::write(&path, &of_before).unwrap();
         let error = begin(&directory, &owner(), 7).unwrap_err();
-        let refused = "has format 1, of another version of FTQueue; this one has format 3";
+        let refused = "has format 1, of another version of FTQueue; this one has format 4";
         assert!(matches!(error, Error::Foreign { .. }), "{error}");
         assert!(error.to_string().ends_with(refused), "{error}");
         assert_eq!(fs::read_to_string(&path).unwrap(), of_before);

@@ -10,9 +10,10 @@ use super::names::{AHEAD, DISTRUSTED, name_of};
 use super::rules::Rules;
 use super::scan::{Scan, scan};
 use super::segment::{
-    BATCH_HEADER_LEN, Check, Position, SEGMENT_HEADER_LEN, SegmentHeader, encode_batch,
+    BATCH_HEADER_LEN, Check, Position, SEGMENT_HEADER_LEN, SegmentHeader, finish_batch,
 };
 use super::snapshot::{self, Made, SnapshotFile, leaves_superseded, remove_superseded};
+use super::version::{FORMAT, FORMAT_BEFORE};
 use crate::entry::{DiskState, Record, Replacement, Replay, encode_record};
 
 /// A segment that is longer than this is followed by another, in bytes.
@@ -24,12 +25,17 @@ const SEGMENTS_FREE: u64 = 2;
 /// The most bytes of one batch's records.
 const MAX_BATCH: usize = 16 << 20;
 
+/// How much memory is kept for the next batches, in bytes. Fresh memory costs a page fault for each 4 KiB.
+const KEPT_BUFFER: usize = 8 << 20;
+
 /// A replica's log on a disk. After an error other than [`Append::Full`] it is of no use any more.
 #[derive(Debug)]
 pub struct Storage<D> {
     disk: D,
     owner: u64,
     segment_length: u64,
+    /// The format of the segment that is appended to.
+    format: u8,
     /// Where the next batch goes.
     end: Position,
     /// Everything before is durable.
@@ -97,6 +103,7 @@ impl<D: Disk> Storage<D> {
             disk,
             owner,
             segment_length,
+            format: scan.format,
             end,
             synced: end,
             unsynced: Vec::new(),
@@ -107,7 +114,7 @@ impl<D: Disk> Storage<D> {
             whole,
         };
         if storage.end.segment == 0 {
-            storage.begin_segment()?;
+            storage.begin_segment(FORMAT_BEFORE)?;
         }
         Ok((storage, recovered))
     }
@@ -119,6 +126,7 @@ impl<D: Disk> Storage<D> {
             disk,
             owner,
             segment_length,
+            format: FORMAT_BEFORE,
             end: nowhere,
             synced: nowhere,
             unsynced: Vec::new(),
@@ -128,7 +136,7 @@ impl<D: Disk> Storage<D> {
             snapshot: None,
             whole: VecDeque::new(),
         };
-        storage.begin_segment()?;
+        storage.begin_segment(FORMAT_BEFORE)?;
         Ok(storage)
     }
 
@@ -144,36 +152,59 @@ impl<D: Disk> Storage<D> {
         if self.incomplete && self.sync()? == Append::Full {
             return Ok(Append::Full);
         }
-        let mut bytes = Vec::new();
-        let (mut encoded, mut chain) = (Vec::new(), self.chain);
-        let mut records = records;
-        while let Some((record, rest)) = records.split_first() {
-            encode_record(record, &mut encoded);
-            records = rest;
-            if encoded.len() >= MAX_BATCH || rest.is_empty() {
-                let offset = self.end.offset + bytes.len() as u64;
-                let at = Position { offset, ..self.end };
-                chain = encode_batch(at, self.synced, chain, &encoded, &mut bytes);
-                encoded.clear();
-            }
+        let is_wide = |record: &Record| matches!(record, Record::Append(entry) if entry.is_wide());
+        if records.iter().any(is_wide) && self.raise_format()? == Append::Full {
+            return Ok(Append::Full);
         }
-        let name = name_of(self.end.segment);
-        match self.disk.write(&name, self.end.offset, &bytes) {
+        let before = self.unsynced.len();
+        let chain = self.encode(records);
+        let (name, bytes) = (name_of(self.end.segment), self.unsynced.split_at(before).1);
+        match self.disk.write(&name, self.end.offset, bytes) {
             Ok(()) => {
                 self.end.offset += bytes.len() as u64;
-                self.unsynced.append(&mut bytes);
                 self.chain = chain;
                 Ok(Append::Written)
             }
             Err(error) if is_full(&error) => {
                 // Some of it may be there, on the disk even: no crash may leave a mixture of it and of what follows. It is cut
                 // off now, if that works, since a snapshot may need the room.
+                self.unsynced.truncate(before);
                 self.incomplete = true;
                 let (Append::Written | Append::Full) = self.sync()?;
                 Ok(Append::Full)
             }
             Err(source) => Err(self.fail("writing", &name, source)),
         }
+    }
+
+    /// Appends the batches of these records to what is not synced; gives the last one's check.
+    fn encode(&mut self, records: &[Record]) -> Check {
+        let (mut records, mut chain) = (records.iter().peekable(), self.chain);
+        while records.peek().is_some() {
+            let begin = self.unsynced.len();
+            self.unsynced.resize(begin + BATCH_HEADER_LEN, 0);
+            while let Some(record) = records.next_if(|_| self.unsynced.len() - begin < MAX_BATCH) {
+                encode_record(record, &mut self.unsynced);
+            }
+            let at = Position { offset: self.synced.offset + begin as u64, ..self.synced };
+            chain = finish_batch(
+                self.format,
+                at,
+                self.synced,
+                chain,
+                self.unsynced.split_at_mut(begin).1,
+            );
+        }
+        chain
+    }
+
+    /// Goes on in a segment of the present format, unless it is in one. The release before refuses the directory once that
+    /// segment's header is durable, and can open it until then.
+    fn raise_format(&mut self) -> Result<Append, Error> {
+        if self.format < FORMAT && self.sync()? == Append::Written {
+            self.begin_segment(FORMAT)?;
+        }
+        Ok(if self.format == FORMAT { Append::Written } else { Append::Full })
     }
 
     /// Makes all that was written durable. Some file systems, NFS among them, find out only here that there is no room.
@@ -200,9 +231,11 @@ impl<D: Disk> Storage<D> {
             Err(source) => return Err(self.fail("syncing", &name, source)),
         }
         self.synced = self.end;
-        (self.unsynced, self.incomplete) = (Vec::new(), false);
+        self.incomplete = false;
+        self.unsynced.clear();
+        self.unsynced.shrink_to(KEPT_BUFFER);
         if self.end.offset >= self.segment_length {
-            self.begin_segment()?;
+            self.begin_segment(self.format)?;
         }
         Ok(Append::Written)
     }
@@ -216,11 +249,12 @@ impl<D: Disk> Storage<D> {
     }
 
     /// Makes the next segment, durably. Everything before is durable. Where there is no room the present one goes on.
-    fn begin_segment(&mut self) -> Result<(), Error> {
+    fn begin_segment(&mut self, format: u8) -> Result<(), Error> {
         assert_eq!(self.synced, self.end, "a segment begins when all before it is durable");
         let segment = self.end.segment + 1;
         let name = name_of(segment);
-        let header = SegmentHeader { segment, owner: self.owner, chain: self.chain }.encode();
+        let header =
+            SegmentHeader { format, segment, owner: self.owner, chain: self.chain }.encode();
         let mut make = || {
             self.disk.create(&name)?;
             self.disk.write(&name, 0, &header)?;
@@ -246,6 +280,7 @@ impl<D: Disk> Storage<D> {
         if self.end.segment > 0 {
             self.whole.push_back((self.end.segment, self.end.offset));
         }
+        self.format = format;
         self.end = Position { segment, offset: SEGMENT_HEADER_LEN as u64 };
         self.synced = self.end;
         Ok(())
@@ -281,7 +316,9 @@ impl<D: Disk> Storage<D> {
     /// After an error.
     pub fn replace(&mut self, replacement: &Replacement) -> Result<Append, Error> {
         assert!(!self.broken, "a disk that failed is not used again");
-        if self.sync()? == Append::Full {
+        if self.sync()? == Append::Full
+            || replacement.is_wide && self.raise_format()? == Append::Full
+        {
             return Ok(Append::Full);
         }
         let before = self.end.segment;
@@ -289,13 +326,14 @@ impl<D: Disk> Storage<D> {
             || self.snapshot.is_some_and(|snapshot| snapshot.segment == before)
         {
             // Here the log goes on.
-            self.begin_segment()?;
+            self.begin_segment(self.format)?;
             if self.end.segment == before {
                 return Ok(Append::Full);
             }
         }
         let segment = self.end.segment;
-        let header = SegmentHeader { segment, owner: self.owner, chain: self.chain };
+        let header =
+            SegmentHeader { format: self.format, segment, owner: self.owner, chain: self.chain };
         let mut encode = |each: &mut dyn FnMut(&[u8]) -> io::Result<()>| {
             replacement.parts.iter().try_for_each(|part| each(part))
         };
@@ -421,9 +459,9 @@ fn tidy(disk: &mut impl Disk, scan: &Scan) -> Result<(Position, Check), Error> {
             disk.truncate(&name, length)?;
         }
         let from = if scan.synced.segment == segment { scan.synced.offset } else { 0 };
-        let bytes = disk.read(&name)?;
-        let place = usize::try_from(from).unwrap_or(usize::MAX);
-        disk.write(&name, from, bytes.get(place..).unwrap_or_default())?;
+        let tail =
+            disk.read_at(&name, from, usize::try_from(length - from).unwrap_or(usize::MAX))?;
+        disk.write(&name, from, &tail)?;
         disk.sync(&name)?;
         disk.sync_names()
     };

@@ -8,7 +8,7 @@
 //! version      which format all files here have      foreign      folders of another one
 //! segment      the bytes of the log's files
 //! scan         reading them; torn tails and damage       rules   what records may follow each other
-//! log          appending to them
+//! log          appending to them                     buffered     reading a long file
 //! snapshot     what they come to, in their place     compact      making one
 //! lost         a disk that cannot be trusted        accept_loss  what is left of it, on an operator's word
 //! copy         what another replica's storage holds
@@ -18,6 +18,7 @@
 
 mod accept_loss;
 mod backup;
+mod buffered;
 mod compact;
 mod copy;
 mod directory;

@@ -105,6 +105,7 @@ mod tests {
             delivered: Seq(1),
             last: Seq(1),
             disk: DiskState::Sound,
+            is_wide: true,
             boundaries: vec![Boundary { view, first: Seq(1) }],
             parts: vec![b"one".to_vec(), b"two".to_vec()],
         }

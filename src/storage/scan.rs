@@ -6,17 +6,19 @@
 //! says that this place was durable; or all sectors are there and hold something else than what was written.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
+use super::buffered::Buffered;
 use super::disk::Disk;
 use super::error::{Error, damaged, of_another};
 use super::names::{name_of, newest, segment_of};
 use super::rules::Rules;
 use super::segment::{
     BATCH_HEADER_LEN, BATCH_MAGIC, BatchHeader, Check, Position, SEGMENT_HEADER_LEN, SegmentHeader,
-    check,
+    check_of_contents,
 };
 use super::snapshot::{self, SnapshotFile};
+use super::version::FORMAT_BEFORE;
 use crate::codec::Reader;
 use crate::entry::{Replay, decode_record};
 
@@ -36,6 +38,8 @@ pub(crate) struct Scan {
     pub(crate) records: u64,
     /// How many bytes there are past the end of what can be read: a torn tail.
     pub(crate) torn: u64,
+    /// The format in which the log goes on.
+    pub(super) format: u8,
     /// The check of the last batch.
     pub(super) chain: Check,
     /// How far the log is known to be durable.
@@ -81,9 +85,9 @@ pub(crate) fn scan(
         if *number != expected {
             return Err(damaged(&path, format!("the segment before it is missing: {expected}")));
         }
-        let bytes = disk.read(&name_of(*number)).map_err(failed(disk.path(&name_of(*number))))?;
+
         let last = numbers.last() == Some(number);
-        scan_segment(&mut scan, *number, last, owner, &bytes, &path, each)?;
+        scan_segment(&mut scan, *number, last, owner, disk, each)?;
     }
     Ok(scan)
 }
@@ -101,9 +105,7 @@ pub(super) fn scan_before(
     let names = disk.list().map_err(failed(disk.path("")))?;
     let mut scan = begin(disk, Some(owner), &names, each)?;
     for number in scan.first()..below {
-        let name = name_of(number);
-        let bytes = disk.read(&name).map_err(failed(disk.path(&name)))?;
-        scan_segment(&mut scan, number, false, Some(owner), &bytes, &disk.path(&name), each)?;
+        scan_segment(&mut scan, number, false, Some(owner), disk, each)?;
     }
     let name = name_of(below);
     let header = disk.read_at(&name, 0, SEGMENT_HEADER_LEN).map_err(failed(disk.path(&name)))?;
@@ -128,6 +130,7 @@ fn begin(
         batches: 0,
         records: 0,
         torn: 0,
+        format: FORMAT_BEFORE,
         chain: [0; 16],
         synced: Position { segment: 0, offset: 0 },
         unborn: None,
@@ -149,10 +152,12 @@ fn scan_segment(
     number: u64,
     last: bool,
     owner: Option<u64>,
-    bytes: &[u8],
-    path: &Path,
+    disk: &impl Disk,
     each: &mut dyn Replay,
 ) -> Result<(), Error> {
+    let path = &disk.path(&name_of(number));
+    let mut file = Buffered::open(disk, name_of(number))?;
+    let bytes = file.bytes_at(0, SECTOR)?;
     // The segment after a snapshot was there before it.
     let may_be_unborn = last && scan.snapshot.is_none_or(|snapshot| snapshot.segment < number);
     let header = match SegmentHeader::decode(bytes) {
@@ -175,14 +180,14 @@ fn scan_segment(
     if owner.is_some_and(|owner| owner != header.owner) {
         return Err(of_another(path.to_owned()));
     }
+    scan.format = header.format.max(FORMAT_BEFORE);
     // A segment is begun when all before it is durable.
     scan.synced = Position { segment: number, offset: 0 };
     let mut offset = SEGMENT_HEADER_LEN as u64;
     scan.segments.push((number, offset));
-    while offset < bytes.len() as u64 {
+    while offset < file.length() {
         let at = Position { segment: number, offset };
-        let rest = slice(bytes, offset, bytes.len() as u64);
-        match read_batch(at, scan.chain, rest) {
+        match read_batch(scan.format, at, scan.chain, &mut file)? {
             Ok((header, records)) => {
                 if header.synced > at {
                     return Err(damaged(path, format!("at byte {offset}: synced past itself")));
@@ -198,11 +203,11 @@ fn scan_segment(
                 }
             }
             Err(bad) => {
-                let torn = last && bad.lacks_a_sector && !durable_later(at, bytes);
+                let torn = last && bad.lacks_a_sector && !durable_later(at, &mut file)?;
                 if !torn {
                     return Err(damaged(path, format!("at byte {offset}: {}", bad.detail)));
                 }
-                scan.torn = bytes.len() as u64 - offset;
+                scan.torn = file.length() - offset;
                 return Ok(());
             }
         }
@@ -217,24 +222,39 @@ struct Bad {
     lacks_a_sector: bool,
 }
 
-/// The batch at `at`, from the bytes that begin there.
-fn read_batch(at: Position, chain: Check, rest: &[u8]) -> Result<(BatchHeader, &[u8]), Bad> {
-    let header = BatchHeader::decode(at, rest).map_err(|malformed| Bad {
-        detail: malformed.0,
-        // The records' length is unknown: some of its sectors are among the header's.
-        lacks_a_sector: lacks_a_sector(rest, at.offset, BATCH_HEADER_LEN as u64),
-    })?;
+/// A batch's header and records.
+type Batch<'a> = Result<(BatchHeader, &'a [u8]), Bad>;
+
+/// The batch at `at`. A sector more is read than it needs, to judge a tear.
+fn read_batch<'a>(
+    format: u8,
+    at: Position,
+    chain: Check,
+    file: &'a mut Buffered<'_, impl Disk>,
+) -> Result<Batch<'a>, Error> {
+    let rest = file.bytes_at(at.offset, BATCH_HEADER_LEN as u64 + SECTOR)?;
+    let header = match BatchHeader::decode(at, rest) {
+        Ok(header) => header,
+        Err(malformed) => {
+            // The records' length is unknown: some of its sectors are among the header's.
+            let lacks_a_sector = lacks_a_sector(rest, at.offset, BATCH_HEADER_LEN as u64);
+            return Ok(Err(Bad { detail: malformed.0, lacks_a_sector }));
+        }
+    };
     if header.chain != chain {
         let detail = "it does not continue the batch before it";
-        return Err(Bad { detail, lacks_a_sector: false });
+        return Ok(Err(Bad { detail, lacks_a_sector: false }));
     }
     let length = BATCH_HEADER_LEN as u64 + u64::from(header.length);
+    let rest = file.bytes_at(at.offset, length + SECTOR)?;
     let records = slice(rest, BATCH_HEADER_LEN as u64, length);
-    if records.len() as u64 != u64::from(header.length) || check(&[records]) != header.records {
+    if records.len() as u64 != u64::from(header.length)
+        || check_of_contents(format, &[records]) != header.records
+    {
         let detail = "a batch's checksum does not match";
-        return Err(Bad { detail, lacks_a_sector: lacks_a_sector(rest, at.offset, length) });
+        return Ok(Err(Bad { detail, lacks_a_sector: lacks_a_sector(rest, at.offset, length) }));
     }
-    Ok((header, records))
+    Ok(Ok((header, records)))
 }
 
 fn decode_batch(
@@ -272,13 +292,17 @@ fn lacks_a_sector(rest: &[u8], offset: u64, length: u64) -> bool {
 }
 
 /// Whether a batch further on says that the log was durable past `at`.
-fn durable_later(at: Position, bytes: &[u8]) -> bool {
-    (at.offset + 1..bytes.len() as u64).any(|offset| {
-        let rest = slice(bytes, offset, bytes.len() as u64);
-        rest.starts_with(&BATCH_MAGIC)
+fn durable_later(at: Position, file: &mut Buffered<'_, impl Disk>) -> Result<bool, Error> {
+    for offset in at.offset + 1..file.length() {
+        let rest = file.bytes_at(offset, BATCH_HEADER_LEN as u64)?;
+        if rest.starts_with(&BATCH_MAGIC)
             && BatchHeader::decode(Position { offset, ..at }, rest)
                 .is_ok_and(|header| header.synced > at)
-    })
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn slice(bytes: &[u8], from: u64, to: u64) -> &[u8] {

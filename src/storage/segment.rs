@@ -7,7 +7,9 @@
 //! header   magic 4 | length 4 | synced segment 8 | synced offset 8 | chain 16 | records' check 16 | check 16
 //! ```
 //!
-//! A check is the first 16 bytes of a SHA-256. A header's check covers the header, its segment and its offset, so that a
+//! A check is the first 16 bytes of a SHA-256. From format 4 on, the records' check is an XXH3-128.
+//!
+//! A header's check covers the header, its segment and its offset, so that a
 //! batch at another place than its own is found out; the records' check covers the records. `chain` is the check of the
 //! batch before, so none can be missing. `synced` is how far the log was known to be durable before the batch was
 //! written: what is bad below that was durable once, and is damage.
@@ -15,12 +17,13 @@
 use std::path::Path;
 
 use ring::digest::{Context, SHA256};
+use xxhash_rust::xxh3::Xxh3Default;
 
 use super::error::{Error, damaged};
-use super::version::{format_of, is_read, magic, of_other_format};
+use super::version::{FORMAT_BEFORE, format_of, is_read, magic, of_other_format};
 use crate::codec::{Malformed, Reader, Writer};
 
-/// The first 16 bytes of a SHA-256.
+/// A checksum.
 pub(super) type Check = [u8; 16];
 
 /// A place in the log: a segment and an offset in it.
@@ -39,6 +42,8 @@ pub(super) const BATCH_MAGIC: [u8; 4] = *b"FTQb";
 /// What a segment's header says.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct SegmentHeader {
+    /// The format of the whole file.
+    pub(super) format: u8,
     pub(super) segment: u64,
     /// Whose log it is: a hash of cluster and replica.
     pub(super) owner: u64,
@@ -92,6 +97,17 @@ pub(super) fn check(parts: &[&[u8]]) -> Check {
     check
 }
 
+/// The check of records, or of a snapshot's part, in a file of this format. SHA-256 would cost more than all else that is done
+/// with a byte.
+pub(super) fn check_of_contents(format: u8, parts: &[&[u8]]) -> Check {
+    if format <= FORMAT_BEFORE {
+        return check(parts);
+    }
+    let mut hasher = Xxh3Default::new();
+    parts.iter().for_each(|part| hasher.update(part));
+    hasher.digest128().to_le_bytes()
+}
+
 impl SegmentHeader {
     pub(super) fn encode(&self) -> Vec<u8> {
         self.encode_as(SEGMENT_MAGIC)
@@ -101,7 +117,9 @@ impl SegmentHeader {
     pub(super) fn encode_as(&self, magic: &[u8; 8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(SEGMENT_HEADER_LEN);
         let mut writer = Writer::new(&mut bytes);
-        writer.bytes(magic);
+        let [kind @ .., _] = magic;
+        writer.bytes(kind);
+        writer.u8(self.format);
         writer.u64(self.segment);
         writer.u64(self.owner);
         writer.bytes(&self.chain);
@@ -121,7 +139,7 @@ impl SegmentHeader {
         let format = format_of(magic, reader.take(8)?)
             .ok_or(Malformed("it does not begin as such a file does"))?;
         let (segment, owner) = (reader.u64()?, reader.u64()?);
-        let header = Self { segment, owner, chain: read_check(&mut reader)? };
+        let header = Self { format, segment, owner, chain: read_check(&mut reader)? };
         if read_check(&mut reader)? != check(&[covered]) {
             return Err(Malformed("its header's checksum does not match").into());
         }
@@ -129,26 +147,26 @@ impl SegmentHeader {
     }
 }
 
-/// Appends a batch's bytes to `out`; gives its check.
-pub(super) fn encode_batch(
+/// Writes the header of a batch into the room that was left for it before its records; gives its check.
+pub(super) fn finish_batch(
+    format: u8,
     at: Position,
     synced: Position,
     chain: Check,
-    records: &[u8],
-    out: &mut Vec<u8>,
+    batch: &mut [u8],
 ) -> Check {
-    let begin = out.len();
-    let mut writer = Writer::new(out);
+    let (room, records) = batch.split_at_mut(BATCH_HEADER_LEN);
+    let mut header = Vec::with_capacity(BATCH_HEADER_LEN);
+    let mut writer = Writer::new(&mut header);
     writer.bytes(&BATCH_MAGIC);
     writer.u32(u32::try_from(records.len()).unwrap_or(u32::MAX));
     writer.u64(synced.segment);
     writer.u64(synced.offset);
     writer.bytes(&chain);
-    writer.bytes(&check(&[records]));
-    let covered = out.get(begin..).unwrap_or_default();
-    let check = check_of_header(at, covered);
-    out.extend_from_slice(&check);
-    out.extend_from_slice(records);
+    writer.bytes(&check_of_contents(format, &[records]));
+    let check = check_of_header(at, &header);
+    header.extend_from_slice(&check);
+    room.copy_from_slice(&header);
     check
 }
 

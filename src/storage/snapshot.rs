@@ -7,7 +7,7 @@
 //! end       length 0 | check 16
 //! ```
 //!
-//! `chain` is what segment N's header says of the batch before it. A check is the first 16 bytes of a SHA-256, over the
+//! `chain` is what segment N's header says of the batch before it. A part's check, of the kind that records have, covers the
 //! check before it, the length and the bytes: no part can be missing or changed. The first part is this module's own, the
 //! rules for the records that follow; the others are the state's.
 //!
@@ -20,7 +20,7 @@ use super::disk::Disk;
 use super::error::{Error, damaged, is_full};
 use super::names::{UNFINISHED, is_unfinished, segment_of, snapshot_name, snapshot_of};
 use super::rules::Rules;
-use super::segment::{Check, SEGMENT_HEADER_LEN, SegmentHeader, check};
+use super::segment::{Check, SEGMENT_HEADER_LEN, SegmentHeader, check, check_of_contents};
 use super::version::magic;
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::{MAX_PART, Replay};
@@ -126,6 +126,7 @@ pub(super) fn leaves_superseded(names: &[String], first: u64) -> bool {
 struct PartWriter<'a, D> {
     disk: &'a mut D,
     name: &'a str,
+    format: u8,
     length: u64,
     synced: u64,
     check: Check,
@@ -149,7 +150,7 @@ impl<D: Disk> PartWriter<'_, D> {
     /// A part, or the end, which is empty.
     fn raw_part(&mut self, part: &[u8]) -> io::Result<()> {
         let length = u32::try_from(part.len()).unwrap_or(u32::MAX).to_le_bytes();
-        self.check = check(&[&self.check, &length, part]);
+        self.check = check_of_contents(self.format, &[&self.check, &length, part]);
         let bytes = [&length[..], &self.check, part].concat();
         self.write(&bytes)
     }
@@ -174,7 +175,14 @@ fn write(
     }
     disk.create(name)?;
     let bytes = header.encode_as(SNAPSHOT_MAGIC);
-    let mut file = PartWriter { disk, name, length: 0, synced: 0, check: check(&[&bytes]) };
+    let mut file = PartWriter {
+        disk,
+        name,
+        format: header.format,
+        length: 0,
+        synced: 0,
+        check: check(&[&bytes]),
+    };
     file.write(&bytes)?;
     let mut first = Vec::new();
     rules.encode(&mut Writer::new(&mut first));
@@ -221,7 +229,7 @@ pub(super) fn read(
         }
         offset += PART_HEADER_LEN as u64;
         let part = bytes_at(offset, length_of_part)?;
-        last = check(&[&last, &length.to_le_bytes(), &part]);
+        last = check_of_contents(header.format, &[&last, &length.to_le_bytes(), &part]);
         if part.len() != length_of_part || told != last {
             return Err(bad(Malformed("a part's checksum does not match")));
         }

@@ -3,7 +3,8 @@
 //! | format | since | what is new |
 //! | --- | --- | --- |
 //! | 2 | 0.1.0 | |
-//! | 3 | work queues | operations of `Queues`, queues by name, items with bodies |
+//! | 3 | 0.2.0 | operations of `Queues`, queues by name, items with bodies |
+//! | 4 | 0.3.0 | operations of level 2, entries of up to 256 KiB, XXH3 as the check of records and parts |
 
 use std::path::Path;
 
@@ -13,9 +14,14 @@ use super::error::Error;
 /// else, be it of a file's frame, a record, an operation or a part of the state: an older program refuses a newer format
 /// and leaves it as it is. What a segment's header, a snapshot's and the incarnation's file look like as a whole, up to
 /// their checks, stays, so that each version can tell.
-pub(super) const FORMAT: u8 = 3;
-/// The oldest format that is read. One that was released is read for good; the next start writes the present one. The
-/// incarnation's file says it first, so an older program refuses the directory from then on.
+pub(super) const FORMAT: u8 = 4;
+
+/// The format that a directory keeps until something in it needs [`FORMAT`]: so long, its replica can go back to the release
+/// before. The incarnation's file keeps it for good, since that release looks at every segment's header before it changes
+/// anything.
+pub(super) const FORMAT_BEFORE: u8 = 3;
+
+/// The oldest format that is read. One that was released is read for good.
 const OLDEST: u8 = 2;
 
 /// Whether this version reads files of a format.

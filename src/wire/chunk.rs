@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::transfer::{Capacity, CopyPlace, Fragment, FragmentNack, Transfer};
 use crate::entry::Entry;
 use crate::types::{
     Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
@@ -92,17 +93,6 @@ pub struct Known {
     pub promised: ViewNumber,
     /// In which life it did that; 0 for none.
     pub promised_in: Incarnation,
-}
-
-/// A place in what a replica's storage holds: its newest snapshot and the segments that follow it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct CopyPlace {
-    /// Which snapshot: the first segment that it does not cover; 1 where there is none, 0 for whichever is newest.
-    pub snapshot: u64,
-    /// Which segment; 0 for the snapshot's own file.
-    pub segment: u64,
-    /// Where in the file, in bytes.
-    pub offset: u64,
 }
 
 /// One chunk of a datagram.
@@ -238,4 +228,28 @@ pub enum Chunk {
         /// As in [`LogEnd`].
         fences: Vec<Member>,
     },
+    /// "I hold this message or entry, which is longer than a datagram; ask for its fragments."
+    Announce(Box<Transfer>),
+    /// A part of something that is longer than a datagram.
+    Fragment(Box<Fragment>),
+    /// "I lack these fragments; send them."
+    FragmentNack(Box<FragmentNack>),
+    /// "This is what I can take."
+    Capacity(Capacity),
+}
+
+impl Chunk {
+    /// Whether replicas of the release before cannot read it.
+    pub fn is_new(&self) -> bool {
+        matches!(
+            self,
+            Self::Announce(_) | Self::Fragment(_) | Self::FragmentNack(_) | Self::Capacity(_)
+        )
+    }
+}
+
+impl From<Fragment> for Chunk {
+    fn from(fragment: Fragment) -> Self {
+        Self::Fragment(Box::new(fragment))
+    }
 }

@@ -9,8 +9,8 @@ use super::decode::Decoder;
 use super::dropped::Dropped;
 use super::encode;
 use super::limits::{MAX_CHUNKS, MIN_MAX_DATAGRAM};
-use super::seal::{MAX_DATAGRAM, Opener, SEAL_LEN, Sealer};
-use crate::types::ReplicaId;
+use super::seal::{MAX_DATAGRAM, Opener, Sealer, TAG_LEN};
+use crate::types::{Level, ReplicaId};
 
 /// What one datagram says.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,8 +19,8 @@ pub struct Datagram {
     pub header: Header,
     /// The chunks, in the order in which they were packed; 1 to `MAX_CHUNKS`.
     pub chunks: Vec<Chunk>,
-    /// Whether replicas of the release before cannot open it.
-    pub is_new: bool,
+    /// The level of operations that its sender knows at least, by the datagram's version.
+    pub level: Level,
 }
 
 /// Packs chunks into datagrams of at most `max_datagram` bytes and [`MAX_CHUNKS`] chunks: the fewest that keep their
@@ -41,28 +41,49 @@ pub fn pack(
     assert_eq!(header.incarnation, sealer.incarnation(), "a header of another incarnation");
     assert!((MIN_MAX_DATAGRAM..=MAX_DATAGRAM).contains(&max_datagram));
 
-    let max_body = max_datagram - SEAL_LEN;
-    let mut datagrams = Vec::new();
-    let mut body = Vec::with_capacity(max_body);
-    encode::header(header, &mut body);
-    let header_len = body.len();
-    let mut packed = 0;
-    let mut encoded = Vec::new();
-    for chunk in chunks {
-        encoded.clear();
-        encode::chunk(chunk, &mut encoded);
-        if packed == MAX_CHUNKS || packed > 0 && body.len() + encoded.len() > max_body {
-            datagrams.push(sealer.seal(&body));
-            body.truncate(header_len);
-            packed = 0;
+    // All datagrams are made in one buffer and sealed where they are.
+    let long = chunks.iter().filter(|chunk| fragment_len(chunk) > 0).count();
+    let (mut out, mut ranges) = (Vec::with_capacity(long * max_datagram + USUAL_LEN), Vec::new());
+    let mut chunks = chunks.iter().peekable();
+    while let Some(first) = chunks.next() {
+        let start = out.len();
+        let end = start + max_datagram - TAG_LEN;
+        sealer.begin(&mut out);
+        encode::header(header, &mut out);
+        encode::chunk(first, &mut out);
+        for _ in 1..MAX_CHUNKS {
+            if chunks.next_if(|chunk| append_within(chunk, end, &mut out)).is_none() {
+                break;
+            }
         }
-        body.extend_from_slice(&encoded);
-        packed += 1;
+        sealer.finish(&mut out, start);
+        ranges.push(start..out.len());
     }
-    if packed > 0 {
-        datagrams.push(sealer.seal(&body));
+    let out = Bytes::from(out);
+    ranges.into_iter().map(|range| out.slice(range)).collect()
+}
+
+/// Room for a heartbeat, or for a short message with its number and an ack, in bytes.
+const USUAL_LEN: usize = 512;
+
+/// Appends a chunk if `out` then has at most `end` bytes. Says whether it did.
+fn append_within(chunk: &Chunk, end: usize, out: &mut Vec<u8>) -> bool {
+    let before = out.len();
+    if before + fragment_len(chunk) > end {
+        return false;
     }
-    datagrams
+    encode::chunk(chunk, out);
+    if out.len() > end {
+        out.truncate(before);
+    }
+    out.len() > before
+}
+
+fn fragment_len(chunk: &Chunk) -> usize {
+    match chunk {
+        Chunk::Fragment(fragment) => fragment.bytes.len(),
+        _ => 0,
+    }
 }
 
 /// What a datagram says, if it is authentic, new and well-formed. Every chunk is decoded and checked before the
@@ -82,5 +103,5 @@ pub fn open(
     let header =
         decoder.header(opened.sender, opened.incarnation).map_err(Dropped::MalformedBody)?;
     let chunks = decoder.chunks().map_err(Dropped::MalformedBody)?;
-    Ok(Datagram { header, chunks, is_new: opened.is_new })
+    Ok(Datagram { header, chunks, level: opened.level })
 }

@@ -1,18 +1,26 @@
 //! Headers and chunks from bytes that nobody vouches for: a sender with the cluster's secret may still have bugs.
 //! Whatever comes out keeps every limit that `chunk.rs` documents, so the replica need not check it again.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 
-use super::chunk::{Chunk, CopyPlace, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
+use super::chunk::{Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::encode::{
-    ACK, COPY, COPY_REQUEST, DATA, ENTRY, FETCH, FORMATTED, HEARTBEAT, INQUIRY, KNOWN, NACK,
-    NEW_DISKS, NEW_VIEW, PREPARE, PROMISE, RECOVER, RECOVERY, SEQUENCE, SUMMARY,
+    ACK, ANNOUNCE, CAPACITY, COPY, COPY_REQUEST, DATA, ENTRY, FETCH, FORMATTED, FRAGMENT,
+    FRAGMENT_NACK, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS, NEW_VIEW, PREPARE, PROMISE, RECOVER,
+    RECOVERY, SEQUENCE, SUMMARY,
 };
-use super::limits::{MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES};
+use super::limits::{
+    MAX_ASKED, MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES,
+    MAX_TRANSFER, MIN_FRAGMENT, fragment_size,
+};
+use super::seal::MAX_DATAGRAM;
+use super::transfer::{Capacity, Cause, CopyPlace, Fragment, FragmentNack, Subject, Transfer};
 use crate::codec::{Malformed, Reader};
 use crate::entry::{Body, decode_disks, decode_entry};
 use crate::types::{
-    Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    Boundary, DiskId, Incarnation, Level, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
 };
 
 /// Reads one datagram's body.
@@ -85,7 +93,7 @@ impl<'a> Decoder<'a> {
                 let at = self.copy_place()?;
                 let (length, last_segment) = (self.number()?, self.number()?);
                 let count = self.reader.count(MAX_PAYLOAD)?;
-                let bytes = keep(self.reader.take(count)?, self.body);
+                let bytes = Bytes::copy_from_slice(self.reader.take(count)?);
                 Ok(Chunk::Copy { at, length, last_segment, bytes })
             }
             KNOWN => self.known(),
@@ -102,8 +110,72 @@ impl<'a> Decoder<'a> {
                 }
                 Ok(Chunk::Recovery { last_view, last, fences: self.members()? })
             }
+            ANNOUNCE => Ok(Chunk::Announce(Box::new(self.transfer()?))),
+            FRAGMENT => self.fragment(),
+            FRAGMENT_NACK => self.fragment_nack(),
+            CAPACITY => Ok(Chunk::Capacity(Capacity {
+                level: Level(self.reader.u8()?),
+                windows: self.list(self.replicas, Self::amount)?,
+                unasked: self.amount()?,
+                brake: self.amount()?,
+            })),
             _ => Err(Malformed("a chunk's tag is unknown")),
         }
+    }
+
+    fn fragment(&mut self) -> Result<Chunk, Malformed> {
+        let transfer = self.transfer()?;
+        let index = usize::from(self.reader.u8()?);
+        let (cause, among) = match usize::from(self.reader.u8()?) {
+            0 => (Cause::Request(self.reader.u32()?), transfer.fragments()),
+            count @ ..=MAX_ASKED => (Cause::Unasked(count), count),
+            _ => return Err(Malformed("too many fragments come unasked")),
+        };
+        if index >= among || among > transfer.fragments() {
+            return Err(NO_SUCH_FRAGMENT);
+        }
+        let bytes = self.body.slice_ref(self.reader.take(transfer.range_of(index).len())?);
+        Ok(Fragment { transfer, index, cause, bytes }.into())
+    }
+
+    fn fragment_nack(&mut self) -> Result<Chunk, Malformed> {
+        let nack = FragmentNack {
+            transfer: self.transfer()?,
+            request: self.reader.u32()?,
+            first: self.reader.u8()?.into(),
+            wanted: self.reader.u64()?,
+        };
+        if nack.wanted & 1 == 0 || nack.last() >= nack.transfer.fragments() {
+            return Err(NO_SUCH_FRAGMENT);
+        }
+        Ok(Chunk::FragmentNack(Box::new(nack)))
+    }
+
+    fn transfer(&mut self) -> Result<Transfer, Malformed> {
+        let subject = match self.reader.u8()? {
+            DATA => Subject::Message(self.message_name()?),
+            ENTRY => Subject::Entry {
+                seq: self.seq()?,
+                view: self.proposed()?,
+                name: self.message_name()?,
+            },
+            COPY => Subject::File(self.copy_place()?),
+            _ => return Err(Malformed("a transfer's subject is unknown")),
+        };
+        let length = self.length(1..=MAX_TRANSFER)?;
+        let fragment_size = self.length(MIN_FRAGMENT..=fragment_size(MAX_DATAGRAM))?;
+        Ok(Transfer { subject, length, fragment_size })
+    }
+
+    fn length(&mut self, range: RangeInclusive<usize>) -> Result<usize, Malformed> {
+        let length = usize::try_from(self.reader.varint()?).ok();
+        length
+            .filter(|length| range.contains(length))
+            .ok_or(Malformed("a length is out of its range"))
+    }
+
+    fn amount(&mut self) -> Result<u32, Malformed> {
+        u32::try_from(self.reader.varint()?).map_err(|_| TOO_GREAT)
     }
 
     fn data(&mut self) -> Result<Chunk, Malformed> {
@@ -113,7 +185,8 @@ impl<'a> Decoder<'a> {
             return Err(Malformed("a payload is empty"));
         }
         let payload = self.reader.take(length)?;
-        Ok(Chunk::Data { name, payload: keep(payload, self.body) })
+        // It stays in the log for long, so it must not hold on to the opener's buffer.
+        Ok(Chunk::Data { name, payload: Bytes::copy_from_slice(payload) })
     }
 
     fn sequence(&mut self) -> Result<Chunk, Malformed> {
@@ -368,14 +441,5 @@ impl<'a> Decoder<'a> {
     }
 }
 
+const NO_SUCH_FRAGMENT: Malformed = Malformed("a transfer has no such fragment");
 const TOO_GREAT: Malformed = Malformed("a number exceeds what the wire carries");
-
-/// A payload for the log, where it stays long. It shares the datagram's buffer where it is most of it; a small one
-/// is copied, so that no payload holds more than twice its size in memory.
-fn keep(payload: &[u8], body: &Bytes) -> Bytes {
-    if payload.len() * 2 >= body.len() {
-        body.slice_ref(payload)
-    } else {
-        Bytes::copy_from_slice(payload)
-    }
-}

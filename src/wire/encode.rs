@@ -3,8 +3,9 @@
 //! A chunk is a tag byte and its fields; it ends where its fields end. Everything that counts is a varint, ids are
 //! one byte, clocks four. What no peer would accept is a bug here, and asserted.
 
-use super::chunk::{Chunk, CopyPlace, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
+use super::chunk::{Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::limits::{MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES};
+use super::transfer::{Capacity, Cause, CopyPlace, Fragment, Subject, Transfer};
 use crate::codec::Writer;
 use crate::entry::{Entry, encode_disks, encode_entry};
 use crate::types::{
@@ -30,6 +31,10 @@ pub(super) const NEW_DISKS: u8 = 16;
 pub(super) const FORMATTED: u8 = 17;
 pub(super) const RECOVER: u8 = 18;
 pub(super) const RECOVERY: u8 = 19;
+pub(super) const ANNOUNCE: u8 = 20;
+pub(super) const FRAGMENT: u8 = 21;
+pub(super) const FRAGMENT_NACK: u8 = 22;
+pub(super) const CAPACITY: u8 = 23;
 
 /// Appends a header's bytes. Sender and incarnation are not among them: the seal says them.
 pub(super) fn header(header: &Header, out: &mut Vec<u8>) {
@@ -116,7 +121,68 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
             number(last.0, writer);
             members(fences, writer);
         }
+        Chunk::Announce(announced) => {
+            writer.u8(ANNOUNCE);
+            transfer(announced, writer);
+        }
+        Chunk::Fragment(one) => fragment(one, writer),
+        Chunk::FragmentNack(nack) => {
+            writer.u8(FRAGMENT_NACK);
+            transfer(&nack.transfer, writer);
+            writer.u32(nack.request);
+            index(nack.first, writer);
+            writer.u64(nack.wanted);
+        }
+        Chunk::Capacity(Capacity { level, windows, unasked, brake }) => {
+            writer.u8(CAPACITY);
+            writer.u8(level.0);
+            writer.count(windows.len());
+            windows.iter().chain([unasked, brake]).for_each(|value| writer.varint((*value).into()));
+        }
     }
+}
+
+/// What differs between the fragments of a transfer has a fixed length: the system sends datagrams of one length in a run.
+fn fragment(fragment: &Fragment, writer: &mut Writer<'_>) {
+    let length = fragment.transfer.range_of(fragment.index).len();
+    assert!(length > 0 && length == fragment.bytes.len(), "a fragment has the bytes of its index");
+    writer.u8(FRAGMENT);
+    transfer(&fragment.transfer, writer);
+    index(fragment.index, writer);
+    match fragment.cause {
+        Cause::Unasked(count) => index(count, writer),
+        Cause::Request(request) => {
+            writer.u8(0);
+            writer.u32(request);
+        }
+    }
+    writer.bytes(&fragment.bytes);
+}
+
+/// A subject has the tag of the chunk that would carry it whole.
+fn transfer(transfer: &Transfer, writer: &mut Writer<'_>) {
+    match transfer.subject {
+        Subject::Message(name) => {
+            writer.u8(DATA);
+            message_name(name, writer);
+        }
+        Subject::Entry { seq: number, view, name } => {
+            writer.u8(ENTRY);
+            seq(number, writer);
+            proposed(view, writer);
+            message_name(name, writer);
+        }
+        Subject::File(at) => {
+            writer.u8(COPY);
+            copy_place(at, writer);
+        }
+    }
+    writer.count(transfer.length);
+    writer.count(transfer.fragment_size);
+}
+
+fn index(index: usize, writer: &mut Writer<'_>) {
+    writer.u8(u8::try_from(index).expect("a transfer has at most 256 fragments"));
 }
 
 fn known(lives: &[Known], writer: &mut Writer<'_>) {

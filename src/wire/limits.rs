@@ -2,6 +2,7 @@
 
 use super::seal::{MAX_DATAGRAM, SEAL_LEN};
 use crate::codec::varint_len;
+use crate::entry::MAX_MESSAGE;
 use crate::types::MAX_REPLICAS;
 
 /// The least that "the largest datagram" may be set to: IPv6 carries 1,280 bytes over every path, headers included,
@@ -39,6 +40,21 @@ pub const fn max_payload(max_datagram: usize) -> usize {
     max_datagram - SEAL_LEN - HEADER_LEN - SEQUENCE_LEN - ACK_LEN - data
 }
 
+/// The most bytes of a transfer: the longest message.
+pub const MAX_TRANSFER: usize = MAX_MESSAGE;
+
+/// The most fragments that one request asks for, or that come unasked.
+pub const MAX_ASKED: usize = u64::BITS as usize;
+
+/// The fewest bytes of a fragment that is not the last. So a transfer has at most 256 fragments.
+pub const MIN_FRAGMENT: usize = 1_024;
+
+/// How many bytes a fragment has where datagrams have at most `max_datagram` bytes ([`MIN_MAX_DATAGRAM`] to
+/// [`MAX_DATAGRAM`]).
+pub const fn fragment_size(max_datagram: usize) -> usize {
+    max_datagram - SEAL_LEN - HEADER_LEN - FRAGMENT_LEN
+}
+
 const NUMBER_LEN: usize = varint_len(MAX_NUMBER);
 const ID_LEN: usize = 1;
 const TAG_LEN: usize = 1;
@@ -63,6 +79,12 @@ const PROMISE_LEN: usize =
 const KNOWN_LEN: usize = TAG_LEN + MEMBERS_LEN + MAX_REPLICAS * (VIEW_NUMBER_LEN + 2 * NUMBER_LEN);
 const SUMMARY_LEN: usize = TAG_LEN + 2 * NUMBER_LEN + BOUNDARIES_LEN;
 const COPY_LEN: usize = TAG_LEN + 5 * NUMBER_LEN + 3;
+const TRANSFER_LEN: usize = TAG_LEN + NUMBER_LEN + VIEW_NUMBER_LEN + NAME_LEN + 3 + 3;
+const FRAGMENT_LEN: usize = TAG_LEN + TRANSFER_LEN + 1 + 1 + 4;
+
+const _: () = assert!(fragment_size(MIN_MAX_DATAGRAM) >= MIN_FRAGMENT);
+// A fragment's index takes one byte.
+const _: () = assert!(MAX_TRANSFER / MIN_FRAGMENT <= 256);
 // A piece of a copy is as long as a payload: what else it says is less than what else goes with DATA.
 const _: () = assert!(COPY_LEN < SEQUENCE_LEN + ACK_LEN);
 // An entry's message came in DATA, beside SEQUENCE and ACK: what the entry says more than DATA does is less than those.

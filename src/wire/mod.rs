@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! chunk     what may be said
+//! transfer  what is said about things that are longer than a datagram
 //! limits    how large it may be
 //! encode    chunks to bytes          decode    bytes to chunks, believing nothing
 //! datagram  pack: chunks to sealed datagrams; open: the way back
@@ -14,6 +15,7 @@
 
 mod chunk;
 mod limits;
+mod transfer;
 
 mod datagram;
 mod decode;
@@ -23,15 +25,16 @@ mod dropped;
 mod notice;
 mod seal;
 
-pub use chunk::{Chunk, CopyPlace, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
+pub use chunk::{Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 pub use datagram::{Datagram, open, pack};
 pub use dropped::{Dropped, Rival};
 pub use limits::{
-    MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES, MIN_MAX_DATAGRAM,
-    max_payload,
+    MAX_ASKED, MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES,
+    MAX_TRANSFER, MIN_FRAGMENT, MIN_MAX_DATAGRAM, fragment_size, max_payload,
 };
 pub use notice::{NOTICE_LEN, Notice, NoticeFrom, is_notice, open_notice, seal_notice};
 pub use seal::{ClusterId, ClusterKey, MAX_DATAGRAM, Opened, Opener, Sealer};
+pub use transfer::{Capacity, Cause, CopyPlace, Fragment, FragmentNack, Subject, Transfer};
 
 #[cfg(test)]
 mod tests;

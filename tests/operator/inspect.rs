@@ -58,9 +58,9 @@ fn changed(data: &Path, change: impl FnOnce(&mut Vec<u8>)) -> TempDir {
     copy
 }
 
-/// The only segment of a short log.
+/// The segment that has the calls of a short log. The first one ends where the level rises.
 fn log_of(data: &Path) -> PathBuf {
-    data.join(format!("log-{:020}", 1))
+    data.join(format!("log-{:020}", 2))
 }
 
 /// The value of a line that a person is told.
@@ -116,11 +116,15 @@ async fn a_log_is_what_was_executed_and_stays_as_it_is() {
         assert_eq!(&log[field], value, "{field}: {log}");
     }
     let bytes = log_of(data).metadata().unwrap().len();
-    assert_eq!(log["segments"], json!([{ "number": 1, "bytes": bytes }]));
+    let first = data.join(format!("log-{:020}", 1)).metadata().unwrap().len();
+    assert_eq!(
+        log["segments"],
+        json!([{ "number": 1, "bytes": first }, { "number": 2, "bytes": bytes }])
+    );
 
     // A person is told the same.
     let (last, delivered) = (&log["last"], &log["delivered"]);
-    assert_eq!(told(&text.out, "segments"), format!("1 of {bytes} bytes in all"));
+    assert_eq!(told(&text.out, "segments"), format!("2 of {} bytes in all", first + bytes));
     let records = format!("{} in {} batches", log["records"], log["batches"]);
     assert_eq!(told(&text.out, "records"), records);
     assert_eq!(told(&text.out, "last entry"), format!("#{last} of view {view}"));
@@ -139,7 +143,11 @@ async fn a_log_is_what_was_executed_and_stays_as_it_is() {
         assert!(line.starts_with(&format!("append #{number} of ")), "{line}");
     }
     let views = appended.iter().filter(|line| line.contains(": the view of ")).count();
-    assert_eq!(appended.len() - views, 10, "a message for each operation: {appended:#?}");
+    // Each member may have raised the level in a message of its own.
+    assert!(
+        (10..=10 + SIZE).contains(&(appended.len() - views)),
+        "a message for each operation: {appended:#?}"
+    );
     let last_of = |what: &str| lines.iter().rev().find_map(|line| line.strip_prefix(what));
     assert_eq!(last_of("promise "), log["promised"].as_str());
     assert_eq!(last_of("delivered through #"), Some(delivered.to_string().as_str()));
@@ -164,7 +172,7 @@ async fn a_torn_tail_is_told_and_the_next_start_cuts_it_off() {
         let bytes = log["torn_bytes"].as_u64().unwrap();
         assert!(bytes > 0, "{log}");
         assert!(log["records"].as_u64() < whole["records"].as_u64(), "{log}");
-        let rest = log["segments"][0]["bytes"].as_u64().unwrap();
+        let rest = log["segments"][1]["bytes"].as_u64().unwrap();
         assert_eq!(rest + bytes, log_of(torn.path()).metadata().unwrap().len());
         assert_eq!((text.exit, text.err.as_str()), (0, ""));
         let tail = format!("{bytes} bytes, which the next start cuts off");

@@ -84,7 +84,7 @@ async fn who_reaches_furthest_is_seen_before_a_loss_is_accepted() {
         let text = run(&["recover", "--dry-run", "--data", data]).out;
         assert!(text.contains("nothing was changed"), "{text}");
         let inspected = run(&["inspect", "--json", data]).object();
-        assert_eq!((&inspected["last"], &inspected["files_set_aside"]), (&json!(0), &json!(1)));
+        assert_eq!((&inspected["last"], &inspected["files_set_aside"]), (&json!(0), &json!(2)));
         ran.object()["sequence"].as_u64().unwrap()
     };
     let [least, most, middle] = [0, 1, 2].map(readable);
@@ -110,7 +110,7 @@ async fn who_reaches_furthest_is_seen_before_a_loss_is_accepted() {
 
 /// One bit of a log is another one, so many tenths of it from its beginning.
 fn damage(cluster: &Cluster, id: usize, tenths: usize) {
-    let log = cluster.replicas[id].data.join(format!("log-{:020}", 1));
+    let log = cluster.replicas[id].data.join(format!("log-{:020}", 2));
     let mut bytes = fs::read(&log).unwrap();
     let place = bytes.len() * tenths / 10;
     bytes[place] ^= 1;
@@ -178,7 +178,7 @@ async fn one_that_is_alone_goes_on_with_what_can_be_read() {
     }
     cluster.replicas[0].kill().await;
     let data = cluster.replicas[0].data.clone();
-    let log = data.join(format!("log-{:020}", 1));
+    let log = data.join(format!("log-{:020}", 2));
     let mut bytes = fs::read(&log).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;

@@ -206,7 +206,7 @@ fn workers() {
     run_all(150, |seed| Some(World::new(Options::of_seed(seed).with_workers(), None).run()));
 }
 
-/// Calls go on while replicas are upgraded one by one. Calls of `Queues` are refused until the last one is.
+/// Calls go on while replicas are upgraded one by one. The level rises once the last one is.
 #[test]
 fn rolling_upgrades() {
     run_all(20, |seed| Some(World::new(Options::before_upgrade(seed), None).run_upgrade()));

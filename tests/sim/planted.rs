@@ -23,6 +23,7 @@ const UPGRADES: u64 = 10;
 enum Run {
     Story(String),
     Upgrade(u64),
+    Links(&'static str),
     Seed(u64),
 }
 
@@ -33,6 +34,7 @@ impl Run {
         let run = || match self {
             Self::Story(name) => play_with(name, bug),
             Self::Upgrade(seed) => drop(world(Options::before_upgrade(*seed)).run_upgrade()),
+            Self::Links(name) => crate::links::run(name, Some(bug)),
             Self::Seed(seed) => drop(world(Options::of_seed(*seed)).run()),
         };
         panic_of(run).err()
@@ -46,6 +48,7 @@ fn every_planted_bug_is_caught() {
     // And `FTQ_RUNS=20000` looks further.
     let seeds = from_environment("FTQ_RUNS").unwrap_or(SEEDS);
     let mut runs: Vec<_> = quick_stories().into_iter().map(Run::Story).collect();
+    runs.extend(crate::links::CASES.map(|(name, _)| Run::Links(name)));
     runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=seeds).map(Run::Seed)));
 
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sim/planted.txt");

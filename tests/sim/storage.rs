@@ -2,9 +2,9 @@
 //! nothing that was not written.
 
 use ftqueue::testing::{
-    Action, Append, Body, Disk, Entry, Fold, Incarnation, LocalSeq, Made, Member, MessageName,
-    Operation, Record, Replay as _, ReplicaId, Seq, Snapshot, Storage, StorageError, ViewNumber,
-    make_snapshot,
+    Action, Append, Body, Disk, Entry, Fold, Incarnation, Level, LocalSeq, Made, Member,
+    MessageName, Operation, Record, Replay as _, ReplicaId, Seq, Snapshot, Storage, StorageError,
+    Upkeep, ViewNumber, make_snapshot,
 };
 
 use crate::disk::SimDisk;
@@ -371,4 +371,45 @@ fn a_changed_bit_is_found() {
         }
     }
     assert!(found > 2_000, "{found} were found");
+}
+
+/// Whichever step the power fails at, the log opens. It has the operation that raises the level only in a segment of format 4,
+/// which the release before refuses.
+#[test]
+fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
+    let view = ViewNumber { round: 1, proposer: ReplicaId(1) };
+    let entry = |seq, operation: Operation| {
+        let mut payload = Vec::new();
+        operation.encode(&mut payload);
+        let name =
+            MessageName { origin: ReplicaId(1), incarnation: Incarnation(5), local: LocalSeq(seq) };
+        Record::Append(Entry {
+            seq: Seq(seq),
+            view,
+            body: Body::Message { name, payload: payload.into() },
+        })
+    };
+    let records = [
+        Record::Promise(view),
+        entry(1, Operation::new(Action::Create { label: 1 }, None)),
+        entry(2, Operation::new(Upkeep::Raise { level: Level::WIDE }, None)),
+    ];
+    let mut outcomes = std::collections::BTreeSet::new();
+    for seed in 0..200 {
+        let disk = SimDisk::with(None);
+        let (mut storage, _) = open(&disk).unwrap();
+        let mut write = |records| storage.append(records).and_then(|_| storage.sync()).is_ok();
+        assert!(write(&records[..2]));
+        disk.fail_after(seed % 10);
+        let is_durable = write(&records[2..]);
+        disk.work();
+        disk.crash(&mut Random::new(seed));
+
+        let mut read = Vec::new();
+        Storage::open(disk.clone(), OWNER, SEGMENT, &mut |record| read.push(record)).unwrap();
+        assert!(read == records || !is_durable && read == records[..2], "seed {seed}");
+        let formats = disk.list().unwrap().into_iter().map(|name| disk.read(&name).unwrap()[7]);
+        outcomes.insert((formats.max().unwrap(), read.len()));
+    }
+    assert_eq!(Vec::from_iter(outcomes), [(3, 2), (4, 2), (4, 3)]);
 }

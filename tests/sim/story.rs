@@ -14,7 +14,7 @@
 //! work MS rX receive QUEUE LEASE WAIT   a worker asks for a job, by a lease of so many seconds, and waits so long for one
 //! work MS rX ack LEASE | renew LEASE    by its number: leases count from 1
 //! gone MS rX                   the workers that wait there are gone
-//! lose MS rX rY KIND COUNT     the first COUNT datagrams from then on with such a chunk are lost
+//! lose MS rX rY KIND COUNT     the first COUNT datagrams from then on with such a chunk are lost; COPY includes its fragments
 //! twice MS rX rY KIND COUNT    they come a second time, 1 ms later
 //! late MS rX rY KIND COUNT DELAY   they come that much later
 //! pause MS rX DURATION         the replica does nothing for so long
@@ -42,7 +42,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use ftqueue::testing::work::{Content, Work};
-use ftqueue::testing::{Action, Datagram, PlantedBug};
+use ftqueue::testing::{Action, Chunk, Datagram, PlantedBug, Subject};
 
 use crate::options::{AMPLE_MEMORY, Loss, MILLISECOND, Options};
 use crate::trace::{describe, kind};
@@ -123,7 +123,9 @@ impl Story {
             rule.count > 0
                 && rule.from_time <= now
                 && (rule.from, rule.to) == (from, to)
-                && datagram.chunks.iter().any(|chunk| kind(chunk) == rule.kind)
+                && datagram.chunks.iter().any(|chunk| {
+                    kind(chunk) == rule.kind || rule.kind == "COPY" && is_of_file(chunk)
+                })
         };
         let rule = self.rules.iter_mut().find(matches)?;
         rule.count -= 1;
@@ -140,7 +142,7 @@ impl Story {
         fate: Option<Fate>,
     ) {
         let told = datagram.chunks.iter();
-        let told = told.filter(|chunk| !matches!(kind(chunk), "HEARTBEAT" | "KNOWN"));
+        let told = told.filter(|chunk| !matches!(kind(chunk), "HEARTBEAT" | "KNOWN" | "CAPACITY"));
         let told: Vec<String> = told.map(describe).collect();
         if told.is_empty() {
             return;
@@ -169,6 +171,10 @@ impl Story {
         let (ms, micros) = (now / MILLISECOND, now / 1_000 % 1_000);
         writeln!(self.trace, "{ms:4}.{micros:03}ms {what}").expect("a string takes it");
     }
+}
+
+fn is_of_file(chunk: &Chunk) -> bool {
+    matches!(chunk, Chunk::Fragment(fragment) if matches!(fragment.transfer.subject, Subject::File(_)))
 }
 
 /// The trace that a script gives.

@@ -1,7 +1,7 @@
 //! How stories tell what replicas send, and what workers ask and are answered.
 
 use ftqueue::testing::work::{Done, Item, Work};
-use ftqueue::testing::{Chunk, DiskId, MessageName};
+use ftqueue::testing::{Chunk, DiskId, MessageName, Subject};
 
 /// A chunk's kind, as scripts name it.
 pub(crate) fn kind(chunk: &Chunk) -> &'static str {
@@ -25,12 +25,24 @@ pub(crate) fn kind(chunk: &Chunk) -> &'static str {
         Chunk::Formatted { .. } => "FORMATTED",
         Chunk::Recover => "RECOVER",
         Chunk::Recovery { .. } => "RECOVERY",
+        Chunk::Announce(_) => "ANNOUNCE",
+        Chunk::Fragment(_) => "FRAGMENT",
+        Chunk::FragmentNack(_) => "FRAGMENTNACK",
+        Chunk::Capacity(_) => "CAPACITY",
     }
 }
 
 /// A message as stories name it: incarnations are all the same.
 fn message(name: MessageName) -> String {
     format!("{}.{}", name.origin, name.local.0)
+}
+
+fn subject(subject: Subject) -> String {
+    match subject {
+        Subject::Message(name) => message(name),
+        Subject::Entry { seq, view, .. } => format!("{seq} of {view}"),
+        Subject::File(at) => format!("{}/{} at {}", at.snapshot, at.segment, at.offset),
+    }
 }
 
 /// What a chunk says.
@@ -52,7 +64,14 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
                 .map(|range| format!("{}.{}..={}", range.origin, range.from.0, range.to.0));
             sequences.chain(messages).collect::<Vec<_>>().join(" ")
         }
-        Chunk::Heartbeat { .. } | Chunk::Recover => String::new(),
+        Chunk::Heartbeat { .. } | Chunk::Capacity(_) | Chunk::Recover => String::new(),
+        Chunk::Announce(transfer) => subject(transfer.subject),
+        Chunk::Fragment(fragment) => {
+            format!("{} of {}", fragment.index, subject(fragment.transfer.subject))
+        }
+        Chunk::FragmentNack(nack) => {
+            format!("{:?} of {}", Vec::from_iter(nack.indexes()), subject(nack.transfer.subject))
+        }
         Chunk::Known { lives } => {
             let known = lives.iter().map(|known| format!("{} {}", known.life.id, known.view));
             known.collect::<Vec<_>>().join(", ")

@@ -221,7 +221,7 @@ impl Workers {
 fn push(random: &mut Random, now: u64) -> Work {
     let queue = random.pick(&QUEUES).into();
     let item = |random: &mut Random| {
-        // Some are longer than a message, and a few take the lane for long uploads.
+        // Some are longer than a datagram, and a few than a window.
         let length = match random.below(1_000) {
             0..3 => 70_000,
             3..100 => random.below(6_000),

@@ -116,6 +116,11 @@ pub(crate) struct ServeArguments {
     #[arg(value_parser = datagram_size)]
     max_datagram: usize,
 
+    /// The receive buffer for datagrams to ask the system for, in bytes. A larger one carries more over a distance
+    #[arg(long, env = "FTQUEUE_RECEIVE_BUFFER", value_name = "BYTES", default_value_t = runtime::KERNEL_BUFFER as u32)]
+    #[arg(value_parser = clap::value_parser!(u32).range(65_536..=1 << 30))]
+    receive_buffer: u32,
+
     /// When a write counts as durable, so that a call can be answered
     #[arg(long, env = "FTQUEUE_DURABILITY", value_enum, ignore_case = true, default_value_t = Durability::Fsync)]
     durability: Durability,
@@ -245,6 +250,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             key: key.borrow().clone(),
             addresses,
             listen: arguments.ring_listen,
+            receive_buffer: arguments.receive_buffer as usize,
             seed: seed()?,
         };
         let backups = Backups::new(&arguments.data, owner.cluster.clone(), owner.replica);

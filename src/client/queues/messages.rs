@@ -98,7 +98,7 @@ nameless!(ListItemsRequest, ListItemsResponse, "ListItems", |_| true);
 nameless!(RemoveItemsRequest, RemoveItemsResponse, "RemoveItems", |_| false);
 nameless!(RetryItemsRequest, RetryItemsResponse, "RetryItems", |_| false);
 
-/// A push above 64 KiB gives way to other calls between the replicas. Under load it takes about a tenth of this.
+/// A long push takes seconds on a slow link, and until all replicas are upgraded. A second try would only add to that load.
 fn time_to_upload(request: &PushRequest) -> Duration {
     const PER_MIB: Duration = Duration::from_secs(10);
     match request.encoded_len() >> 10 {

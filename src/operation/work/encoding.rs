@@ -4,7 +4,7 @@ use super::limits::{
     LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
 use super::{Content, MAX_CONTENT, Released, SettingChanges, State, Which, Work};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Writer, varint_len};
 use crate::operation::options::Options as _;
 
 const PUSH: u8 = 8;
@@ -46,6 +46,16 @@ impl Work {
             Self::Remove { .. } => REMOVE,
             Self::Retry { .. } => RETRY,
         }
+    }
+
+    /// How many bytes [`Self::encode`] appends, if this is a push that [`Self::decode`] accepts.
+    pub(crate) fn known_len(&self) -> Option<usize> {
+        let Self::Push { queue, items } = self else { return None };
+        let counted = |length: usize| varint_len(length as u64) + length;
+        let contents: usize = items.iter().map(|item| counted(item.len())).sum();
+        let is_valid =
+            (1..=MAX_NAME).contains(&queue.len()) && (1..=MAX_ITEMS).contains(&items.len());
+        is_valid.then(|| counted(queue.len()) + varint_len(items.len() as u64) + contents)
     }
 
     /// Appends all but the tag.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! counts    1 | sequence | last id | queues | items | clients | clients forgotten through | clock | last lease
-//!             | new queues' first item id | least item id | uploads | has worked            first
+//!             | new queues' first item id | least item id | uploads | has worked | level, from 2 on      first
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
 //! answer        number | what was asked | sequence | result              numbers rising
 //! queue     5 | id | name | next item id | settings | items that joined the line again      in the order of the ids
@@ -32,6 +32,7 @@ use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::operation::work::MAX_CONTENT;
 use crate::operation::work::limits::MAX_ERROR;
 use crate::operation::{Name, QueueId};
+use crate::types::Level;
 
 const COUNTS: u8 = 1;
 const OLD_QUEUE: u8 = 2;
@@ -78,6 +79,9 @@ impl Queues {
         }
         writer.count(self.uploads.len());
         writer.bool(self.has_worked);
+        if self.level > Level::WORK {
+            writer.u8(self.level.0);
+        }
         each(&part)?;
         for (id, queue) in &self.queues {
             part.clear();
@@ -182,6 +186,13 @@ impl Queues {
             }
             uploads = reader.varint()?;
             self.has_worked = reader.bool()?;
+        }
+        self.level = if self.has_worked { Level::WORK } else { Level::INTEGERS };
+        if !reader.is_empty() {
+            self.level = Level(reader.u8()?);
+            if !(Level::WIDE..=Level::HIGHEST).contains(&self.level) {
+                return Err(Malformed("the state's level is unknown"));
+            }
         }
         let numbers = [self.sequence, self.clock, self.last_lease, self.first_id, self.least_id];
         if numbers.into_iter().any(|number| number >= MOST) || self.first_id.min(self.least_id) == 0

@@ -4,6 +4,7 @@ use crate::operation::work::{Done, Work};
 use crate::operation::{Action, Answer, Command, Rejection, Reply};
 use crate::queue::Limits;
 use crate::queue::digest::Digest;
+use crate::types::Level;
 
 /// What a named request asked for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,7 +19,7 @@ pub(in crate::queue) enum Asked {
 
 impl Asked {
     /// What a command asks for; none for those that have no names.
-    pub(in crate::queue) fn of(command: &Command) -> Option<Self> {
+    pub(in crate::queue) fn of(command: &Command, level: Level) -> Option<Self> {
         let mut digest = Digest::new();
         match command {
             Command::Action(action) => return Some(Self::Action(*action)),
@@ -26,7 +27,7 @@ impl Asked {
             Command::Work(work) => match &**work {
                 Work::Push { queue, items } => {
                     digest.add_bytes(queue.as_bytes());
-                    items.iter().for_each(|item| digest.add_bytes(item.without_time()));
+                    items.iter().for_each(|item| digest.add_long(item.without_time(), level));
                     return Some(Self::Push(digest.finish()));
                 }
                 Work::Ack { leases } => leases.iter().for_each(|lease| digest.add(*lease)),

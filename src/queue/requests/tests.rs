@@ -4,6 +4,7 @@ use super::*;
 use crate::operation::{Action, Answer, Operation, QueueId, Reply};
 use crate::queue::Queues;
 use crate::test_tools::Random;
+use crate::types::Level;
 
 /// As few as may be: of one client 3, of all together 7.
 const TINY: Limits = Limits { queues: 3, items: 5, bytes: 100, answers: 7, answers_of_client: 3 };
@@ -182,7 +183,7 @@ impl Model {
         };
         let ModelClient { through, answers, .. } = &self.clients[place];
         match answers.iter().find(|answer| answer.number == name.number) {
-            Some(answer) if Some(answer.asked) == Asked::of(&operation.command) => {
+            Some(answer) if Some(answer.asked) == Asked::of(&operation.command, Level::WIDE) => {
                 let result = answer.result.map(Came::into_reply);
                 let executed = Executed { sequence: answer.sequence, duplicate: true, result };
                 let client = self.clients.remove(place);
@@ -276,7 +277,7 @@ fn named_requests_are_executed_as_the_model_says() {
                 let result = bare.apply(&unnamed).result;
                 if let Some(name) = name {
                     let RequestName { number, .. } = *name;
-                    let asked = Asked::of(&operation.command).unwrap();
+                    let asked = Asked::of(&operation.command, Level::WIDE).unwrap();
                     let result = result.as_ref().map(Came::of).map_err(|rejection| *rejection);
                     let kept = AnswerRecord { number, asked, sequence, result };
                     model.keep(limits, &name.client, kept);
@@ -309,7 +310,7 @@ fn a_table_can_be_built_again_from_its_records() {
         let mut next = vec![0; 1 + random.index(8)];
         let apply = |table: &mut Requests, sequence, operation: &Operation| {
             let name = operation.request.as_ref().unwrap();
-            let asked = Asked::of(&operation.command).unwrap();
+            let asked = Asked::of(&operation.command, Level::WIDE).unwrap();
             match table.judge(name, asked, operation.unknown_at, sequence) {
                 Judgement::Execute => {
                     let executed = first(sequence, Ok(Answer::Pushed));
@@ -433,4 +434,24 @@ fn an_answer_takes_no_more_memory_than_is_promised() {
     let (alone, many) = (measured(20_000, 1), measured(2_000, 32));
     println!("{alone} bytes for an answer where each client has one, {many} where it has 32");
     assert!(alone <= 320 && many <= 50, "{alone} and {many} bytes");
+}
+
+/// The hash of a push depends on the level.
+#[test]
+fn a_push_from_before_the_level_rose_is_known_after_it() {
+    use crate::operation::Upkeep;
+    use crate::operation::work::{Content, Work};
+    use crate::types::{Incarnation, Member, ReplicaId};
+
+    let push = |body: &[u8]| {
+        let work =
+            Work::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), body)] };
+        Operation::new(work, Some(RequestName { client: "ada".into(), number: 1 }))
+    };
+    let mut queues = Queues::new(Limits::DEFAULT);
+    assert!(!queues.apply(&push(b"once")).duplicate);
+    let origin = Member { id: ReplicaId(0), incarnation: Incarnation(1) };
+    queues.deliver(origin, &Operation::new(Upkeep::Raise { level: Level::WIDE }, None));
+    assert!(queues.apply(&push(b"once")).duplicate);
+    assert_eq!(queues.apply(&push(b"else")).result, Err(Rejection::RequestReused));
 }

@@ -2,14 +2,18 @@
 //!
 //! ```text
 //! open     the calls that wait: to be multicast, then to be delivered
+//! unsent   which operations the next message takes
+//! overload pushes that cannot leave in time are refused
 //! uploads  operations that are longer than a message leave in pieces
 //! parked   receives that wait for items
 //! ticks    the replicated clock that ends leases and delays
 //! ```
 
 pub(super) mod open;
+mod overload;
 pub(super) mod parked;
 #[cfg(test)]
 mod tests;
 pub(super) mod ticks;
+mod unsent;
 mod uploads;

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use super::uploads::Uploads;
+use super::overload::Drain;
+use super::unsent::{Packed, Unsent};
 use crate::operation::work::Work;
-use crate::operation::{Command, Executed, Operation, Upkeep, decode_operations};
+use crate::operation::{Command, Executed, Operation};
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Refusal};
-use crate::types::{Instant, LocalSeq, in_words};
-use crate::wire::max_payload;
+use crate::types::{Instant, Level, LocalSeq, in_words};
 
-/// How many bytes operations that are longer than a message may have, all together.
-pub(super) const MAX_UPLOAD_BYTES: usize = 64 << 20;
+/// How many bytes can wait to be multicast before pushes are refused.
+pub(super) const MAX_UNSENT_BYTES: usize = 64 << 20;
 
 /// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
 fn may_be_long(operation: &Operation) -> bool {
@@ -35,7 +35,10 @@ impl Replica {
         if let Some(until) = wait_until {
             self.may_wait(id, &operation, until);
         }
-        self.calls.begin(now, id, operation, deadline, max_payload(self.config.max_datagram));
+        if operation.level() > self.queues.level().max(Level::WORK) {
+            self.raise_level();
+        }
+        self.calls.begin(now, id, operation, deadline);
     }
 
     /// Why a call is refused at once, if it is.
@@ -50,9 +53,10 @@ impl Replica {
         } else if call.deadline <= now {
             let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
             Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
-        } else if self.calls.waiting() >= self.config.max_waiting
-            || may_be_long(operation) && self.calls.uploads.bytes() >= MAX_UPLOAD_BYTES
-        {
+        } else if may_be_long(operation) && self.calls.unsent.bytes() >= MAX_UNSENT_BYTES {
+            self.counters.calls_refused_overloaded += 1;
+            Refusal::Backlogged { limit: MAX_UNSENT_BYTES }
+        } else if self.calls.waiting() + self.calls.unsent.uploads() >= self.config.max_waiting {
             self.counters.calls_refused_overloaded += 1;
             Refusal::Overloaded { limit: self.config.max_waiting }
         } else {
@@ -148,6 +152,7 @@ impl Replica {
 /// A call that is not answered yet.
 #[derive(Debug)]
 struct Open {
+    is_push: bool,
     since: Instant,
     deadline: Instant,
     /// When its operation was multicast, the last one if there were several.
@@ -162,52 +167,11 @@ struct Overdue {
     pub(super) sent: bool,
 }
 
-/// An operation that waits to be multicast.
-#[derive(Debug)]
-struct Waiting {
-    form: Form,
-    bytes: usize,
-}
-
-/// What is kept of it: the seven calls are shorter as they are than as bytes of their own.
-#[derive(Debug)]
-enum Form {
-    Operation(Operation),
-    Encoded(Vec<u8>),
-}
-
-impl Waiting {
-    fn new(operation: Operation) -> Self {
-        match operation.known_len() {
-            Some(bytes) => Self { form: Form::Operation(operation), bytes },
-            None => {
-                let mut encoded = Vec::new();
-                operation.encode(&mut encoded);
-                let is_readable = decode_operations(&encoded).is_ok();
-                assert!(is_readable, "in the log, this would end every replica: {operation:?}");
-                Self { bytes: encoded.len(), form: Form::Encoded(encoded) }
-            }
-        }
-    }
-
-    fn write(&self, payload: &mut Vec<u8>) {
-        match &self.form {
-            Form::Operation(operation) => operation.encode(payload),
-            Form::Encoded(encoded) => payload.extend_from_slice(encoded),
-        }
-    }
-}
-
 /// All calls that are not answered yet.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
-    /// What waits to be multicast, in the order of the calls' ids, which rise.
-    waiting: BTreeMap<CallId, Waiting>,
-    /// What waits and is no caller's. It goes first: there is little of it.
-    upkeep: VecDeque<Waiting>,
-    waiting_bytes: usize,
-    /// What is too long for a message.
-    pub(crate) uploads: Uploads,
+    pub(crate) unsent: Unsent,
+    pub(super) drain: Drain,
     /// The calls of this replica's messages that are not delivered yet, in the order of the messages: one for each operation
     /// that is a call's. A call may be refused already; its operation is executed all the same.
     sent: VecDeque<(LocalSeq, Vec<Option<CallId>>)>,
@@ -216,67 +180,30 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
-    /// `longest`: how many bytes an operation has at most that fits into a message.
-    fn begin(
-        &mut self,
-        now: Instant,
-        call: CallId,
-        operation: Operation,
-        deadline: Instant,
-        longest: usize,
-    ) {
-        let waiting = Waiting::new(operation);
-        match waiting.form {
-            Form::Encoded(operation) if waiting.bytes > longest => {
-                self.uploads.begin(call, operation.into(), now + deadline.since(now) / 2);
-            }
-            _ => self.wait(call, waiting),
-        }
+    fn begin(&mut self, now: Instant, call: CallId, operation: Operation, deadline: Instant) {
+        let is_push = may_be_long(&operation);
+        self.unsent.add(call, operation);
         self.deadlines.insert((deadline, call));
-        let known = self.open.insert(call, Open { since: now, deadline, sent: None });
+        let known = self.open.insert(call, Open { is_push, since: now, deadline, sent: None });
         assert!(known.is_none(), "a call has its own id");
-    }
-
-    fn wait(&mut self, call: CallId, waiting: Waiting) {
-        self.waiting_bytes += waiting.bytes;
-        self.waiting.insert(call, waiting);
-    }
-
-    /// Sends another operation for a call that is open still.
-    pub(super) fn send_again(&mut self, call: CallId, operation: Operation) {
-        self.wait(call, Waiting::new(operation));
-    }
-
-    /// Sends what is no caller's.
-    pub(super) fn add_upkeep(&mut self, upkeep: Upkeep) {
-        let waiting = Waiting::new(Operation::new(upkeep, None));
-        self.waiting_bytes += waiting.bytes;
-        self.upkeep.push_back(waiting);
-    }
-
-    /// Whether anything waits that is no caller's.
-    pub(super) fn has_upkeep(&self) -> bool {
-        !self.upkeep.is_empty()
     }
 
     /// How many callers' operations wait to be multicast.
     pub(crate) fn waiting(&self) -> usize {
-        self.waiting.len() + self.uploads.leaving()
+        self.unsent.len()
     }
 
-    /// Whether anything waits that fits into a message.
-    pub(crate) fn has_short(&self) -> bool {
-        !self.waiting.is_empty() || !self.upkeep.is_empty()
+    /// A call's deadline, if it is a push that was never multicast.
+    pub(super) fn deadline_of_unsent_push(&self, call: CallId) -> Option<Instant> {
+        self.open
+            .get(&call)
+            .filter(|open| open.is_push && open.sent.is_none())
+            .map(|open| open.deadline)
     }
 
     /// Whether a call is not answered yet.
     pub(super) fn is_open(&self, call: CallId) -> bool {
         self.open.contains_key(&call)
-    }
-
-    /// Their bytes in a message.
-    pub(crate) fn waiting_bytes(&self) -> usize {
-        self.waiting_bytes
     }
 
     /// When the leases and delays in an answer began at the earliest: when its operation was multicast. None if it has none.
@@ -289,47 +216,30 @@ impl Calls {
         self.open.len()
     }
 
-    /// Moves as many waiting operations as fit into `payload`, at least one: message `local`. With what room is left a
-    /// piece of a longer one goes, if that may be.
+    /// Makes message `local`, of at most `limit` bytes, from operations that wait.
     pub(crate) fn pack(
         &mut self,
         now: Instant,
         local: LocalSeq,
-        (largest, with_piece): (usize, bool),
-        payload: &mut Vec<u8>,
-    ) {
-        let mut calls = Vec::new();
-        while let Some(next) = self.upkeep.front()
-            && payload.len() + next.bytes <= largest
-        {
-            next.write(payload);
-            self.waiting_bytes -= next.bytes;
-            self.upkeep.pop_front();
-            calls.push(None);
-        }
-        while let Some(next) = self.waiting.first_entry() {
-            if payload.len() + next.get().bytes > largest {
-                break;
-            }
-            let (call, next) = next.remove_entry();
-            next.write(payload);
-            self.waiting_bytes -= next.bytes;
-            calls.push(Some(call));
-        }
-        if with_piece {
-            calls.extend(self.uploads.pack(now, local, largest, payload));
-        }
+        limit: usize,
+        level: Level,
+        only_short: bool,
+    ) -> Vec<u8> {
+        let Packed { mut payload, calls, .. } = self.unsent.pack(limit, level, only_short);
+        // The log counts its memory by lengths.
+        payload.shrink_to_fit();
+        self.drain.note_sent(payload.len());
         for call in calls.iter().flatten() {
             self.open.get_mut(call).expect("a waiting call is open").sent = Some(now);
         }
         assert!(!calls.is_empty(), "every operation fits into a message");
         self.sent.push_back((local, calls));
+        payload
     }
 
     /// The calls of an own message that is delivered, in the order of its operations: the next one's, where nobody
     /// lies.
     pub(crate) fn delivered(&mut self, local: LocalSeq) -> Vec<Option<CallId>> {
-        self.uploads.delivered(local);
         while self.sent.front().is_some_and(|(first, _)| *first < local) {
             self.sent.pop_front();
         }
@@ -343,7 +253,6 @@ impl Calls {
 
     /// The calls of own messages through `local`, which were delivered elsewhere; they are forgotten.
     pub(crate) fn forget_through(&mut self, local: LocalSeq) -> Vec<CallId> {
-        self.uploads.delivered(local);
         let mut calls = Vec::new();
         while self.sent.front().is_some_and(|(first, _)| *first <= local) {
             calls.extend(self.sent.pop_front().into_iter().flat_map(|(_, of_message)| of_message));
@@ -362,9 +271,9 @@ impl Calls {
         sent.into_iter().flat_map(|(_, calls)| calls.iter().flatten().copied()).collect()
     }
 
-    /// Ends a call that can be answered; false where it was refused before.
+    /// Ends a call; false where it was refused before. An operation that was not multicast never will be.
     pub(crate) fn end(&mut self, call: CallId) -> bool {
-        self.uploads.end(call);
+        self.unsent.forget(call);
         match self.open.remove(&call) {
             Some(open) => self.deadlines.remove(&(open.deadline, call)),
             None => false,
@@ -383,7 +292,7 @@ impl Calls {
         {
             self.deadlines.pop_first();
             let open = self.open.remove(&call).expect("a call with a deadline is open");
-            self.withdraw(call);
+            self.unsent.forget(call);
             overdue.push(Overdue { call, since: open.since, sent: open.sent.is_some() });
         }
         overdue
@@ -391,24 +300,6 @@ impl Calls {
 
     /// Ends all calls that wait to be multicast.
     fn take_waiting(&mut self) -> Vec<CallId> {
-        let mut waiting: Vec<CallId> = std::mem::take(&mut self.waiting).into_keys().collect();
-        waiting.extend(self.uploads.take_leaving());
-        self.waiting_bytes = self.upkeep.iter().map(|upkeep| upkeep.bytes).sum();
-        waiting.into_iter().filter(|call| self.end(*call)).collect()
-    }
-
-    /// Ends a call whose caller is gone.
-    pub(crate) fn abandon(&mut self, call: CallId) {
-        self.end(call);
-        self.withdraw(call);
-    }
-
-    /// An operation that was not multicast never will be; one that was is not kept any more.
-    fn withdraw(&mut self, call: CallId) {
-        if let Some(waiting) = self.waiting.remove(&call) {
-            self.waiting_bytes -= waiting.bytes;
-        }
-        self.uploads.withdraw(call);
-        self.uploads.end(call);
+        self.unsent.calls().into_iter().filter(|call| self.end(*call)).collect()
     }
 }

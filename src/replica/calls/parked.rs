@@ -124,7 +124,7 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) -> Option<Executed> {
         let Some(executed) = executed else {
-            self.calls.uploads.begin_again(call);
+            self.calls.unsent.upload_again(call);
             return None;
         };
         self.parked.returned(call);
@@ -160,7 +160,7 @@ impl Replica {
     /// Nobody heard that these items were handed out: others may have them at once.
     pub(in crate::replica) fn give_back(&mut self, leases: Vec<u64>) {
         for leases in leases.chunks(MAX_IDS) {
-            self.calls.add_upkeep(Upkeep::GiveBack { leases: leases.to_vec() });
+            self.calls.unsent.add_upkeep(Upkeep::GiveBack { leases: leases.to_vec() });
         }
     }
 
@@ -215,7 +215,7 @@ impl Replica {
         receive.woken = Some((name.clone(), most.into()));
         *self.parked.asked.entry(name.clone()).or_default() += u64::from(most);
         let (queues, lease) = (receive.queues.clone(), receive.lease);
-        self.calls.send_again(call, Operation::new(Work::Receive { queues, most, lease }, None));
+        self.calls.unsent.add(call, Operation::new(Work::Receive { queues, most, lease }, None));
         most.into()
     }
 
@@ -271,7 +271,7 @@ impl Replica {
     pub(in crate::replica) fn on_gone(&mut self, calls: &[CallId]) {
         for call in calls {
             // What it is handed all the same is given back then.
-            self.calls.abandon(*call);
+            self.calls.end(*call);
             self.parked.remove(*call);
         }
     }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::open::{Call, MAX_UPLOAD_BYTES};
+use super::open::{Call, MAX_UNSENT_BYTES};
 use crate::operation::work::limits::MAX_IDS;
 use crate::operation::work::{Content, Work};
 use crate::operation::{Action, Command, Operation, Upkeep, decode_operations};
 use crate::replica::view::NewView;
 use crate::replica::*;
-use crate::types::ReplicaId;
+use crate::types::{Level, ReplicaId};
 use crate::wire::ClusterId;
 
 const START: Instant = Instant(1);
@@ -33,8 +33,8 @@ fn push() -> Operation {
 /// What waits to be multicast and is no caller's, as the others will read it.
 fn upkeep(replica: &mut Replica) -> Vec<Upkeep> {
     let mut payload = Vec::new();
-    if replica.calls.has_upkeep() {
-        replica.calls.pack(START, LocalSeq(1), (usize::MAX, false), &mut payload);
+    if replica.calls.unsent.has_upkeep() {
+        payload = replica.calls.pack(START, LocalSeq(1), usize::MAX, Level::WIDE, false);
     }
     let operations = decode_operations(&payload).expect("replicas read what replicas write");
     let upkeep = |operation: Operation| match operation.command {
@@ -81,12 +81,12 @@ fn long_pushes_that_wait_refuse_only_pushes() {
         let call = Call { id: CallId(id), operation, deadline, wait_until: None };
         replica.on_call(START, call, &mut effects);
         if id == 1 {
-            let upload = vec![0; MAX_UPLOAD_BYTES];
-            replica.calls.uploads.begin(CallId(99), upload.into(), Instant(u64::MAX));
+            let bytes = vec![0; MAX_UNSENT_BYTES].into();
+            replica.calls.unsent.add_upkeep(Upkeep::Piece { upload: 1, bytes });
         }
         match effects.as_slice() {
             [] => false,
-            [Effect::Answer { result: Err(Refusal::Overloaded { .. }), .. }] => true,
+            [Effect::Answer { result: Err(Refusal::Backlogged { .. }), .. }] => true,
             other => panic!("{other:?}"),
         }
     };

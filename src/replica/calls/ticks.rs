@@ -69,8 +69,8 @@ impl Replica {
         let shows = self.queues.clock();
         let is_overdue = self.queues.is_overdue();
         // While nothing can be multicast one waits, not one for each second.
-        if !self.calls.has_upkeep() {
-            self.calls.add_upkeep(match is_overdue {
+        if !self.calls.unsent.has_upkeep() {
+            self.calls.unsent.add_upkeep(match is_overdue {
                 true => Upkeep::Sweep { at: shows },
                 false => Upkeep::Tick { from: shows },
             });

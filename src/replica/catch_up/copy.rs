@@ -1,5 +1,5 @@
 //! Copying what a member's storage holds: for a replica outside that lacks entries which no member has in memory any
-//! more. It asks for one window of pieces after the other; what came stays while the source is the same and its snapshot
+//! more. It asks for a file's first piece, then for its blocks; what came stays while the source is the same and its snapshot
 //! too. What the copy comes to, as far as it was delivered, takes the place of its log.
 
 use std::sync::Arc;
@@ -9,14 +9,17 @@ use bytes::Bytes;
 
 use super::copying::{Copying, PIECES};
 use super::learner::Fetch;
-use super::lend::BUDGET_EACH;
+
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::{Copied, Effect, Refusal, Unavailable};
 use crate::replica::log::snapshot::Snapshot;
 use crate::replica::status::Status;
 use crate::types::{Instant, ReplicaId, Seq};
-use crate::wire::{Chunk, CopyPlace};
+use crate::wire::{Chunk, CopyPlace, Subject, Transfer, fragment_size};
+
+/// What a source may need to read from its disk, besides the round trip.
+const READ_TIME: Duration = Duration::from_millis(1);
 
 impl Replica {
     /// Begins to copy what a member holds, unless that is in progress.
@@ -61,6 +64,50 @@ impl Replica {
             self.counters.copy_requests_sent += 1;
             self.outbox.for_one_once(copying.giver, Chunk::CopyRequest { at: copying.next });
         }
+        self.begin_blocks(now);
+    }
+
+    fn begin_blocks(&mut self, now: Instant) {
+        let Some(copying) = self.copies.in_progress().filter(|it| self.transfers_with(it.giver))
+        else {
+            return;
+        };
+        let fragment_size = fragment_size(self.config.max_datagram);
+        for (at, length) in copying.blocks() {
+            let transfer = Transfer { subject: Subject::File(at), length, fragment_size };
+            self.incoming.begin(now, copying.giver, transfer, 0);
+        }
+    }
+
+    /// Whether this block of that replica's files is among the next ones to copy.
+    pub(in crate::replica) fn wants_block(&self, from: ReplicaId, at: CopyPlace) -> bool {
+        matches!(self.status, Status::Outside(_) | Status::Installing(_))
+            && self.copies.in_progress().is_some_and(|copying| {
+                copying.giver == from && copying.blocks().any(|(next, _)| next == at)
+            })
+    }
+
+    /// So many new bytes of a block came.
+    pub(in crate::replica) fn note_copy_progress(&mut self, now: Instant, bytes: usize) {
+        self.brake.received(now, bytes);
+        if let Some(copying) = &mut self.copies.copying {
+            (copying.progress, copying.came) = (now, 0);
+            // The transfer repairs its own losses. A piece is needed only if the file has gone.
+            copying.again.restart(now + self.config.longest_repair_wait);
+        }
+    }
+
+    /// A block is whole.
+    pub(in crate::replica) fn on_block(
+        &mut self,
+        now: Instant,
+        at: CopyPlace,
+        bytes: Bytes,
+        effects: &mut Vec<Effect>,
+    ) {
+        if let Some(Copying { giver, file: Some((length, last)), .. }) = self.copies.copying {
+            self.on_copy(now, giver, (at, length, last), bytes, effects);
+        }
     }
 
     /// How long to wait for a source that sends nothing. If there is another one, that is as long as the copy has taken so far:
@@ -90,8 +137,7 @@ impl Replica {
         bytes: Bytes,
         effects: &mut Vec<Effect>,
     ) {
-        // The source sends some in each of its budgets.
-        let due = now + self.peers.round_trip_to(from).bound() + BUDGET_EACH;
+        let due = now + self.peers.round_trip_to(from).bound() + READ_TIME;
         let Some(copying) = &mut self.copies.copying else {
             return;
         };

@@ -7,10 +7,14 @@ use bytes::Bytes;
 
 use crate::replica::backoff::Backoff;
 use crate::types::{Instant, ReplicaId, in_words};
-use crate::wire::CopyPlace;
+use crate::wire::{CopyPlace, MAX_TRANSFER};
 
-/// How many pieces are asked for at a time: what a source sends in about 8 ms, so that round trips of as much cost little.
-pub(super) const PIECES: u64 = 64;
+/// How many pieces the release before asks for at a time.
+pub(super) const PIECES: usize = 64;
+
+/// A file is transferred in blocks of so many bytes, and so many of them at a time: more than the largest window.
+const BLOCK: u64 = MAX_TRANSFER as u64;
+const BLOCKS: usize = 8;
 
 /// The most that is copied of a member, in bytes: more than full queues and a log take.
 const MOST: u64 = 16 << 30;
@@ -28,12 +32,12 @@ pub(crate) struct Copying {
     pub(crate) files: BTreeMap<u64, Vec<u8>>,
     /// With which segment the copy ends, as far as is known, and how many there were after the one before that.
     end: Option<(u64, u64)>,
-    /// How long the present file is, as far as is known, in bytes.
-    length: u64,
+    /// How long the present file is, in bytes, and which segment was the last then. What is added to it later is not copied.
+    pub(super) file: Option<(u64, u64)>,
     /// Pieces of the present file past the next one, by offset.
     ahead: BTreeMap<u64, Bytes>,
     /// How many pieces came since they were asked for last.
-    pub(super) came: u64,
+    pub(super) came: usize,
     pub(crate) again: Backoff,
     /// When it was begun; later by all the time in which no piece was asked for.
     pub(super) begun: Instant,
@@ -52,7 +56,7 @@ impl Copying {
             next: CopyPlace { snapshot: 0, segment: 0, offset: 0 },
             files: BTreeMap::new(),
             end: None,
-            length: 0,
+            file: None,
             ahead: BTreeMap::new(),
             came: 0,
             again: Backoff::default(),
@@ -103,11 +107,23 @@ impl Copying {
             return format!("reading the copy from {from}");
         }
         // The snapshot comes first, and may be by far the most; how much follows it is not known.
-        let known = came + self.length.saturating_sub(self.next.offset);
+        let known = came + self.length().saturating_sub(self.next.offset);
         format!("copying from {from}: {came} of at least {known} bytes")
     }
 
-    /// Takes a piece in; gives whether it was new.
+    fn length(&self) -> u64 {
+        self.file.map_or(0, |(length, _)| length)
+    }
+
+    /// The next blocks of the present file that have not come, with their lengths in bytes.
+    pub(super) fn blocks(&self) -> impl Iterator<Item = (CopyPlace, usize)> {
+        let offsets = (self.next.offset / BLOCK * BLOCK..self.length()).step_by(MAX_TRANSFER);
+        offsets.take(BLOCKS).filter(|offset| !self.ahead.contains_key(offset)).map(|offset| {
+            (CopyPlace { offset, ..self.next }, (self.length() - offset).min(BLOCK) as usize)
+        })
+    }
+
+    /// Takes a piece or block in; gives whether it was new.
     pub(crate) fn take(
         &mut self,
         now: Instant,
@@ -126,7 +142,7 @@ impl Copying {
             self.ahead.clear();
             self.next = CopyPlace { snapshot: at.snapshot, segment: 0, offset: 0 };
             self.end = None;
-            self.length = 0;
+            self.file = None;
             self.came = 0;
         }
         let end = at.offset + bytes.len() as u64;
@@ -135,16 +151,19 @@ impl Copying {
         if end > length || self.next.segment > 0 && !is_last && length < SHORTEST_SEGMENT {
             return false;
         }
-        let window = self.next.offset..self.next.offset + PIECES * u64::from(u16::MAX);
+        let window = self.next.offset / BLOCK * BLOCK..self.next.offset + 2 * BLOCKS as u64 * BLOCK;
         if at.segment != self.next.segment || !window.contains(&at.offset) {
             return false;
         }
-        let full = self.ahead.len() as u64 >= PIECES && at.offset != self.next.offset;
+        let full = self.ahead.len() >= PIECES && at.offset > self.next.offset;
         if full || self.bytes() + length.saturating_sub(self.next.offset) > MOST {
             return false;
         }
         self.came += 1;
-        self.length = length;
+        // A file gets shorter if its source cuts a torn tail.
+        let (length, last) =
+            self.file.filter(|(first, _)| *first < length).unwrap_or((length, last));
+        self.file = Some((length, last));
         self.ahead.insert(at.offset, bytes);
         let file = self.files.entry(self.next.segment).or_default();
         let before = (self.next.segment, self.next.offset);
@@ -152,11 +171,9 @@ impl Copying {
             && *entry.key() <= self.next.offset
         {
             let (offset, bytes) = entry.remove_entry();
-            // Pieces are of one length but the last; one that begins earlier is held already.
-            if offset == self.next.offset {
-                file.extend_from_slice(&bytes);
-                self.next.offset += bytes.len() as u64;
-            }
+            let new = bytes.get((self.next.offset - offset) as usize..).unwrap_or_default();
+            file.extend_from_slice(new);
+            self.next.offset += new.len() as u64;
         }
         if self.next.offset >= length {
             // The file's end, as it was when this piece was sent.
@@ -174,7 +191,7 @@ impl Copying {
                 self.end = Some((last, more));
             }
             self.next = CopyPlace { segment, offset: 0, ..self.next };
-            self.length = 0;
+            self.file = None;
             self.ahead.clear();
             // What follows in the window is of the next file, and was not asked for.
             self.came = PIECES;

@@ -7,10 +7,10 @@ use crate::entry::{Entry, Record};
 use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::status::Status;
-use crate::types::{Instant, ReplicaId, Seq};
+use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
 use crate::wire::Chunk;
 
-/// How many entries may be fetched and not yet durable.
+/// How much may be fetched and not yet durable, by weight.
 const MAX_UNWRITTEN: u64 = 1_024;
 
 impl Replica {
@@ -22,20 +22,14 @@ impl Replica {
         entry: Entry,
         effects: &mut Vec<Effect>,
     ) {
+        if !self.wants_entry(entry.seq, entry.view) {
+            return;
+        }
+        // A long one was counted by its fragments.
+        self.note_fetch_progress(now, from, entry.memory().min(self.config.max_datagram));
         let ordered = self.log.ordered_through();
-        let due = now + self.peers.round_trip_to(from).bound();
-        if matches!(&self.status, Status::Installing(install) if install.needs_copy) {
-            return;
-        }
-        let Some(fetch) = self.fetch_mut() else {
-            return;
-        };
-        let entries = fetch.take(now, ordered, entry);
-        if fetch.progress == now {
-            // While some come, the rest may be in flight; when no more do, it is asked for without further delay.
-            fetch.again.restart(due);
-        }
-        for entry in entries {
+        let Some(fetch) = self.fetch_mut() else { return };
+        for entry in fetch.take(ordered, entry) {
             if entry.view < self.log.last_view() {
                 self.counters.impossible_views += 1;
                 return;
@@ -48,6 +42,31 @@ impl Replica {
         self.try_to_begin_view(now, effects);
     }
 
+    /// Whether this entry is among the next ones to fetch.
+    pub(in crate::replica) fn wants_entry(&self, seq: Seq, view: ViewNumber) -> bool {
+        let fetch = match &self.status {
+            Status::Installing(install) if !install.needs_copy => Some(&install.fetch),
+            Status::Outside(learner) => learner.fetch.as_ref(),
+            _ => None,
+        };
+        fetch.is_some_and(|fetch| fetch.lacks(self.log.ordered_through(), seq, view))
+    }
+
+    /// So many new bytes of entries came. While some come, the rest may be in flight.
+    pub(in crate::replica) fn note_fetch_progress(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        bytes: usize,
+    ) {
+        let due = now + self.peers.round_trip_to(from).bound();
+        self.brake.received(now, bytes);
+        if let Some(fetch) = self.fetch_mut() {
+            fetch.progress = now;
+            fetch.again.restart(due);
+        }
+    }
+
     /// Asks for what is lacking: at first, when all of what was asked for has come, and again when it has not.
     pub(in crate::replica) fn ask_for_entries(&mut self, now: Instant) {
         let next = self.log.ordered_through().next();
@@ -56,13 +75,19 @@ impl Replica {
         };
         let holders = self.holders(source, now);
         // What is not written yet is in memory: a disk that is slow or full is waited for.
-        let unwritten = self.log.ordered_through().0 - self.log.durable_through().0;
+        let unwritten =
+            self.log.weights().between(self.log.durable_through(), self.log.ordered_through());
         let behind = self.own_disk.is_full() || unwritten > MAX_UNWRITTEN;
+        let waits_for_disk = behind && !self.own_disk.is_full() && !self.disk_hangs();
         let longest = self.config.longest_repair_wait;
         let jitter = &mut self.jitter;
         let Some(fetch) = fetch_of(&mut self.status) else {
             return;
         };
+        if waits_for_disk {
+            // That is not the source's fault.
+            fetch.progress = now;
+        }
         if next > fetch.last || behind {
             fetch.again.stop();
             fetch.asked_through = Seq(0);
@@ -112,10 +137,10 @@ impl Replica {
                 self.counters.resends_held_back += 1;
                 return;
             }
-            let entry = self.log.get(seq).expect("what is between its ends is held").clone();
+            let entry = self.log.get(seq).expect("what is between its ends is held");
             self.resend.spend();
             self.counters.entries_sent += 1;
-            self.outbox.for_one(from, Chunk::Entry(entry));
+            self.outbox.for_one(from, self.entry_chunk(entry));
         }
     }
 

@@ -85,6 +85,7 @@ impl Replica {
         boundaries: &[Boundary],
         effects: &mut Vec<Effect>,
     ) {
+        self.end_trimmed_entries(from, held_from);
         let (heard_out, ordered) = (self.disk_checked_by(from), self.log.ordered_through());
         match &self.status {
             // What is learnt would hide that the disk is lost: first who teaches says what must be on it.

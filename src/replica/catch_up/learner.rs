@@ -90,23 +90,21 @@ impl Fetch {
         self.again.due()
     }
 
-    /// Takes an entry in, if it is one of this log past `ordered`; gives those that follow `ordered` without a gap.
-    pub(crate) fn take(&mut self, now: Instant, ordered: Seq, entry: Entry) -> Vec<Entry> {
-        let place = entry.seq.0.checked_sub(ordered.0 + 1).filter(|place| *place < WINDOW);
-        let (Some(place), true) = (place, entry.seq <= self.last) else {
-            return Vec::new();
-        };
-        if self.log.view_at(entry.seq) != Some(entry.view) {
-            return Vec::new();
-        }
-        let place = usize::try_from(place).expect("within the window");
+    /// Whether this is one of the next entries of this log past `ordered`, and has not come.
+    pub(super) fn lacks(&self, ordered: Seq, seq: Seq, view: ViewNumber) -> bool {
+        let place = seq.0.checked_sub(ordered.0 + 1).filter(|place| *place < WINDOW);
+        place.is_some_and(|place| self.ahead.get(place as usize).is_none_or(Option::is_none))
+            && seq <= self.last
+            && self.log.view_at(seq) == Some(view)
+    }
+
+    /// Takes in an entry that it [lacks](Self::lacks); gives those that follow `ordered` without a gap.
+    pub(super) fn take(&mut self, ordered: Seq, entry: Entry) -> Vec<Entry> {
+        let place = usize::try_from(entry.seq.0 - ordered.0 - 1).expect("within the window");
         if self.ahead.len() <= place {
             self.ahead.resize(place + 1, None);
         }
-        if self.ahead[place].is_none() {
-            self.progress = now;
-            self.ahead[place] = Some(entry);
-        }
+        self.ahead[place] = Some(entry);
         let ready = self.ahead.iter().take_while(|entry| entry.is_some()).count();
         self.ahead.drain(..ready).flatten().collect()
     }

@@ -9,19 +9,21 @@
 //! copying  the pieces that have arrived
 //! givers   which replica to ask first
 //! lend     send such pieces                                 COPY
+//! brake    the members slow down, so that it gains on them
 //! ```
 
+pub(super) mod brake;
 mod copy;
 pub(super) mod copying;
 mod fetch;
 mod givers;
 mod learn;
 pub(super) mod learner;
-pub(super) mod lend;
+mod lend;
 
 use self::copying::Copying;
 use self::givers::Givers;
-use self::lend::Lending;
+
 use super::log::snapshot::Snapshot;
 use crate::types::Instant;
 
@@ -32,7 +34,6 @@ pub(crate) struct Copies {
     /// A copy that was read, until it can replace the log.
     copied: Option<Snapshot>,
     givers: Givers,
-    lending: Lending,
 }
 
 impl Copies {
@@ -46,8 +47,8 @@ impl Copies {
         (self.copying, self.copied) = (None, None);
     }
 
-    /// When pieces must be asked for or sent next.
+    /// When pieces must be asked for next.
     pub(crate) fn due(&self) -> Option<Instant> {
-        self.in_progress().and_then(Copying::due).into_iter().chain(self.lending.due()).min()
+        self.in_progress().and_then(Copying::due)
     }
 }

@@ -42,7 +42,7 @@ impl Replica {
         self.counters.datagrams_accepted += 1;
         let header = datagram.header;
         let sender = Member { id: header.sender, incarnation: header.incarnation };
-        self.note_version(sender, datagram.is_new);
+        self.note_level(sender, datagram.level);
         self.own_disk.listen(&header, &datagram.chunks);
         self.note_heard(now, header.sender, now);
         self.view_attention |= self.peers.on_datagram(now, &header);
@@ -148,10 +148,14 @@ impl Replica {
                 let numbers = (through, held_from);
                 self.on_summary(now, (from, header.view), numbers, &boundaries, effects);
             }
-            Chunk::CopyRequest { at } => self.on_copy_request(now, from, at, effects),
+            Chunk::CopyRequest { at } => self.on_copy_request(from, at, effects),
             Chunk::Copy { at, length, last_segment, bytes } => {
                 self.on_copy(now, from, (at, length, last_segment), bytes, effects);
             }
+            Chunk::Announce(transfer) => self.on_announce(now, from, *transfer, 0),
+            Chunk::Fragment(fragment) => self.on_fragment(now, from, &fragment, effects),
+            Chunk::FragmentNack(nack) => self.on_fragment_nack(from, *nack, effects),
+            Chunk::Capacity(capacity) => self.on_capacity(sender, &capacity),
             Chunk::Known { lives } => self.on_known(now, from, &lives, effects),
             Chunk::NewDisks { disks } => self.on_new_disks(now, from, disks),
             Chunk::Formatted { disks } => self.on_formatted(now, disks, effects),

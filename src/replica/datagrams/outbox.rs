@@ -1,26 +1,39 @@
 //! What is to be sent after this batch of events: chunks that leave together share datagrams.
 
-use std::mem::discriminant;
+use std::iter::once;
+use std::mem::{discriminant, take};
 
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::ids::replica_ids;
-use crate::replica::view::new_view_chunk;
+use crate::replica::ids::{ReplicaSet, replica_ids};
+use crate::replica::view::{View, new_view_chunk};
 use crate::types::ReplicaId;
-use crate::wire::{self, Chunk, Header};
+use crate::wire::{self, Chunk, Fragment, Header};
+
+/// How many fragments and pieces one replica is sent in a turn: its largest window.
+const MAX_BULK: usize = 1_024;
 
 /// Chunks by receiver.
 #[derive(Debug)]
 pub(crate) struct Outbox {
     all: Vec<Chunk>,
     one: Vec<Vec<Chunk>>,
+    /// What fills datagrams. It leaves last, so that numbers and acks do not wait behind it.
+    bulk_for_members: Vec<Chunk>,
+    bulk_for_one: Vec<Vec<Chunk>>,
     /// Who is told of the view: once, however often that was called for.
     new_view: Vec<bool>,
 }
 
 impl Outbox {
     pub(crate) fn new(replicas: usize) -> Self {
-        Self { all: Vec::new(), one: vec![Vec::new(); replicas], new_view: vec![false; replicas] }
+        Self {
+            all: Vec::new(),
+            one: vec![Vec::new(); replicas],
+            bulk_for_members: Vec::new(),
+            bulk_for_one: vec![Vec::new(); replicas],
+            new_view: vec![false; replicas],
+        }
     }
 
     /// For every other replica.
@@ -40,6 +53,17 @@ impl Outbox {
         chunks.push(chunk);
     }
 
+    /// For every other member.
+    pub(crate) fn fragments_for_members(&mut self, fragments: impl Iterator<Item = Fragment>) {
+        self.bulk_for_members.extend(fragments.map(Chunk::from));
+    }
+
+    /// Fragments or pieces that one replica has asked for.
+    pub(crate) fn bulk_for_one(&mut self, to: ReplicaId, chunks: impl Iterator<Item = Chunk>) {
+        let bulk = &mut self.bulk_for_one[to.index()];
+        bulk.extend(chunks.take(MAX_BULK - bulk.len()));
+    }
+
     /// Tells one replica of the present view.
     pub(super) fn new_view_for(&mut self, to: ReplicaId) {
         self.new_view[to.index()] = true;
@@ -48,7 +72,8 @@ impl Outbox {
     /// Drops what has not left: it belongs to a view that is no more.
     pub(crate) fn clear(&mut self) {
         self.all.clear();
-        self.one.iter_mut().for_each(Vec::clear);
+        self.bulk_for_members.clear();
+        self.one.iter_mut().chain(&mut self.bulk_for_one).for_each(Vec::clear);
         self.new_view.fill(false);
     }
 }
@@ -59,33 +84,52 @@ impl Replica {
         if self.config.replicas == 1 || self.datagrams.rivals.has_holder() {
             return self.outbox.clear();
         }
-        let header = self.header();
-        let first = self.next_sequencer();
         self.tell_of_view();
-        if !self.outbox.all.is_empty() {
-            let chunks = std::mem::take(&mut self.outbox.all);
-            for datagram in
-                wire::pack(&mut self.datagrams.sealer, &header, &chunks, self.config.max_datagram)
-            {
-                for to in others(self.me.id, self.config.replicas, first) {
+        let others = others(self.me.id, self.config.replicas, self.next_sequencer());
+        let chunks = take(&mut self.outbox.all);
+        self.send_chunks(chunks, others.clone(), effects);
+        for to in others.clone() {
+            let chunks = take(&mut self.outbox.one[to.index()]);
+            self.send_chunks(chunks, once(to), effects);
+        }
+        for to in others.clone() {
+            let chunks = take(&mut self.outbox.bulk_for_one[to.index()]);
+            self.send_chunks(chunks, once(to), effects);
+        }
+        let members = self.status.view().map_or(ReplicaSet::EMPTY, View::set);
+        let chunks = take(&mut self.outbox.bulk_for_members);
+        self.send_chunks(chunks, others.filter(|id| members.contains(*id)), effects);
+    }
+
+    /// While a replica of the release before may listen, the chunks that it cannot read get datagrams of their own.
+    fn send_chunks(
+        &mut self,
+        chunks: Vec<Chunk>,
+        receivers: impl Iterator<Item = ReplicaId> + Clone,
+        effects: &mut Vec<Effect>,
+    ) {
+        if chunks.is_empty() {
+            return;
+        }
+        let header = self.header();
+        let (new, old) = if self.speaks_new() {
+            (chunks, Vec::new())
+        } else {
+            chunks.into_iter().partition(Chunk::is_new)
+        };
+        for (chunks, is_new) in [(old, false), (new, true)] {
+            if chunks.is_empty() {
+                continue;
+            }
+            let sealer = &mut self.datagrams.sealer;
+            sealer.speak_new(is_new);
+            for datagram in wire::pack(sealer, &header, &chunks, self.config.max_datagram) {
+                for to in receivers.clone() {
                     effects.push(Effect::Send { to, datagram: datagram.clone() });
                     self.counters.datagrams_sent += 1;
                 }
             }
         }
-        for to in others(self.me.id, self.config.replicas, first) {
-            if self.outbox.one[to.index()].is_empty() {
-                continue;
-            }
-            let chunks = std::mem::take(&mut self.outbox.one[to.index()]);
-            for datagram in
-                wire::pack(&mut self.datagrams.sealer, &header, &chunks, self.config.max_datagram)
-            {
-                effects.push(Effect::Send { to, datagram });
-                self.counters.datagrams_sent += 1;
-            }
-        }
-        self.speak_usual_version();
     }
 
     /// Puts the present view in front of what is said to those that are to be told of it.
@@ -94,7 +138,7 @@ impl Replica {
             return;
         };
         for (tell, chunks) in self.outbox.new_view.iter_mut().zip(&mut self.outbox.one) {
-            if std::mem::take(tell) {
+            if take(tell) {
                 chunks.insert(0, new_view_chunk(new_view));
             }
         }
@@ -118,7 +162,11 @@ impl Replica {
 }
 
 /// All replicas but `me`, from `first` on.
-fn others(me: ReplicaId, replicas: usize, first: ReplicaId) -> impl Iterator<Item = ReplicaId> {
+fn others(
+    me: ReplicaId,
+    replicas: usize,
+    first: ReplicaId,
+) -> impl Iterator<Item = ReplicaId> + Clone {
     let from_first = replica_ids(replicas).cycle().skip(first.index()).take(replicas);
     from_first.filter(move |id| *id != me)
 }

@@ -42,9 +42,9 @@ pub(crate) struct Heartbeat<'a> {
 impl Replica {
     /// Tells every other replica that this one is there, whom it hears, and how long ago each heartbeat came.
     pub(in crate::replica) fn send_heartbeats(&mut self, now: Instant) {
-        self.announce_version();
         let heartbeat = self.heartbeat(now);
         self.outbox.for_all(heartbeat);
+        self.tell_capacity(now);
         self.counters.heartbeats_sent += 1;
         self.tell_new_disks();
         self.tell_known(now);

@@ -11,6 +11,9 @@ use crate::types::{Instant, ReplicaId, Seq};
 /// A replica is a member for a moment where it is removed again this soon, in view timeouts.
 const MOMENT: u32 = 10;
 
+/// How many round trips a view waits for a replica that fetches long entries. On a slow link, `join_bound` alone would be seconds.
+const JOIN_ROUND_TRIPS: u64 = 8;
+
 /// When a replica may be added again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Readmission {
@@ -92,11 +95,21 @@ impl Readmission {
 impl Replica {
     /// Whether a replica outside can be added: it is near, steady, and has waited after its failed attempts.
     pub(super) fn is_welcome(&self, id: ReplicaId, now: Instant) -> bool {
+        self.is_near(id) && self.shows_that_it_learns(id, now) && self.can_be_tried(id, now)
+    }
+
+    /// Whether a replica stays outside only because it is behind.
+    pub(in crate::replica) fn must_only_catch_up(&self, id: ReplicaId, now: Instant) -> bool {
+        let hears: ReplicaSet = self.peers.hears(id).into_iter().collect();
+        !self.is_near(id)
+            && self.can_be_tried(id, now)
+            && self.status.view().is_some_and(|view| hears.includes(view.set()))
+    }
+
+    fn can_be_tried(&self, id: ReplicaId, now: Instant) -> bool {
         let bound = self.config.view_timeout / 2;
         let view = self.status.view();
         self.detector.readmission[id.index()].not_before <= now
-            && self.is_near(id)
-            && self.shows_that_it_learns(id, now)
             && !view.is_some_and(|view| self.is_unsteady(id, view, now, bound))
     }
 
@@ -119,9 +132,12 @@ impl Replica {
 
     /// Whether a replica can fetch what it lacks while a view waits: few entries, all of them still in memory.
     fn is_near(&self, id: ReplicaId) -> bool {
-        let delivered = self.peers.delivered_by(id);
-        delivered.0 + self.config.join_bound >= self.log.delivered_through().0
-            && delivered >= self.log.trimmed_through()
+        let (its, own) = (self.peers.delivered_by(id), self.log.delivered_through());
+        let weights = self.log.weights();
+        weights.between(its, own) <= self.config.join_bound
+            && weights.long_bytes_between(its, own)
+                <= JOIN_ROUND_TRIPS * self.window_bytes_of(id) as u64
+            && its >= self.log.trimmed_through()
     }
 
     /// Whether a replica can be a member of the next view without a long wait: it is one now, or near enough.

@@ -133,14 +133,11 @@ impl Replica {
         if !self.message_waits() {
             return None;
         }
-        let undelivered = next.0.saturating_sub(self.log.delivered_through().0);
-        if undelivered > self.config.undelivered_window {
+        if !self.is_near_delivered(next) {
             // A majority does not ack: there is nobody to go on with.
             return None;
         }
-        if next.0.saturating_sub(self.status.ring().acks.held_by_members().0)
-            > self.config.unstable_window
-        {
+        if !self.is_near_stable(next) {
             return Some(Held::Acks(self.status.ring().acks.held_by_members().next()));
         }
         (view.sequencer_of(next) != self.me.id).then_some(Held::Turn(next))

@@ -8,7 +8,7 @@ use super::lives::Lives;
 use crate::codec::Writer;
 use crate::entry::{DiskState, Entry, Replacement, encode_disks, encode_entry, encode_view_number};
 use crate::queue::Queues;
-use crate::types::{Boundary, DiskId, Seq, ViewNumber};
+use crate::types::{Boundary, DiskId, Level, Seq, ViewNumber};
 
 pub(super) const HEAD: u8 = 1;
 pub(super) const VIEWS: u8 = 2;
@@ -43,6 +43,8 @@ impl Contents<'_> {
             disk: self.disk,
             boundaries: self.boundaries.last(usize::MAX),
             parts,
+            is_wide: self.queues.level() >= Level::WIDE
+                || self.undelivered.iter().any(|entry| entry.is_wide()),
         }
     }
 

@@ -4,6 +4,7 @@
 use super::boundaries::Boundaries;
 use super::last_names::LastNames;
 use super::lives::Lives;
+use super::weights::Weights;
 use crate::blocks::Blocks;
 use crate::entry::Entry;
 use crate::types::{Member, Seq, ViewNumber};
@@ -14,6 +15,7 @@ pub(crate) struct Log {
     entries: Blocks<Entry>,
     /// What the entries take in memory, roughly, in bytes.
     memory: usize,
+    weights: Weights,
     /// Entries through this one are no longer held in memory.
     trimmed_through: Seq,
     /// Entries through this one are durable here: what an ack says.
@@ -41,7 +43,10 @@ impl Log {
     ) -> Self {
         let mut last_names = names.clone();
         entries.iter().filter_map(Entry::name).for_each(|name| last_names.note(name));
+        let mut weights = Weights::default();
+        entries.iter().for_each(|entry| weights.append(entry));
         Self {
+            weights,
             memory: entries.iter().map(Entry::memory).sum(),
             trimmed_through: delivered,
             delivered_through: delivered,
@@ -93,6 +98,11 @@ impl Log {
         self.memory
     }
 
+    /// What the entries count for in bounds.
+    pub(crate) fn weights(&self) -> &Weights {
+        &self.weights
+    }
+
     /// The last entry's view; `NONE` for an empty log.
     pub(crate) fn last_view(&self) -> ViewNumber {
         self.boundaries.last_view()
@@ -128,6 +138,7 @@ impl Log {
         }
         self.lives.note(&entry);
         self.memory += entry.memory();
+        self.weights.append(&entry);
         self.entries.push_back(entry);
     }
 
@@ -140,6 +151,7 @@ impl Log {
         }
         self.durable_through = self.durable_through.min(after);
         self.boundaries.drop_after(after);
+        self.weights.drop_after(after);
         self.last_names = self.delivered_names.clone();
         for seq in self.delivered_through.0 + 1..=after.0 {
             let entry = self.get(Seq(seq)).expect("what is not delivered is in memory");
@@ -181,5 +193,6 @@ impl Log {
         self.memory -= first.memory();
         self.trimmed_through = first.seq;
         self.boundaries.trim(first.seq);
+        self.weights.trim(first.seq);
     }
 }

@@ -5,6 +5,7 @@
 //! boundaries  where each view begins in it: enough to compare two logs
 //! last_names  each origin's last message in it
 //! lives       what it proves about the replicas' incarnations
+//! weights     what entries count for in bounds
 //! writes      which records are durable                   Effect::Write, Event::Synced
 //! snapshot    the state that replaces old records
 //! contents    the bytes of a snapshot
@@ -18,4 +19,5 @@ mod last_names;
 mod lives;
 mod rewrite;
 pub(super) mod snapshot;
+mod weights;
 pub(super) mod writes;

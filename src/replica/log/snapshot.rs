@@ -18,17 +18,17 @@ use super::lives::Lives;
 use crate::blocks::Blocks;
 use crate::codec::{Malformed, Reader};
 use crate::entry::{
-    Body, DiskState, Entry, Fold, MAX_PART, MAX_PAYLOAD, Record, Replacement, Replay, Salvage,
+    Body, DiskState, Entry, Fold, MAX_MESSAGE, MAX_PART, Record, Replacement, Replay, Salvage,
     decode_disks, decode_entry, decode_view_number,
 };
-use crate::operation::decode_operations;
+use crate::operation::decode_message;
 use crate::planted::PlantedBug;
 use crate::queue::{Limits, MAX_STATE_PART, Queues};
 use crate::replica::Replica;
 use crate::types::{Boundary, DiskId, Incarnation, LOST_ROUNDS, Member, Seq, ViewNumber};
 use crate::wire::MAX_NUMBER;
 
-const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_PAYLOAD + 1_024 <= MAX_PART);
+const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_MESSAGE + 1_024 <= MAX_PART);
 
 /// What records come to.
 #[derive(Debug)]
@@ -196,7 +196,7 @@ impl Snapshot {
     /// replica that gets to it ends.
     fn deliver(&mut self) -> bool {
         let readable = |entry: &Entry| match &entry.body {
-            Body::Message { payload, .. } => decode_operations(payload).ok(),
+            Body::Message { payload, .. } => decode_message(payload).ok(),
             Body::View(_) => Some(Vec::new()),
         };
         let Some(operations) = self.undelivered.get(0).and_then(readable) else {

@@ -115,7 +115,7 @@ impl Replica {
         let name = view.name(self.me.id, local);
         if let Some(payload) = self.messages.get(self.me.id, local).cloned() {
             self.counters.unnumbered_resent += 1;
-            self.outbox.for_one(sequencer, Chunk::Data { name, payload });
+            self.outbox.for_one(sequencer, self.message_chunk(name, payload));
         }
     }
 
@@ -135,7 +135,7 @@ impl Replica {
         for to in self.status.ring().lacking_ack_of(seq, self.me.id) {
             self.counters.handovers_resent += 1;
             if let Some((name, payload)) = own.clone() {
-                self.outbox.for_one(to, Chunk::Data { name, payload });
+                self.outbox.for_one(to, self.message_chunk(name, payload));
             }
             self.outbox.for_one(to, Chunk::Sequence { first, names: names.clone() });
             self.ask_for_ack(to);

@@ -7,7 +7,7 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::backoff::Backoff;
 use crate::types::{Instant, MessageName, ReplicaId, Seq};
-use crate::wire::{Chunk, MAX_RANGES, MessageRange, SeqRange};
+use crate::wire::{Chunk, MAX_RANGES, MessageRange, SeqRange, Subject};
 
 /// How many missing things are asked for at a time, lowest first: what lies behind them comes later.
 const MOST_WANTED: usize = 256;
@@ -81,7 +81,9 @@ impl Replica {
             missing.extend(
                 self.messages
                     .missing(member.id, room)
-                    .map(|local| Want::Message(view.name(member.id, local))),
+                    .map(|local| view.name(member.id, local))
+                    .filter(|name| !self.incoming.has(Subject::Message(*name)))
+                    .map(Want::Message),
             );
         }
         missing

@@ -128,14 +128,9 @@ impl Replica {
                     self.counters.messages_resent_by_third += 1;
                 }
                 self.counters.messages_resent += 1;
-                self.outbox.for_one(to, Chunk::Data { name, payload });
+                self.outbox.for_one(to, self.message_chunk(name, payload));
             }
         }
-    }
-
-    /// Whether half of it is: the rest is the ring's own.
-    pub(in crate::replica) fn budget_is_half_spent(&mut self, now: Instant) -> bool {
-        self.resend.is_spent(now, self.config.resends_per_ms.div_ceil(2))
     }
 
     pub(in crate::replica) fn budget_is_spent(&mut self, now: Instant) -> bool {

@@ -1,8 +1,10 @@
 //! Delivery: committed entries are read once each, in order, and trimmed when nobody needs them.
 
+use bytes::Bytes;
+
 use crate::codec::Malformed;
 use crate::entry::{Body, Entry};
-use crate::operation::{Command, Operation, Upkeep, decode_operations};
+use crate::operation::{Command, Operation, Upkeep, decode_message};
 use crate::replica::Replica;
 use crate::replica::event::CallId;
 use crate::replica::status::Status;
@@ -72,10 +74,9 @@ impl Replica {
     }
 
     /// The operations of a message.
-    fn read(&self, payload: &[u8]) -> Result<Vec<Operation>, Malformed> {
-        let operations = decode_operations(payload)?;
-        let is_work = |operation: &Operation| matches!(operation.command, Command::Work(_));
-        if !self.config.knows_work && operations.iter().any(is_work) {
+    fn read(&self, payload: &Bytes) -> Result<Vec<Operation>, Malformed> {
+        let operations = decode_message(payload)?;
+        if operations.iter().any(|operation| operation.level() > self.config.level) {
             return Err(Malformed("an operation's tag is unknown"));
         }
         Ok(operations)

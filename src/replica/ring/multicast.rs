@@ -1,23 +1,38 @@
 //! Multicast: operations that wait become messages. While earlier ones are unnumbered they go on waiting, so that
 //! messages grow with load; with no load a message leaves at once.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use super::messages::Arrival;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::types::{Instant, LocalSeq, MessageName};
-use crate::wire::max_payload;
+
+/// With a longer round trip, the next entry takes longer than a quick sync.
+const NEAR: Duration = Duration::from_millis(1);
 
 impl Replica {
     /// Packs waiting operations into this replica's next message, if one is due.
     pub(super) fn pack_message(&mut self, now: Instant) -> Option<(MessageName, Bytes)> {
-        let largest = max_payload(self.config.max_datagram);
-        let with_piece = self.message_is_due(now, largest)?;
-        let room = if with_piece { largest } else { largest.min(self.calls.waiting_bytes()) };
-        let mut payload = Vec::with_capacity(room);
+        let only_short = self.is_braking(now);
+        if self.calls.unsent.bytes() == 0 {
+            return None;
+        }
+        let limit = self.message_limit();
+        let is_full = !only_short && self.calls.unsent.bytes() >= limit;
+        if only_short && !self.calls.unsent.has_short(limit) || !self.message_can_leave(is_full) {
+            return None;
+        }
         self.last_local = self.last_local.next();
-        self.calls.pack(now, self.last_local, (largest, with_piece), &mut payload);
+        if !is_full {
+            self.status.ring_mut().last_partial = self.last_local;
+        }
+        if !only_short {
+            self.brake.last_open = now;
+        }
+        let payload = self.calls.pack(now, self.last_local, limit, self.queues.level(), only_short);
         self.counters.messages_sent += 1;
         Some((self.status.ring().view().name(self.me.id, self.last_local), payload.into()))
     }
@@ -41,19 +56,11 @@ impl Replica {
         }
     }
 
-    /// None if no message leaves now; otherwise whether it takes a piece of an upload.
-    fn message_is_due(&mut self, now: Instant, largest: usize) -> Option<bool> {
-        let ring = self.status.ring();
-        let unnumbered = self.unnumbered();
-        let uploads = &mut self.calls.uploads;
-        uploads.watch_others(now, self.queues.sequence());
-        let numbered = ring.order.own_numbered_through();
-        let held_up = uploads.hold_up_small(unnumbered, numbered);
-        let enough = !held_up || self.calls.waiting_bytes() >= largest;
-        let short = self.calls.has_short() && enough;
-        let with_piece = self.calls.uploads.may_send(now, numbered, short);
-        if !with_piece && !short {
-            return None;
+    /// A message that is not full waits until the last such one has its number.
+    fn message_can_leave(&mut self, is_full: bool) -> bool {
+        let (ring, unnumbered) = (self.status.ring(), self.unnumbered());
+        if !is_full && ring.last_partial > ring.order.own_numbered_through() {
+            return false;
         }
         // Counted from what is delivered too: what is numbered past it may turn out not to be.
         let past_delivered = self.last_local.0.saturating_sub(self.own_delivered().0);
@@ -61,9 +68,9 @@ impl Replica {
             unnumbered >= self.config.unnumbered_window && !planted!(self, NoUnnumberedWindow);
         if full || past_delivered + 1 >= self.message_window() {
             self.counters.messages_held_by_window += 1;
-            return None;
+            return false;
         }
-        Some(with_piece)
+        true
     }
 
     /// This replica's last message that was delivered.
@@ -71,8 +78,14 @@ impl Replica {
         self.log.delivered_names().of(self.me.id, self.me.incarnation)
     }
 
+    /// Whether another entry is about to follow, so that a sync can wait for it.
+    pub(crate) fn entry_follows_soon(&self) -> bool {
+        let is_near = |id| self.peers.round_trip_to(id).quickest().is_none_or(|it| it < NEAR);
+        self.message_waits() && self.status.ring().view().set().iter().all(is_near)
+    }
+
     /// Whether a message waits for its number, as far as this replica knows.
-    pub(crate) fn message_waits(&self) -> bool {
+    pub(in crate::replica) fn message_waits(&self) -> bool {
         let Some(ring) = self.status.membership() else {
             return false;
         };

@@ -40,13 +40,25 @@ impl Replica {
 
     /// Whether `seq` is near enough to what is delivered, and to what all members have acked.
     pub(super) fn flow_control_allows(&mut self, seq: Seq) -> bool {
-        let undelivered = seq.0.saturating_sub(self.log.delivered_through().0);
-        let unstable = seq.0.saturating_sub(self.status.ring().acks.held_by_members().0);
-        let within = (undelivered <= self.config.undelivered_window
-            || planted!(self, NoUndeliveredWindow))
-            && (unstable <= self.config.unstable_window || planted!(self, NoUnstableWindow));
+        let within = (self.is_near_delivered(seq) || planted!(self, NoUndeliveredWindow))
+            && (self.is_near_stable(seq) || planted!(self, NoUnstableWindow));
         self.counters.turns_held_by_window += u64::from(!within);
         within
+    }
+
+    pub(in crate::replica) fn is_near_delivered(&self, seq: Seq) -> bool {
+        self.weight(self.log.delivered_through(), seq) <= self.config.undelivered_window
+    }
+
+    pub(in crate::replica) fn is_near_stable(&self, seq: Seq) -> bool {
+        self.weight(self.status.ring().acks.held_by_members(), seq) <= self.config.unstable_window
+    }
+
+    fn weight(&self, after: Seq, through: Seq) -> u64 {
+        if planted!(self, CountNotWeigh) {
+            return through.0.saturating_sub(after.0);
+        }
+        self.log.weights().between(after, through)
     }
 
     /// The message to number next. Origins take turns, and each one's messages keep their order.

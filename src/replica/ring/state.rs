@@ -17,6 +17,8 @@ pub(crate) struct Ring {
     pub(crate) acks: Acks,
     pub(crate) gaps: Gaps,
     pub(crate) handover: Handover,
+    /// This replica's last message that left although less than the limit waited.
+    pub(super) last_partial: LocalSeq,
     /// The messages of the entries through this one are trimmed.
     pub(super) messages_trimmed_through: Seq,
 }
@@ -66,6 +68,7 @@ impl Replica {
             acks,
             gaps: Gaps::default(),
             handover: Handover::default(),
+            last_partial: self.last_local,
             messages_trimmed_through: end,
         })
     }

@@ -40,7 +40,7 @@ impl Replica {
     fn multicast(&mut self, now: Instant) -> bool {
         let Some((name, payload)) = self.pack_message(now) else { return false };
         self.keep_message(name, payload.clone());
-        self.outbox.for_all(Chunk::Data { name, payload });
+        self.send_message(name, payload); // DATA, or fragments if it is long.
         true
     }
 

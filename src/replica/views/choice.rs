@@ -42,7 +42,12 @@ impl Replica {
                 .filter(|common| *common >= its.delivered)
         };
         let near = |promise: &Promised| {
-            has(promise).is_some_and(|has| has.0 + self.config.join_bound >= log.last.0)
+            // A learner lacks what is not delivered too, and under load that is a full window.
+            let heaviest = self.config.join_bound + 2 * self.config.undelivered_window;
+            has(promise).is_some_and(|has| {
+                has.0 + self.config.join_bound >= log.last.0
+                    && self.log.weights().between(has, log.last) <= heaviest
+            })
         };
         // What it lacks somebody must be able to send: the source at least.
         let served =

@@ -22,6 +22,9 @@ const LONGEST_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// How long what was written may stay without a sync where nobody waits for one.
 const SYNC_INTERVAL: Duration = Duration::from_millis(100);
 
+/// About so many bytes share a sync at most. On a slow disk, more would hold up the acks for too long.
+const MAX_GROUP: usize = 4 << 20;
+
 /// What the thread does with storage.
 pub(super) trait Store: Send + 'static {
     /// Writes records after all earlier ones.
@@ -222,9 +225,11 @@ impl<S: Store> Writer<S> {
         };
         match first {
             Ok(batch) => {
-                self.take_batch(batch);
-                while let Ok(batch) = self.given.try_recv() {
-                    self.take_batch(batch);
+                let mut bytes = self.take_batch(batch);
+                while bytes < MAX_GROUP
+                    && let Ok(batch) = self.given.try_recv()
+                {
+                    bytes += self.take_batch(batch);
                 }
                 true
             }
@@ -233,14 +238,20 @@ impl<S: Store> Writer<S> {
         }
     }
 
-    fn take_batch(&mut self, batch: Batch) {
+    /// Gives the bytes of its records.
+    fn take_batch(&mut self, batch: Batch) -> usize {
         match batch {
-            Batch::Records(records) => self.waiting.extend(records),
+            Batch::Records(records) => {
+                let bytes = records.iter().map(Record::bytes).sum();
+                self.waiting.extend(records);
+                bytes
+            }
             Batch::Replacement(replacement) => {
                 // What waits is as good as written with it.
                 self.covered += self.waiting.len() as u64 + 1;
                 self.waiting.clear();
                 self.replacement = Some(replacement);
+                0
             }
         }
     }

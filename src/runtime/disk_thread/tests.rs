@@ -287,6 +287,7 @@ async fn a_replacement_stands_for_what_waited_before_it() {
     let (promised, delivered) = (ViewNumber::NONE, Seq(9));
     let (boundaries, parts) = (Vec::new(), Vec::new());
     disk.replace(Arc::new(Replacement {
+        is_wide: false,
         promised,
         delivered,
         last: delivered,

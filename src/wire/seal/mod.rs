@@ -38,7 +38,7 @@ mod window;
 use std::cmp::Ordering;
 use std::net::IpAddr;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::{digest, hkdf};
 
@@ -46,17 +46,17 @@ use window::{Seen, Window};
 
 use super::dropped::{Dropped, Rival};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::types::{Incarnation, ReplicaId};
+use crate::types::{Incarnation, Level, ReplicaId};
 
-/// The versions of the datagram format, of the seal and of everything in it, that are opened: version 7 may carry operations
-/// of `Queues`, and is the same else. A replica of the release before opens only the first.
-const VERSIONS: [u8; 2] = [FIRST_VERSION, 7];
+/// The versions of the datagram format that are opened. Version 7 can carry operations of `Queues`, and version 8 has the
+/// chunks of transfers. A replica of the release before opens all but the last.
+const VERSIONS: [u8; 3] = [FIRST_VERSION, 7, 8];
 const FIRST_VERSION: u8 = 6;
 /// What stands in the version's place in a notice (see `notice.rs`): replicas that know none drop it unread.
 pub(super) const NOTICE: u8 = FIRST_VERSION | 0x80;
 
 const PREFIX_LEN: usize = 1 + 1 + 8 + 1 + 8 + 8;
-const TAG_LEN: usize = 16;
+pub(super) const TAG_LEN: usize = 16;
 
 /// How many bytes a seal adds.
 pub(super) const SEAL_LEN: usize = PREFIX_LEN + TAG_LEN;
@@ -118,7 +118,7 @@ impl ClusterKey {
     ) -> Result<(Bytes, LessSafeKey), Dropped> {
         let with = |root| {
             let key = derive(root, fields.sender, fields.incarnation, fields.key_number());
-            decrypt(&key, fields, prefix, sealed).map(|body| (body, key))
+            decrypt(&key, fields, prefix, sealed, &mut BytesMut::new()).map(|body| (body, key))
         };
         with(&self.root).or_else(|dropped| self.second.as_ref().map_or(Err(dropped), with))
     }
@@ -238,7 +238,7 @@ impl Sealer {
 
     /// Seals further datagrams so that replicas of the release before open them, too, or so that they do not.
     pub fn speak_new(&mut self, new: bool) {
-        let [old, newest] = VERSIONS;
+        let [_, old, newest] = VERSIONS;
         self.prefix.version = if new { newest } else { old };
     }
 
@@ -249,6 +249,16 @@ impl Sealer {
 
     /// The datagram of a body: as much longer than it as a seal takes.
     pub fn seal(&mut self, body: &[u8]) -> Bytes {
+        let mut datagram = Vec::with_capacity(body.len() + SEAL_LEN);
+        self.begin(&mut datagram);
+        datagram.extend_from_slice(body);
+        self.finish(&mut datagram, 0);
+        Bytes::from(datagram)
+    }
+
+    /// Appends the beginning of the next datagram. Its body follows, and then exactly one [`Self::finish`]: a second one would use
+    /// the nonce again.
+    pub(super) fn begin(&mut self, out: &mut Vec<u8>) {
         let previous = self.prefix.key_number();
         self.prefix.counter += 1;
         let Prefix { sender, incarnation, .. } = self.prefix;
@@ -256,16 +266,17 @@ impl Sealer {
             self.key = self.cluster_key.derive(sender, incarnation, self.prefix.key_number());
         }
 
-        let mut datagram = Vec::with_capacity(body.len() + SEAL_LEN);
-        self.prefix.encode(&mut datagram);
-        datagram.extend_from_slice(body);
-        let (prefix, body) = datagram.split_at_mut(PREFIX_LEN);
+        self.prefix.encode(out);
+    }
+
+    /// Seals the datagram that was begun at `start`, in place.
+    pub(super) fn finish(&self, out: &mut Vec<u8>, start: usize) {
+        let (prefix, body) = out.split_at_mut(start).1.split_at_mut(PREFIX_LEN);
         let tag = self
             .key
             .seal_in_place_separate_tag(self.prefix.nonce(), Aad::from(&*prefix), body)
             .expect("a body is shorter than 2^36 bytes");
-        datagram.extend_from_slice(tag.as_ref());
-        Bytes::from(datagram)
+        out.extend_from_slice(tag.as_ref());
     }
 
     /// The same for a notice.
@@ -284,8 +295,8 @@ pub struct Opened {
     pub sender: ReplicaId,
     /// In which of its lives.
     pub incarnation: Incarnation,
-    /// Whether replicas of the release before cannot open it.
-    pub is_new: bool,
+    /// The level of operations that its sender knows at least, by the datagram's version.
+    pub level: Level,
     /// What was sealed.
     pub body: Bytes,
 }
@@ -296,6 +307,8 @@ pub struct Opener {
     own: ReplicaId,
     /// By replica; none before its first authentic datagram.
     peers: Vec<Option<Peer>>,
+    /// The memory of the last body, which is used again once that is dropped.
+    buffer: BytesMut,
     /// For the planted bug: datagrams that came before are opened again.
     #[cfg(feature = "planted-bugs")]
     pub accept_replays: bool,
@@ -336,6 +349,7 @@ impl Opener {
             cluster_key: cluster_key.clone(),
             own,
             peers,
+            buffer: BytesMut::new(),
             #[cfg(feature = "planted-bugs")]
             accept_replays: false,
         }
@@ -382,15 +396,16 @@ impl Opener {
         }
 
         let kept = peer.as_ref().and_then(|peer| peer.key(&fields));
-        let (body, new_key) = match kept.map(|key| decrypt(key, &fields, prefix, sealed)) {
-            Some(Ok(body)) => (body, None),
-            Some(Err(dropped)) if self.cluster_key.second.is_none() => return Err(dropped),
-            // The sender may have changed to the other secret.
-            Some(Err(_)) | None => {
-                let (body, key) = self.cluster_key.decrypt(&fields, prefix, sealed)?;
-                (body, Some(key))
-            }
-        };
+        let (body, new_key) =
+            match kept.map(|key| decrypt(key, &fields, prefix, sealed, &mut self.buffer)) {
+                Some(Ok(body)) => (body, None),
+                Some(Err(dropped)) if self.cluster_key.second.is_none() => return Err(dropped),
+                // The sender may have changed to the other secret.
+                Some(Err(_)) | None => {
+                    let (body, key) = self.cluster_key.decrypt(&fields, prefix, sealed)?;
+                    (body, Some(key))
+                }
+            };
 
         // The tag verified: from here on the datagram is its sender's, and may change what is known of it.
         let Prefix { sender, incarnation, counter, .. } = fields;
@@ -406,8 +421,8 @@ impl Opener {
         if let Some(key) = new_key {
             peer.keep_key(&fields, key);
         }
-        let is_new = fields.version != FIRST_VERSION;
-        Ok(Opened { sender, incarnation, is_new, body })
+        let level = Level(fields.version - FIRST_VERSION);
+        Ok(Opened { sender, incarnation, level, body })
     }
 
     /// The inside of a notice. It changes nothing of what is known of its sender, and is opened each time that it comes.
@@ -491,11 +506,13 @@ fn decrypt(
     fields: &Prefix,
     prefix: &[u8],
     sealed: &[u8],
+    buffer: &mut BytesMut,
 ) -> Result<Bytes, Dropped> {
-    let mut body = sealed.to_vec();
+    buffer.extend_from_slice(sealed);
+    let mut body = buffer.split();
     key.open_in_place(fields.nonce(), Aad::from(prefix), &mut body).map_err(|_| Dropped::BadTag)?;
     body.truncate(body.len() - TAG_LEN);
-    Ok(Bytes::from(body))
+    Ok(body.freeze())
 }
 
 #[cfg(test)]

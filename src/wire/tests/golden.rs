@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::test_tools::{hex, unhex};
+use crate::types::Level;
 
 const NO_VIEW: Header = Header {
     sender: SENDER,
@@ -18,7 +19,7 @@ const NO_VIEW_BYTES: &str = "00 00  00 00  00  00";
 fn assert_bytes(header: Header, chunk: Chunk, bytes: &str) {
     let bytes = unhex(bytes);
     assert_eq!(hex(&body(&header, std::slice::from_ref(&chunk))), hex(&bytes));
-    let datagram = Datagram { header, chunks: vec![chunk], is_new: false };
+    let datagram = Datagram { header, chunks: vec![chunk], level: Level::INTEGERS };
     assert_eq!(Pair::new().open_body(&bytes), Ok(datagram));
 }
 
@@ -253,4 +254,55 @@ fn chunks_follow_each_other_without_a_gap() {
     let ack = Chunk::Ack { through: Seq(1), reply: false };
     let bytes = unhex(&format!("{NO_VIEW_BYTES} 03 01 00 03 01 00"));
     assert_eq!(hex(&body(&NO_VIEW, &[ack.clone(), ack])), hex(&bytes));
+}
+
+/// 2,050 bytes in three fragments.
+fn transfer(subject: Subject) -> Transfer {
+    Transfer { subject, length: 2_050, fragment_size: 1_024 }
+}
+
+#[test]
+fn transfers() {
+    let (name, view) = (name(2, 300, 1), ViewNumber { round: 5, proposer: ReplicaId(1) });
+    let entry = transfer(Subject::Entry { seq: Seq(9), view, name });
+    assert_chunk(Chunk::Announce(Box::new(entry)), "14  0a 09 0501 02ac0201  8210 8008");
+
+    let last = |cause| Fragment {
+        transfer: transfer(Subject::Message(name)),
+        index: 2,
+        cause,
+        bytes: "ab".into(),
+    };
+    assert_chunk(last(Cause::Unasked(3)).into(), "15  01 02ac0201 8210 8008  02 03  6162");
+    assert_chunk(last(Cause::Request(7)).into(), "15  01 02ac0201 8210 8008  02 00 07000000  6162");
+
+    let transfer = transfer(Subject::File(CopyPlace { snapshot: 3, segment: 4, offset: 0 }));
+    let nack = FragmentNack { request: 7, transfer, first: 0, wanted: 0b101 };
+    assert_chunk(
+        Chunk::FragmentNack(Box::new(nack)),
+        "16  0e 030400 8210 8008  07000000 00 0500000000000000",
+    );
+
+    let capacity = Capacity { level: Level::WIDE, windows: vec![16, 300], unasked: 69, brake: 0 };
+    assert_chunk(Chunk::Capacity(capacity), "17 02  02 10 ac02  45 00");
+}
+
+#[test]
+fn fragments_and_ranges_outside_their_transfer_are_malformed() {
+    for bytes in [
+        // No bytes, too many, and fragments that are too short.
+        "14  01 02ac0201 00 8008",
+        "14  01 02ac0201 818010 8008",
+        "14  01 02ac0201 8210 ff07",
+        // A fourth of three, four unasked of three, and a byte too few.
+        "15  01 02ac0201 8210 8008  03 00 07000000",
+        "15  01 02ac0201 8210 8008  02 04  6162",
+        "15  01 02ac0201 8210 8008  02 03  61",
+        // Nothing is asked for, or a fourth of three.
+        "16  01 02ac0201 8210 8008  07000000 00 0000000000000000",
+        "16  01 02ac0201 8210 8008  07000000 01 0500000000000000",
+    ] {
+        let opened = Pair::new().open_body(&unhex(&format!("{NO_VIEW_BYTES} {bytes}")));
+        assert!(opened.is_err(), "{bytes}: {opened:?}");
+    }
 }

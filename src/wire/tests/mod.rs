@@ -310,7 +310,7 @@ fn a_replayed_datagram_is_dropped() {
 
 /// A payload stays in the log for long, and the datagram it came in with it, unless it is copied.
 #[test]
-fn a_payload_holds_no_more_than_twice_its_size() {
+fn a_payload_does_not_hold_on_to_its_datagram() {
     let mut random = Random::new(3);
     for length in [1, 10, 400, 800, 1_000] {
         let header = random_header(&mut random);
@@ -323,7 +323,7 @@ fn a_payload_holds_no_more_than_twice_its_size() {
         let chunks = decoder.chunks().unwrap();
         let Chunk::Data { payload, .. } = &chunks[0] else { panic!("not DATA") };
         let shared = body.as_ptr_range().contains(&payload.as_ptr());
-        assert_eq!(shared, 2 * length >= body.len(), "{length} of {}", body.len());
+        assert!(!shared, "{length} of {}", body.len());
     }
 }
 

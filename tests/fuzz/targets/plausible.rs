@@ -3,9 +3,10 @@
 
 use arbitrary::Unstructured;
 use ftqueue::testing::{
-    Action, Body, Boundary, Chunk, CopyPlace, DiskId, Entry, Header, Heard, Incarnation, Known,
-    LocalSeq, LogEnd, MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_RANGES, Member, MessageName,
-    MessageRange, Operation, ReplicaId, Seq, SeqRange, ViewNumber,
+    Action, Body, Boundary, Capacity, Cause, Chunk, CopyPlace, DiskId, Entry, Fragment,
+    FragmentNack, Header, Heard, Incarnation, Known, Level, LocalSeq, LogEnd, MAX_ASKED,
+    MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_RANGES, MAX_TRANSFER, MIN_FRAGMENT, Member,
+    MessageName, MessageRange, Operation, ReplicaId, Seq, SeqRange, Subject, Transfer, ViewNumber,
 };
 
 /// The largest payload that is made up: some of a datagram's length, most short.
@@ -55,7 +56,7 @@ impl Plausible {
 
     /// Any chunk.
     pub(crate) fn chunk(&self, input: &mut Unstructured<'_>) -> Chunk {
-        match byte(input) % 16 {
+        match byte(input) % 28 {
             0 | 1 => Chunk::Data { name: self.name(input), payload: payload(input).into() },
             2 | 3 => {
                 let count = 1 + self.count(input, MAX_NAMES - 1);
@@ -107,8 +108,59 @@ impl Plausible {
                 let LogEnd { last_view, last, fences, .. } = self.log_end(input);
                 Chunk::Recovery { last_view, last, fences }
             }
+            21 => Chunk::Announce(Box::new(self.transfer(input))),
+            22..=24 => self.fragment(input).into(),
+            25 => {
+                let transfer = self.transfer(input);
+                let first = self.count(input, transfer.fragments() - 1);
+                let unused = MAX_ASKED.saturating_sub(transfer.fragments() - first);
+                let wanted = input.arbitrary().unwrap_or(0_u64) >> unused | 1;
+                Chunk::FragmentNack(Box::new(FragmentNack {
+                    request: number32(input),
+                    transfer,
+                    first,
+                    wanted,
+                }))
+            }
+            26 => Chunk::Capacity(Capacity {
+                level: Level(byte(input)),
+                windows: self.some_replicas(input).map(|_| number32(input)).collect(),
+                unasked: number32(input),
+                brake: number32(input),
+            }),
             _ => Chunk::Entry(self.entry(input)),
         }
+    }
+
+    /// Few lengths, so that fragments meet: some fit together, others overlap or disagree.
+    fn transfer(&self, input: &mut Unstructured<'_>) -> Transfer {
+        let subject = match byte(input) % 4 {
+            0 => Subject::File(self.place(input)),
+            1 => Subject::Entry {
+                seq: Seq(self.positive(input)),
+                view: self.view_number(input),
+                name: self.name(input),
+            },
+            _ => Subject::Message(self.name(input)),
+        };
+        let length = match byte(input) {
+            0 => MAX_TRANSFER,
+            short @ 1..32 => short.into(),
+            32..64 => 20_000,
+            _ => 2_000,
+        };
+        Transfer { subject, length, fragment_size: MIN_FRAGMENT + usize::from(byte(input) < 32) }
+    }
+
+    fn fragment(&self, input: &mut Unstructured<'_>) -> Fragment {
+        let transfer = self.transfer(input);
+        let index = self.count(input, transfer.fragments() - 1);
+        let cause = match byte(input) % 4 {
+            0 | 1 if index < MAX_ASKED => Cause::Unasked(transfer.fragments().min(MAX_ASKED)),
+            _ => Cause::Request((byte(input) % 8).into()),
+        };
+        // Two of these bytes are an operation, so a message that becomes whole can be read.
+        Fragment { transfer, index, cause, bytes: vec![3; transfer.range_of(index).len()].into() }
     }
 
     fn place(&self, input: &mut Unstructured<'_>) -> CopyPlace {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use ftqueue::testing::{
     CallId, Config, CopyPlace, Dropped, Effect, Event, Incarnation, Instant, MAX_NUMBER, Notice,
     Opener, Operation, Readiness, Replica, ReplicaId, Sealer, Seq, Snapshot, ViewNumber, is_notice,
-    open, pieces_of, read_copy, seal_notice,
+    open, read_copy, seal_notice,
 };
 
 use super::plausible::Plausible;
@@ -278,11 +278,11 @@ fn carry_out(
                 node.writes += 1;
                 synced = Some(Event::Synced { writes: node.writes });
             }
-            Effect::Lend { to, at, length, .. } => {
+            Effect::Lend { to, loan } => {
                 reached.insert("pieces lent");
+                let (at, _) = loan.span();
                 let at = CopyPlace { offset: at.offset.min(MAX_NUMBER - 7), ..at };
-                let pieces =
-                    pieces_of(at, (at.offset + 7, 1), Bytes::from_static(b"a piece"), length);
+                let pieces = loan.answer(at, (at.offset + 7, 1), Bytes::from_static(b"a piece"));
                 node.inbox.push(Event::Lent { to, pieces });
             }
             Effect::ReadCopy(copied) => {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ftqueue::testing::{Body, Entry, Incarnation, ReplicaId, decode_operations};
+use ftqueue::testing::{Body, Command, Entry, Incarnation, ReplicaId, decode_operations};
 
 use super::log::DiskLog;
 
@@ -92,7 +92,10 @@ impl Ledger {
             Body::Message { payload, .. } => Some(payload),
             Body::View(_) => None,
         });
-        let operations = |payload| decode_operations(payload).expect("what was written").len();
+        let operations = |payload| {
+            let all = decode_operations(payload).expect("what was written").into_iter();
+            all.filter(|operation| !matches!(operation.command, Command::Upkeep(_))).count()
+        };
         payloads.map(|payload| operations(payload) as u64).sum()
     }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    Chunk, ClusterKey, Datagram, Incarnation, MessageName, Opener, ReplicaId, View, ViewNumber,
-    open,
+    Chunk, ClusterKey, Datagram, Incarnation, MessageName, Opener, ReplicaId, Subject, View,
+    ViewNumber, open,
 };
 
 use super::log::DiskLog;
@@ -49,7 +49,7 @@ impl Bounds {
             Self {
                 undelivered: 4,
                 unstable: 8,
-                unnumbered: 2,
+                unnumbered: 1,
                 // Entries are fetched at this rate by round trip, and within the time that all are to be level again.
                 resends_per_ms: 4,
                 waiting: 24,
@@ -59,7 +59,7 @@ impl Bounds {
             Self {
                 undelivered: 1_024,
                 unstable: 8_192,
-                unnumbered: 8,
+                unnumbered: 2,
                 resends_per_ms: 64,
                 waiting: 16_384,
                 join: 1_024,
@@ -125,6 +125,13 @@ impl Spy {
                 }
                 Chunk::Data { name, .. } if usize::from(name.origin.0) == sender.node => {
                     self.check_unnumbered(*name);
+                }
+                Chunk::Announce(transfer) => {
+                    if let Subject::Message(name) = transfer.subject
+                        && name.origin.index() == sender.node
+                    {
+                        self.check_unnumbered(name);
+                    }
                 }
                 Chunk::Ack { through, .. } => {
                     let (node, durable) = (sender.node, sender.durable);

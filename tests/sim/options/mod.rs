@@ -4,7 +4,7 @@ mod faults;
 mod stalls;
 mod swarm;
 
-use ftqueue::testing::Limits;
+use ftqueue::testing::{Limits, MAX_TRANSFER};
 
 pub(crate) use faults::{Broken, Cut, Fault, LinkFaults, Loss};
 use stalls::Stalls;
@@ -36,6 +36,11 @@ pub(crate) const HUNTS_FROM: u64 = 1_000_000_000;
 /// Seeds from here on draw from every number of replicas that a cluster can have. Earlier ones never had nine, and stay as
 /// they were: some of them are known by what they once found. Each night's hunt is past this.
 pub(crate) const EVERY_SIZE_FROM: u64 = 100_000_000_000_000;
+
+/// The receive buffer that Linux long granted at most by default, as it counts it.
+pub(crate) const SMALL_BUFFER: usize = 2 * 212_992;
+
+const DATAGRAM_SIZES: [usize; 3] = [1_200, 1_400, 8_900];
 
 /// The names that calls carry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -85,8 +90,14 @@ pub(crate) struct Options {
     /// How long a client thinks between two calls at most.
     pub(crate) think: u64,
     pub(crate) names: Names,
-    /// The largest datagram, in bytes: small ones fill up.
-    pub(crate) max_datagram: usize,
+    /// The largest datagram of each replica, in bytes: small ones fill up.
+    pub(crate) max_datagram: Vec<usize>,
+    /// The longest message, in bytes. None where the level is not raised, so that it is one datagram.
+    pub(crate) max_message: Option<usize>,
+    /// What bounds the windows, in bytes.
+    pub(crate) receive_buffer: usize,
+    /// How many calls bring a burst of long operations along, in thousandths.
+    pub(crate) ballast: u64,
     /// How long a segment of the log is, in bytes: short, so that runs have many, and snapshots.
     pub(crate) segment: u64,
     /// Which replicas' disks find out only at a sync that there is no room.
@@ -102,7 +113,7 @@ pub(crate) struct Options {
     pub(crate) pushes: usize,
     /// Which replicas are like those of an earlier version: they cannot read what is asked of queues of work.
     pub(crate) earlier: Vec<usize>,
-    /// Which replicas run the release before: they also know only its datagrams, and do not offer `Queues`.
+    /// Which replicas run the release before: they know only its datagrams and operations.
     pub(crate) not_upgraded: Vec<usize>,
 }
 
@@ -142,6 +153,7 @@ impl Options {
         let least = random.pick(&[10 * MICROSECOND, 50 * MICROSECOND, 500 * MICROSECOND]);
         let clients = random.pick(&[1, 4, 16, 64, 128]);
         let short = seed >= HUNTS_FROM && !seed.is_multiple_of(7);
+        let mut wide = Random::new(seed ^ 0x7769_6465_0000_0000);
         let drawn = Self {
             seed,
             replicas,
@@ -175,7 +187,16 @@ impl Options {
                 MILLISECOND / 2
             },
             names: random.pick(&[Names::None, Names::Short, Names::Short, Names::Long]),
-            max_datagram: random.pick(&[1_200, 1_400, 8_900]),
+            max_datagram: datagram_sizes(&mut wide, random.pick(&DATAGRAM_SIZES), replicas),
+            max_message: wide.pick(&[
+                None,
+                Some(2_500),
+                Some(6_000),
+                Some(MAX_TRANSFER),
+                Some(MAX_TRANSFER),
+            ]),
+            receive_buffer: wide.pick(&[0, SMALL_BUFFER, 8 << 20]),
+            ballast: wide.pick(&[0, 0, 5, 20]),
             segment: if seed.is_multiple_of(2) { 2 << 10 } else { 16 << 10 },
             full_at_sync: full_at_sync(seed, replicas),
             log_memory: log_memory(seed, replicas),
@@ -229,6 +250,7 @@ impl Options {
         let at = CALLS_FROM + random.below(SECOND);
         self.faults.push((at, 0, Fault::LoseMajority));
         self.broken.clear();
+        self.ballast = 0;
         // What is left of a disk is read by a command that knows no others.
         self.limits = Limits::DEFAULT;
         self
@@ -289,7 +311,10 @@ impl Options {
             small_windows: false,
             impatient: 0,
             names: Names::None,
-            max_datagram: 1_400,
+            max_datagram: vec![1_400; replicas],
+            max_message: None,
+            receive_buffer: SMALL_BUFFER,
+            ballast: 0,
             segment: 16 << 10,
             full_at_sync: vec![false; replicas],
             log_memory: vec![AMPLE_MEMORY; replicas],
@@ -316,7 +341,7 @@ impl Options {
         self
     }
 
-    /// A cluster of the release before under a load that does not end, with workers that wait for the upgrade.
+    /// A cluster of the release before under a load that does not end, with workers.
     pub(crate) fn before_upgrade(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x7570_6772_6164_6500);
         let replicas = random.pick(&[3, 3, 5]);
@@ -342,12 +367,19 @@ impl Options {
         Self {
             clients: 64,
             operations: 10_000,
+            max_message: Some(MAX_TRANSFER),
             delay: (50 * MICROSECOND, 60 * MICROSECOND),
             links: vec![vec![link; replicas]; replicas],
             wake: vec![(0, 10 * MICROSECOND); replicas],
             ..Self::quiet(replicas)
         }
     }
+}
+
+/// In a fifth of the runs the replicas' settings differ.
+fn datagram_sizes(random: &mut Random, usual: usize, replicas: usize) -> Vec<usize> {
+    let differ = random.per_mille(200);
+    (0..replicas).map(|_| if differ { random.pick(&DATAGRAM_SIZES) } else { usual }).collect()
 }
 
 /// Every other disk.

@@ -20,6 +20,7 @@ impl World {
         };
         self.ask_besides(index, Again::Besides);
         self.ask(index);
+        self.add_ballast(self.workload.calls[index].node);
     }
 
     /// A client may ask something by the name of a call, now or later.
@@ -89,7 +90,9 @@ impl World {
         }
         let outcome = match result {
             Ok(executed) => Outcome::Executed(executed),
-            Err(Refusal::Overloaded { .. } | Refusal::StorageFull) => Outcome::NotExecuted,
+            Err(Refusal::Overloaded { .. } | Refusal::Backlogged { .. } | Refusal::StorageFull) => {
+                Outcome::NotExecuted
+            }
             Err(Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. }) => {
                 if sent {
                     Outcome::Unknown

@@ -1,7 +1,7 @@
 //! Copies of what a disk holds: read for others, and what was copied of others.
 
 use ftqueue::testing::{
-    Copied, CopyPlace, Event, Piece, ReplicaId, Snapshot, pieces_of, read_copy, read_piece,
+    Copied, CopyPlace, Event, Loan, Piece, ReplicaId, Snapshot, read_copy, read_piece,
 };
 
 use super::{Happening, World};
@@ -9,17 +9,11 @@ use crate::options::MILLISECOND;
 
 impl World {
     /// A replica reads its disk for another one, a little later.
-    pub(super) fn lend(
-        &mut self,
-        index: usize,
-        to: ReplicaId,
-        at: CopyPlace,
-        most: usize,
-        length: usize,
-    ) {
+    pub(super) fn lend(&mut self, index: usize, to: ReplicaId, loan: Loan) {
         if self.nodes[index].hangs {
             return self.probes.hit("lent_nothing");
         }
+        let (at, most) = loan.span();
         let read = read_piece(&self.nodes[index].disk, at.snapshot, (at.segment, at.offset), most);
         let Ok(Piece { snapshot, segment, offset, length: file, last_segment, bytes }) = read
         else {
@@ -27,7 +21,7 @@ impl World {
             return self.probes.hit("lent_nothing");
         };
         let at = CopyPlace { snapshot, segment, offset };
-        let pieces = pieces_of(at, (file, last_segment), bytes.into(), length);
+        let pieces = loan.answer(at, (file, last_segment), bytes.into());
         let (life, event) = (self.nodes[index].incarnation.0, Event::Lent { to, pieces });
         let later = self.now + self.random.below(MILLISECOND);
         self.schedule(later, Happening::Read { node: index, life, event });

@@ -86,7 +86,7 @@ impl World {
         node.hangs = false;
         node.genuine.clear();
         node.heard.fill(Said::default());
-        (node.resent, node.pieces_lent) = Default::default();
+        node.resent = Default::default();
         node.pieces_taken_over = 0;
         node.late_wakes = 0;
         if unseen.0 < unseen.1 {

@@ -320,7 +320,7 @@ impl World {
         let found_out = if hung { FOUND_TO_HANG } else { 0 };
         let slow = if self.slow_sync > 0 { SLOW_RECOVERY } else { 0 };
         // Leases end by themselves, and so do delays, which double with each attempt.
-        let worked = if self.workers.is_some() { 300 * SECOND } else { 0 };
+        let worked = if self.options.pushes > 0 { 300 * SECOND } else { 0 };
         RECOVERY + found_out + slow + worked + SYNCS_TO_RECOVER * self.slow_sync
     }
 

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use ftqueue::testing::{
-    ClusterId, ClusterKey, Config, Event, Incarnation, Instant, PlantedBug, Record, Replacement,
-    Replica, ReplicaId, Storage, ViewNumber,
+    ClusterId, ClusterKey, Config, Event, Incarnation, Instant, Level, PlantedBug, Record,
+    Replacement, Replica, ReplicaId, Storage, ViewNumber,
 };
 
 use crate::check::{Bounds, DiskLog, Said};
@@ -90,8 +90,6 @@ pub(super) struct Node {
     pub(super) genuine: HashSet<u64, BuildHasherDefault<AsItIs>>,
     /// What was resent on request.
     pub(super) resent: Budgeted,
-    /// The pieces of copies that were read for others, in all and by the millisecond.
-    pub(super) pieces_lent: (u64, Budgeted),
     /// How many pieces of a copy it had taken when it last took one over.
     pub(super) pieces_taken_over: u64,
 }
@@ -203,7 +201,7 @@ impl Node {
             heard: vec![Said::default(); options.replicas],
             genuine: HashSet::default(),
             resent: Budgeted::default(),
-            pieces_lent: Default::default(),
+
             pieces_taken_over: 0,
         }
     }
@@ -237,11 +235,17 @@ pub(super) fn new_replica(
     let id = ReplicaId(u8::try_from(index).expect("few replicas"));
     let mut config = Config::new(id, options.replicas).expect("valid options");
     config.planted = planted;
-    config.old_datagrams = options.not_upgraded.contains(&index);
-    config.knows_work = !config.old_datagrams && !options.earlier.contains(&index);
+    if options.not_upgraded.contains(&index) {
+        config.level = Level::WORK;
+    } else if options.earlier.contains(&index) {
+        config.level = Level::INTEGERS;
+    }
+    config.raises_level = options.max_message.is_some();
+    config.max_message = options.max_message.unwrap_or(0);
+    config.receive_buffer = options.receive_buffer;
     config.limits = options.limits;
     config.log_memory = options.log_memory[index];
-    config.max_datagram = options.max_datagram;
+    config.max_datagram = options.max_datagram[index];
     let bounds = Bounds::of(options);
     config.undelivered_window = bounds.undelivered;
     config.unstable_window = bounds.unstable;

@@ -152,18 +152,6 @@ impl World {
         assert!(resent <= most, "r{index} resends {resent} things in a millisecond");
     }
 
-    /// Copies for others take a part of that budget: the ring goes first.
-    fn check_lent(&mut self, index: usize, pieces: u64) {
-        let now = self.now;
-        let node = &mut self.nodes[index];
-        let local = node.local(now);
-        let (so_far, budgeted) = &mut node.pieces_lent;
-        *so_far += pieces;
-        let lent = budgeted.in_this_millisecond(local, *so_far);
-        let most = Bounds::of(&self.options).resends_per_ms.div_ceil(8);
-        assert!(lent <= most, "r{index} lends {lent} pieces of a copy in a millisecond");
-    }
-
     /// A datagram is lost. If it told of the last number there is, and nothing follows, the receiver must hear of that
     /// number otherwise.
     fn note_lost_tail(&mut self, from: usize, to: usize) {
@@ -214,10 +202,7 @@ impl World {
             }
             Effect::Replace(replacement) => self.replaced(index, replacement),
             Effect::Rewrite(replacement) => self.rewritten(index, replacement),
-            Effect::Lend { to, at, pieces, length } => {
-                self.check_lent(index, pieces);
-                self.lend(index, to, at, pieces as usize * length, length);
-            }
+            Effect::Lend { to, loan } => self.lend(index, to, loan),
             Effect::ReadCopy(copied) => self.read_copy(index, &copied),
             Effect::Waits { .. } => {}
             Effect::Answer { call, result, sent } => {
@@ -295,7 +280,8 @@ impl World {
         let read = self.spy.read(&sender, datagram);
         let quiet = self.options.broken.is_empty()
             && self.level_at.is_some_and(|at| self.now > at + self.quiet_after());
-        let heartbeat = |chunk: &Chunk| matches!(chunk, Chunk::Heartbeat { .. });
+        let heartbeat =
+            |chunk: &Chunk| matches!(chunk, Chunk::Heartbeat { .. } | Chunk::Capacity(_));
         let said = &read.chunks;
         assert!(
             !quiet || said.iter().all(heartbeat),
@@ -329,8 +315,12 @@ impl World {
 
 /// Whether a datagram has messages or entries.
 fn teaches(datagram: &Datagram) -> bool {
-    let teaches =
-        |chunk: &Chunk| matches!(chunk, Chunk::Data { .. } | Chunk::Entry(_) | Chunk::Copy { .. });
+    let teaches = |chunk: &Chunk| {
+        matches!(
+            chunk,
+            Chunk::Data { .. } | Chunk::Entry(_) | Chunk::Copy { .. } | Chunk::Fragment(_)
+        )
+    };
     datagram.chunks.iter().any(teaches)
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The release before is a setting of the core. Its files have the present format.
 
-use ftqueue::testing::{Executed, Refusal, Unavailable};
+use ftqueue::testing::Level;
 
 use super::node::Node;
 use super::{Happening, RECOVERY, Report, World};
@@ -26,10 +26,13 @@ impl World {
                 self.put_back(first);
             }
         }
-        assert!(self.probes.of("work_awaited_upgrade") > 0, "no call was refused for the upgrade");
+        assert!(
+            self.levels().all(|level| level == Level::WORK),
+            "jobs run at the level of the release before"
+        );
         self.upgrade(first);
-        self.step_until("work is accepted", |world| {
-            world.workers.as_ref().is_some_and(|workers| workers.began)
+        self.step_until("the level is raised", |world| {
+            world.levels().all(|level| level == Level::WIDE)
         });
         self.check_calls_went_on();
         self.heal();
@@ -47,7 +50,7 @@ impl World {
         self.serve_for_a_while();
     }
 
-    /// Starts a replica with the release before, which needs an empty directory.
+    /// Starts a replica with the release before and an empty directory, so that it must catch up.
     fn put_back(&mut self, node: usize) {
         self.crash(node, false);
         self.nodes[node].wipe(self.planted);
@@ -87,19 +90,8 @@ impl World {
         assert!(pause <= LONGEST_PAUSE, "no call was answered for {} ms", pause / MILLISECOND);
     }
 
-    /// While a replica runs the release before, every call of `Queues` must be refused before it is sent.
-    pub(super) fn check_work_awaits_upgrade(&mut self, result: &Result<Executed, Refusal>) {
-        let old = &self.options.not_upgraded;
-        match result {
-            _ if old.is_empty() => {}
-            Err(Refusal::Unavailable { reason, sent: false, .. }) => {
-                if let Unavailable::UpgradeUnderWay { waiting_for } = reason {
-                    let named = waiting_for.iter().any(|id| old.contains(&id.index()));
-                    assert!(named, "a call waits for {waiting_for:?}, not for {old:?}");
-                    self.probes.hit("work_awaited_upgrade");
-                }
-            }
-            other => panic!("{other:?} while {old:?} run the release before"),
-        }
+    /// The level of each running replica's state.
+    fn levels(&self) -> impl Iterator<Item = Level> {
+        self.nodes.iter().flat_map(|node| &node.replica).map(|replica| replica.queues().level())
     }
 }

@@ -1,12 +1,12 @@
 //! The side of the producers and workers in a run.
 
-use ftqueue::testing::work::Work;
+use ftqueue::testing::work::{Released, Work};
 use ftqueue::testing::{CallId, Event, Executed, Instant, Name, Operation, Refusal};
 
 use super::{CALM_ANSWER, Happening, World};
 use crate::options::MILLISECOND;
 use crate::trace::describe_work;
-use crate::workers::FIRST_CALL;
+use crate::workers::{FIRST_CALL, Workers};
 use crate::workload::Outcome;
 
 impl World {
@@ -21,6 +21,26 @@ impl World {
         }
     }
 
+    /// Now and then, asks for operations of about 2 kB that leave nothing in the queues. They make messages long, and runs no
+    /// slower.
+    pub(super) fn add_ballast(&mut self, node: usize) {
+        if self.options.ballast == 0
+            || self.healed_at.is_some()
+            || !self.random.per_mille(self.options.ballast)
+        {
+            return;
+        }
+        for _ in 0..self.random.pick(&[1, 1, 2, 4, 16]) {
+            let leases = (0..100).map(|_| self.random.next() >> 4).collect();
+            let work =
+                Work::Release { leases, as_what: Released::Dead, error: "x".repeat(1_000).into() };
+            let workers =
+                self.workers.get_or_insert_with(|| Workers::of_story(self.options.replicas));
+            let call = workers.tell(node, work, None);
+            self.ask_work(call);
+        }
+    }
+
     /// One of their calls goes to its replica.
     pub(super) fn ask_work(&mut self, index: usize) {
         let Some(workers) = &mut self.workers else {
@@ -30,7 +50,7 @@ impl World {
         let call = workers.calls[index].clone();
         let node = call.node;
         self.story_line(format_args!("r{node}        is asked {}", describe_work(&call.work)));
-        if self.nodes[node].replica.is_none() || self.options.not_upgraded.contains(&node) {
+        if self.nodes[node].replica.is_none() {
             return self.end_work(index, Outcome::NotExecuted);
         }
         let now = self.nodes[node].local(self.now).0;
@@ -65,10 +85,12 @@ impl World {
         if !self.nodes[node].working.remove(&index) {
             return;
         }
-        self.check_work_awaits_upgrade(&result);
+
         let outcome = match result {
             Ok(executed) => Outcome::Executed(executed),
-            Err(Refusal::Overloaded { .. } | Refusal::StorageFull) => Outcome::NotExecuted,
+            Err(Refusal::Overloaded { .. } | Refusal::Backlogged { .. } | Refusal::StorageFull) => {
+                Outcome::NotExecuted
+            }
             Err(Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. }) => {
                 if sent {
                     Outcome::Unknown

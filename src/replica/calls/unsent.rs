@@ -1,0 +1,282 @@
+//! The operations that wait to be multicast, and which of them the next message takes (docs/internals/protocol.md, R1).
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use bytes::Bytes;
+
+use super::uploads::Upload;
+use crate::operation::{Operation, Upkeep, decode_operations};
+use crate::replica::event::CallId;
+use crate::types::Level;
+
+/// Lengths are compared in steps of so many bytes. An operation below one step is short.
+const STEP: usize = 1 << 10;
+
+/// An operation that waits. If its length is known, it is encoded straight into its message.
+#[derive(Debug)]
+enum Waiting {
+    Operation(Operation, usize),
+    Encoded(Bytes),
+}
+
+impl Waiting {
+    fn new(operation: Operation) -> Self {
+        if let Some(length) = operation.known_len() {
+            return Self::Operation(operation, length);
+        }
+        let mut encoded = Vec::new();
+        operation.encode(&mut encoded);
+        let is_readable = decode_operations(&encoded).is_ok();
+        assert!(is_readable, "in the log, this would end every replica: {operation:?}");
+        Self::Encoded(encoded.into())
+    }
+
+    fn len(&self) -> usize {
+        match self {
+            Self::Operation(_, length) => *length,
+            Self::Encoded(encoded) => encoded.len(),
+        }
+    }
+
+    fn into_bytes(self) -> Bytes {
+        let mut bytes = Vec::with_capacity(self.len());
+        self.write(&mut bytes);
+        bytes.into()
+    }
+
+    fn write(&self, payload: &mut Vec<u8>) {
+        let end = payload.len() + self.len();
+        match self {
+            Self::Operation(operation, _) => operation.encode(payload),
+            Self::Encoded(encoded) => payload.extend_from_slice(encoded),
+        }
+        assert_eq!(payload.len(), end, "an operation knows its length");
+    }
+}
+
+/// A message that is being packed.
+pub(super) struct Packed {
+    /// The level that its operations can use.
+    level: Level,
+    pub(super) payload: Vec<u8>,
+    /// For each operation, its call, if it has one.
+    pub(super) calls: Vec<Option<CallId>>,
+}
+
+/// All that waits to be multicast.
+#[derive(Debug, Default)]
+pub(crate) struct Unsent {
+    /// What is no caller's. It goes first: there is little of it.
+    upkeep: VecDeque<Waiting>,
+    /// Callers' operations. Ids rise with time.
+    by_age: BTreeMap<CallId, Waiting>,
+    by_length: BTreeSet<(usize, CallId)>,
+    /// The bytes of all these.
+    bytes: usize,
+    /// The one operation that is being cut, and the number of the last one that was.
+    upload: Option<Upload>,
+    last_upload: u64,
+    /// The operations that have left in pieces, until they are executed: if a view lost a piece, all are sent again.
+    uploaded: BTreeMap<CallId, Bytes>,
+}
+
+impl Unsent {
+    pub(super) fn add(&mut self, call: CallId, operation: Operation) {
+        self.insert(call, Waiting::new(operation));
+    }
+
+    fn insert(&mut self, call: CallId, waiting: Waiting) {
+        self.remove(call);
+        self.bytes += waiting.len();
+        self.by_length.insert((waiting.len() / STEP, call));
+        self.by_age.insert(call, waiting);
+    }
+
+    fn remove(&mut self, call: CallId) -> Option<Waiting> {
+        let waiting = self.by_age.remove(&call)?;
+        self.bytes -= waiting.len();
+        self.by_length.remove(&(waiting.len() / STEP, call));
+        Some(waiting)
+    }
+
+    /// Sends what is no caller's.
+    pub(crate) fn add_upkeep(&mut self, upkeep: Upkeep) {
+        let place = if matches!(upkeep, Upkeep::Raise { .. }) { 0 } else { self.upkeep.len() };
+        let waiting = Waiting::new(Operation::new(upkeep, None));
+        self.bytes += waiting.len();
+        self.upkeep.insert(place, waiting);
+    }
+
+    /// Whether anything waits that is no caller's.
+    pub(super) fn has_upkeep(&self) -> bool {
+        !self.upkeep.is_empty()
+    }
+
+    /// Whether [`Self::pack`] has anything to take if long operations must wait.
+    pub(crate) fn has_short(&self, limit: usize) -> bool {
+        self.has_upkeep()
+            || self
+                .shortest_first()
+                .next()
+                .is_some_and(|(_, length)| length < STEP && length <= limit)
+    }
+
+    /// How many callers' operations have not left whole.
+    pub(super) fn len(&self) -> usize {
+        self.by_age.len() + usize::from(self.upload.is_some())
+    }
+
+    /// Their calls.
+    pub(super) fn calls(&self) -> Vec<CallId> {
+        self.by_age.keys().chain(self.upload.iter().map(|upload| &upload.call)).copied().collect()
+    }
+
+    /// How many bytes have yet to leave.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes + self.rest_of_upload()
+    }
+
+    /// How many of them are of an operation that has begun to.
+    pub(super) fn rest_of_upload(&self) -> usize {
+        self.upload.as_ref().map_or(0, Upload::rest)
+    }
+
+    /// How many operations have left in pieces and can come back.
+    pub(crate) fn uploads(&self) -> usize {
+        self.uploaded.len()
+    }
+
+    /// The calls of which nothing has left, with their bytes.
+    pub(super) fn shortest_first(&self) -> impl Iterator<Item = (CallId, usize)> {
+        self.by_length.iter().map(|(_, call)| (*call, self.by_age[call].len()))
+    }
+
+    /// Takes the operations of a message of at most `limit` bytes. Half of it goes to the shortest, so that they never wait
+    /// behind megabytes. The rest goes to the oldest, so that none waits for ever.
+    pub(super) fn pack(&mut self, limit: usize, level: Level, only_short: bool) -> Packed {
+        let room = if only_short { 0 } else { limit.min(self.bytes()) };
+        let mut message = Packed { level, payload: Vec::with_capacity(room), calls: Vec::new() };
+        while let Some(next) = self.upkeep.front()
+            && (message.payload.len() + next.len() <= limit || message.calls.is_empty())
+        {
+            next.write(&mut message.payload);
+            message.calls.push(None);
+            self.bytes -= next.len();
+            self.upkeep.pop_front();
+        }
+        let for_shortest = if only_short { limit } else { limit / 2 };
+        while let Some(&(steps, call)) = self.by_length.first()
+            && (steps == 0 || !only_short)
+            && self.pack_whole(call, for_shortest, &mut message)
+        {}
+        if !only_short {
+            self.pack_oldest(limit, &mut message);
+        }
+        message
+    }
+
+    fn pack_oldest(&mut self, limit: usize, message: &mut Packed) {
+        let before = message.payload.len();
+        while self.pack_upload(limit, message)
+            && let Some((&call, oldest)) = self.by_age.first_key_value()
+        {
+            // Pieces cost every replica a copy. So an operation rather waits for the next message, where it is the oldest.
+            let is_cut =
+                oldest.len() > limit || oldest.len() > limit / 2 && message.payload.len() == before;
+            if self.pack_whole(call, limit, message) {
+                continue;
+            }
+
+            if !is_cut {
+                return;
+            }
+            self.last_upload += 1;
+            self.upload = self
+                .remove(call)
+                .map(|oldest| Upload::new(call, self.last_upload, oldest.into_bytes()));
+        }
+    }
+
+    /// Says whether the operation had room.
+    fn pack_whole(&mut self, call: CallId, limit: usize, message: &mut Packed) -> bool {
+        let fits = message.payload.len() + self.by_age[&call].len() <= limit;
+        if fits && let Some(waiting) = self.remove(call) {
+            waiting.write(&mut message.payload);
+            message.calls.push(Some(call));
+        }
+        fits
+    }
+
+    /// Goes on with the operation that is being cut. Says whether none is any more.
+    fn pack_upload(&mut self, limit: usize, message: &mut Packed) -> bool {
+        let Some(upload) = &mut self.upload else { return true };
+        if upload.pack_piece(limit, &mut message.payload) {
+            message.calls.push(None);
+        }
+        if upload.pack_end(limit, message.level, &mut message.payload) {
+            message.calls.push(Some(upload.call));
+            self.uploaded.insert(upload.call, upload.operation.clone());
+            self.upload = None;
+        }
+        self.upload.is_none()
+    }
+
+    /// A call's operation lacked pieces when its end was delivered: all of it leaves again.
+    pub(super) fn upload_again(&mut self, call: CallId) {
+        if let Some(operation) = self.uploaded.remove(&call) {
+            self.insert(call, Waiting::Encoded(operation));
+        }
+    }
+
+    /// A call has ended. If its operation has not left whole, it never will.
+    pub(super) fn forget(&mut self, call: CallId) {
+        self.remove(call);
+        self.upload.take_if(|upload| upload.call == call);
+        self.uploaded.remove(&call);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMIT: usize = 64 << 10;
+
+    fn add(unsent: &mut Unsent, call: u64, length: usize) {
+        unsent.insert(CallId(call), Waiting::Encoded(vec![0; length].into()));
+    }
+
+    /// The calls that end in the next message.
+    fn next(unsent: &mut Unsent, only_short: bool) -> Vec<u64> {
+        let message = unsent.pack(LIMIT, Level::WIDE, only_short);
+        assert!((1..=LIMIT).contains(&message.payload.len()));
+        message.calls.into_iter().flatten().map(|call| call.0).collect()
+    }
+
+    #[test]
+    fn short_operations_pass_a_long_one_and_cannot_starve_it() {
+        let mut unsent = Unsent::default();
+        add(&mut unsent, 0, 2 * LIMIT);
+        (1..1_000).for_each(|call| add(&mut unsent, call, 10_000));
+        add(&mut unsent, 1_000, 50);
+        assert_eq!(next(&mut unsent, false), [1_000, 1, 2, 3]);
+        assert!((0..3).any(|_| next(&mut unsent, false).contains(&0)));
+    }
+
+    #[test]
+    fn what_fits_the_next_message_is_not_cut() {
+        let mut unsent = Unsent::default();
+        (0..3).for_each(|call| add(&mut unsent, call, 50_000));
+        (0..3).for_each(|call| assert_eq!(next(&mut unsent, false), [call]));
+        assert_eq!((unsent.uploads(), unsent.bytes()), (0, 0));
+    }
+
+    #[test]
+    fn under_a_brake_only_short_operations_leave() {
+        let mut unsent = Unsent::default();
+        add(&mut unsent, 0, 2_000);
+        add(&mut unsent, 1, 900);
+        assert_eq!(next(&mut unsent, true), [1]);
+        assert!(!unsent.has_short(LIMIT));
+    }
+}

@@ -1,0 +1,60 @@
+//! What a replica that copies this one's storage has asked for, and the chunks that answer it.
+
+use bytes::Bytes;
+
+use crate::wire::{Chunk, CopyPlace, FragmentNack};
+
+/// What must be read from a file for another replica.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Loan {
+    /// Pieces, which also tell how long the file is. If there is a newer snapshot, they are of its beginning.
+    Pieces {
+        /// Where the first begins.
+        at: CopyPlace,
+        /// How many at most.
+        count: usize,
+        /// How long each is but the last, in bytes.
+        length: usize,
+    },
+    /// Fragments of a block.
+    Fragments {
+        /// Where the block begins.
+        at: CopyPlace,
+        /// Which.
+        nack: FragmentNack,
+    },
+}
+
+impl Loan {
+    /// Where to read, and how many bytes at most.
+    pub fn span(&self) -> (CopyPlace, usize) {
+        match *self {
+            Self::Pieces { at, count, length } => (at, count * length),
+            Self::Fragments { at, nack } => (
+                CopyPlace { offset: at.offset + nack.span().start as u64, ..at },
+                nack.span().len(),
+            ),
+        }
+    }
+
+    /// The answer, if these bytes were read from `at` on. `file` is how long the file is, and which segment is the last.
+    pub fn answer(&self, at: CopyPlace, file: (u64, u64), bytes: Bytes) -> Vec<Chunk> {
+        match *self {
+            Self::Pieces { length: each, .. } => {
+                let (length, last_segment) = file;
+                let piece = |from: usize| {
+                    let at = CopyPlace { offset: at.offset + from as u64, ..at };
+                    let bytes = bytes.slice(from..bytes.len().min(from + each));
+                    Chunk::Copy { at, length, last_segment, bytes }
+                };
+                // A file's end is told by an empty piece.
+                (0..bytes.len().max(1)).step_by(each).map(piece).collect()
+            }
+            Self::Fragments { nack, .. } if (at, bytes.len()) == self.span() => {
+                nack.answer(bytes).map(Chunk::from).collect()
+            }
+            // The asker learns what became of the file when it asks for a piece again.
+            Self::Fragments { .. } => Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! What is longer than a datagram: messages, entries and blocks of files. The receiver asks for the fragments as fast as it
+//! can take them. The holder answers in order and remembers nothing. Other rooms see only what is whole.
+//!
+//! ```text
+//! send      the holder announces, sends the beginning, and answers     ANNOUNCE, FRAGMENT
+//! receive   which transfers the receiver wants, and where they go      FRAGMENTNACK
+//! incoming  all transfers in progress: what to ask of whom next
+//! assembly  the fragments of one transfer
+//! flow      the fragments that are awaited from one peer, and which of them are lost
+//! window    how many can be awaited: congestion control
+//! capacity  what replicas tell each other that they can take           CAPACITY
+//! ```
+
+mod assembly;
+pub(super) mod capacity;
+mod flow;
+pub(super) mod incoming;
+mod receive;
+mod send;
+mod window;
