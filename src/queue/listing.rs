@@ -7,9 +7,9 @@ use crate::operation::{Name, QueueId, Rejection};
 
 impl StoredQueue {
     /// The queue as callers see it.
-    pub(super) fn report(&self, id: QueueId) -> work::Queue {
+    pub(super) fn report(&self, id: QueueId) -> work::QueueSummary {
         let (name, settings, counts) = (self.name.clone(), self.settings(), self.counts());
-        work::Queue { name, id, settings, counts }
+        work::QueueSummary { name, id, settings, counts }
     }
 }
 
@@ -38,7 +38,7 @@ impl Queues {
         let labels = labels.filter(|(label, _)| label.to_string().starts_with(prefix));
         let ids = texts.map(|(_, id)| *id).chain(labels.map(|(_, id)| *id));
         let listed = ids.filter_map(|id| self.queues.get(&id).map(|queue| queue.report(id)));
-        let page: Vec<work::Queue> = listed.take(most as usize).collect();
+        let page: Vec<work::QueueSummary> = listed.take(most as usize).collect();
         let is_full = page.len() == most as usize;
         let last = if is_full { page.last().map(|queue| queue.name.clone()) } else { last_seen };
         let is_more = last.as_ref().is_some_and(|last| self.has_after(last, prefix));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::operation::work::{Item, Queue, State};
+use crate::operation::work::{Item, QueueSummary, State};
 use prost::Message as _;
 
 use crate::operation::work::limits::MAX_ANSWER;
@@ -59,7 +59,7 @@ pub(super) fn page(
 }
 
 /// A queue.
-pub(super) fn queue(queue: &Queue) -> proto::Queue {
+pub(super) fn queue(queue: &QueueSummary) -> proto::Queue {
     proto::Queue {
         name: queue.name.to_string(),
         queue_id: queue.id,

@@ -116,7 +116,7 @@ pub enum Told {
     /// Ack, Renew, Release: the leases that do not count any more.
     Lost(Vec<u64>),
     /// SetQueue, with one queue, and ListQueues.
-    Queues(Vec<Queue>),
+    Queues(Vec<ListedQueue>),
     /// DeleteQueue.
     Deleted,
     /// ListItems: a page, and whether it is the last one.
@@ -148,7 +148,7 @@ pub struct Item {
 
 /// A queue in an answer.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Queue {
+pub struct ListedQueue {
     /// Its name.
     pub name: Name,
     /// Its id, for the calls of `FTQueue`; none if nobody said.

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::Deserialize;
 
 use super::json::{Number, PREFIX, Signed, Span};
-use super::{Asked, Back, Body, Call, Item, Queue, Told};
+use super::{Asked, Back, Body, Call, Item, ListedQueue, Told};
 use crate::history::record::tries_of;
 use crate::history::{Outcome, Tries};
 use crate::operation::Name;
@@ -286,8 +286,8 @@ fn item(record: &ItemRecord<'_>) -> Item {
     }
 }
 
-fn queue_of(record: &QueueRecord<'_>) -> Queue {
-    Queue {
+fn queue_of(record: &QueueRecord<'_>) -> ListedQueue {
+    ListedQueue {
         name: Name::from(&*record.name),
         id: record.queue_id.map(|id| id.0),
         paused: record.paused,

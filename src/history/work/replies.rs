@@ -1,6 +1,6 @@
 //! The calls as the state machine has them: tests drive it, and check what it answers.
 
-use super::{Asked, Back, Body, Item, Queue, Told};
+use super::{Asked, Back, Body, Item, ListedQueue, Told};
 use crate::operation::work::{self, Done, Released, Which, Work};
 use crate::operation::{Rejection, Reply};
 
@@ -102,8 +102,8 @@ fn item(item: &work::Item) -> Item {
     }
 }
 
-fn queue(queue: &work::Queue) -> Queue {
-    Queue {
+fn queue(queue: &work::QueueSummary) -> ListedQueue {
+    ListedQueue {
         name: queue.name.clone(),
         id: Some(queue.id),
         paused: queue.settings.paused,

@@ -3,7 +3,7 @@
 use super::queue::{self, Missed};
 use super::replay::{At, Replay};
 use crate::history::Class;
-use crate::history::work::{Body, Item, Queue};
+use crate::history::work::{Body, Item, ListedQueue};
 
 impl Replay<'_> {
     /// Items were pushed.
@@ -166,7 +166,7 @@ impl Replay<'_> {
     }
 
     /// How many items a queue has.
-    pub(super) fn counted(&mut self, at: At, told: &Queue) {
+    pub(super) fn counted(&mut self, at: At, told: &ListedQueue) {
         if !self.both.shared.uses(&told.name) {
             return;
         }

@@ -174,11 +174,11 @@ pub enum Done {
     /// Ack, renew, release: which of the leases do not count any more, a bit each, the first one's the lowest.
     Lost(u128),
     /// Set.
-    Settings(Queue),
+    Settings(QueueSummary),
     /// Delete.
     Deleted,
     /// List queues: a page, and whether more may follow its last one.
-    Queues(Vec<Queue>, Option<Name>),
+    Queues(Vec<QueueSummary>, Option<Name>),
     /// List items: a page, and after which id the next one begins, if more may follow.
     Items(Vec<Item>, Option<u64>),
     /// Remove and retry: how many.
@@ -208,7 +208,7 @@ pub struct Item {
 
 /// A queue as callers see it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Queue {
+pub struct QueueSummary {
     /// Its name.
     pub name: Name,
     /// Its id.
@@ -219,7 +219,7 @@ pub struct Queue {
     pub counts: [u64; 4],
 }
 
-impl Queue {
+impl QueueSummary {
     /// How many items are in this state.
     pub fn count(&self, state: State) -> u64 {
         let [ready, leased, delayed, dead] = self.counts;

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ftqueue::testing::work::{Done, Item, Queue, Released, Settings, State, Which, Work, limits};
+use ftqueue::testing::work::{
+    Done, Item, QueueSummary, Released, Settings, State, Which, Work, limits,
+};
 use ftqueue::testing::{Action, Answer, Name, QueueId, Rejection, Upkeep};
 
 /// An item, wherever it stands.
@@ -58,10 +60,10 @@ impl Line {
         items.map(|(id, _)| *id).collect()
     }
 
-    fn report(&self, id: QueueId) -> Queue {
+    fn report(&self, id: QueueId) -> QueueSummary {
         let states = [State::Ready, State::Leased, State::Delayed, State::Dead];
         let counts = states.map(|state| self.count(state));
-        Queue { name: self.name.clone(), id, settings: self.settings, counts }
+        QueueSummary { name: self.name.clone(), id, settings: self.settings, counts }
     }
 
     /// An item as a list shows it.

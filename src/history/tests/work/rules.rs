@@ -2,7 +2,7 @@
 
 use super::classes;
 use super::service::SECOND;
-use crate::history::work::{Asked, Back, Body, Call, Item, Queue, Told};
+use crate::history::work::{Asked, Back, Body, Call, Item, ListedQueue, Told};
 use crate::history::{Call as IntegerCall, Checks, Class, History, Outcome, Tries};
 use crate::operation::{Action, Answer, Name};
 
@@ -43,7 +43,7 @@ fn ack(lease: u64, is_lost: bool) -> (Asked, Told) {
 }
 
 fn counts(counts: [u64; 4]) -> (Asked, Told) {
-    let queue = Queue { name: mail(), id: Some(1), paused: false, counts };
+    let queue = ListedQueue { name: mail(), id: Some(1), paused: false, counts };
     (Asked::Set { queue: mail(), pauses: false }, Told::Queues(vec![queue]))
 }
 
@@ -177,7 +177,7 @@ fn h2_one_worker_has_an_item_at_a_time() {
 #[test]
 fn h3_nothing_is_ready_when_the_answer_is_empty() {
     fn pause(story: &mut [(u64, (Asked, Told))]) {
-        let queue = Queue { name: mail(), id: None, paused: true, counts: [2, 1, 0, 0] };
+        let queue = ListedQueue { name: mail(), id: None, paused: true, counts: [2, 1, 0, 0] };
         let asked = Asked::Set { queue: mail(), pauses: true };
         story[2] = (2, (asked, Told::Queues(vec![queue])));
     }

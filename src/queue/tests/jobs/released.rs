@@ -54,7 +54,7 @@ fn in_words(result: &Result<Reply, Rejection>) -> String {
         let (content, error) = (it.content.bytes(), &it.last_error);
         format!("{:?}", (it.id, it.lease, content, it.attempts, error, it.state, it.time_left))
     };
-    let queue = |it: &Queue| {
+    let queue = |it: &QueueSummary| {
         let Settings { paused, lease, max_attempts, .. } = it.settings;
         format!("{:?}", (it.id, it.counts, paused, lease, max_attempts))
     };
