@@ -62,13 +62,18 @@ impl Replica {
     }
 
     /// The message to number next. Origins take turns, and each one's messages keep their order.
+    ///
+    /// An own message that is not full comes last. Its callers wait for acks: those of another sequencer follow the number at
+    /// once, those of its own number take a round trip. The origins come round again before the turn does, so it is passed only once.
     pub(super) fn next_unnumbered_message(&self) -> Option<MessageName> {
         let ring = self.status.ring();
         let members = &ring.view().members;
         let last = ring.order.last_origin;
         let after = members.iter().filter(|member| Some(member.id) > last);
         let before = members.iter().filter(|member| Some(member.id) <= last);
-        after.chain(before).find_map(|member| {
+        let yields = ring.order.next_local(self.me.id) == ring.last_partial;
+        let in_turn = after.chain(before).filter(|member| member.id != self.me.id || !yields);
+        in_turn.chain([&self.me]).find_map(|member| {
             let next = ring.order.next_local(member.id);
             self.messages.get(member.id, next).map(|_| ring.view().name(member.id, next))
         })
