@@ -74,6 +74,10 @@ fn a_member_that_lies_breaks_nothing() {
         "fetches_sent",
         "entries_sent",
         "impossible_views",
+        "fragments_taken",
+        "fragments_dropped",
+        "fragment_nacks_sent",
+        "fragment_nacks_dropped",
         "malformed_body",
     ]);
 }

@@ -413,3 +413,31 @@ fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
     }
     assert_eq!(Vec::from_iter(outcomes), [(3, 2), (4, 2), (4, 3)]);
 }
+
+/// A long segment is read a part at a time, and batches lie across the parts.
+#[test]
+fn a_long_segment_is_read_whole_and_a_tear_is_told_from_damage() {
+    let (disk, mut random) = (SimDisk::with(None), Random::new(1));
+    let read = |disk: &SimDisk| {
+        let mut records = Vec::new();
+        let opened =
+            Storage::open(disk.clone(), OWNER, u64::MAX, &mut |record| records.push(record));
+        opened.map(|(storage, _)| (storage, records))
+    };
+    let (mut storage, mut written) = read(&disk).unwrap();
+    let mut writer = Writer::at(&[]);
+    for count in [3_000, 1, 12_000, 4_000, 5_000, 100] {
+        let batch: Vec<_> = (0..count).map(|_| writer.next(&mut random)).collect();
+        assert_eq!(storage.append(&batch).and_then(|_| storage.sync()).unwrap(), Append::Written);
+        written.extend(batch);
+    }
+    assert!(read(&disk).unwrap().1 == written);
+
+    let name = disk.list().unwrap().remove(0);
+    let sectors = disk.length(&name).unwrap() as usize / 512;
+    assert!(sectors > 2 * 2_048);
+    assert!(disk.zero(&name, sectors - 2));
+    assert!(read(&disk).unwrap().1 == written[..written.len() - 100]);
+    assert!(disk.zero(&name, 2_048));
+    assert!(matches!(read(&disk), Err(StorageError::Damaged { .. })));
+}
