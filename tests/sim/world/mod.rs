@@ -19,7 +19,7 @@ mod work;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use ftqueue::testing::{Datagram, Event, PlantedBug, ReplicaId, Snapshot, View, ViewNumber};
+use ftqueue::testing::{Datagram, Event, Level, PlantedBug, ReplicaId, Snapshot, View, ViewNumber};
 
 use self::agenda::Agenda;
 use self::life::RETRY;
@@ -250,7 +250,7 @@ impl World {
                 let cannot = |workers: &Workers| !workers.began && !self.options.broken.is_empty();
                 let worked = |workers: &Workers| workers.rest() || cannot(workers);
                 let worked = self.workers.as_ref().is_none_or(worked);
-                if self.workload.waiting == 0 && worked && self.is_level() {
+                if self.workload.waiting == 0 && worked && self.is_level() && self.has_raised() {
                     self.level_at = Some(self.now);
                     self.views_at_watch = self.views.len();
                 }
@@ -478,6 +478,13 @@ impl World {
             node.delivered == self.ledger.last()
                 && node.replica.as_ref().is_some_and(|replica| replica.view().is_some())
         })
+    }
+
+    /// Whether the level of operations has risen, if it can. That takes entries of its own, once all replicas are members.
+    fn has_raised(&self) -> bool {
+        self.options.max_message.is_none()
+            || !self.options.broken.is_empty()
+            || self.levels().all(|level| level == Level::WIDE)
     }
 
     fn wake_soon(&mut self, index: usize) {

@@ -91,7 +91,7 @@ impl World {
     }
 
     /// The level of each running replica's state.
-    fn levels(&self) -> impl Iterator<Item = Level> {
+    pub(super) fn levels(&self) -> impl Iterator<Item = Level> {
         self.nodes.iter().flat_map(|node| &node.replica).map(|replica| replica.queues().level())
     }
 }
