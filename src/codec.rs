@@ -13,6 +13,8 @@
 
 use std::fmt;
 
+use crate::types::Stub;
+
 /// The longest varint, in bytes: 64 bits, 7 to a byte.
 pub(crate) const MAX_VARINT_LEN: usize = 10;
 
@@ -201,6 +203,25 @@ pub(crate) const fn zigzag_len(value: i64) -> usize {
 
 const fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)).cast_unsigned()
+}
+
+impl Stub {
+    /// Appends its bytes.
+    pub(crate) fn encode(self, writer: &mut Writer<'_>) {
+        writer.varint(self.number);
+        writer.varint(self.length.into());
+        writer.u64(self.check);
+    }
+
+    /// Reads what [`Self::encode`] wrote.
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let number = reader.varint()?;
+        let length = u32::try_from(reader.varint()?).unwrap_or(0);
+        if number == 0 || !(1..=Self::LONGEST).contains(&length) {
+            return Err(Malformed("a body's number or length is out of its range"));
+        }
+        Ok(Self { number, length, check: reader.u64()? })
+    }
 }
 
 #[cfg(test)]

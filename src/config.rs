@@ -7,6 +7,13 @@ use crate::planted::PlantedBug;
 use crate::queue::Limits;
 use crate::types::{Level, MAX_REPLICAS, ReplicaId};
 
+/// What a replica takes at most of any memory, in bytes.
+const LOG_MEMORY: usize = 128 << 20;
+const LOOSE_BYTES: u64 = 256 << 20;
+pub(crate) const UNSENT_BYTES: usize = 64 << 20;
+/// How many bytes of bodies a file has at most, besides the last body.
+const BODY_FILE: u64 = 32 << 20;
+
 /// A cluster's and a replica's settings, as the protocol core needs them.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -51,6 +58,14 @@ pub struct Config {
     pub join_bound: u64,
     /// How much memory past entries may take, roughly, in bytes: what replicas that were away can fetch.
     pub log_memory: usize,
+    /// The memory that the replica can use, in bytes. [`Self::set_memory`] derives the other amounts from it.
+    pub memory: u64,
+    /// How many bytes of long bodies stay in memory before the oldest move to a file.
+    pub loose_bytes: u64,
+    /// How many bytes can wait to be multicast before pushes are refused.
+    pub unsent_bytes: usize,
+    /// How many bytes of the disk the log takes between snapshots. So much garbage is tolerated, and so much is kept free.
+    pub log_bytes: u64,
     /// The longest wait between two tries at the same repair; the shortest is a round trip, before which the last try
     /// cannot have worked.
     pub longest_repair_wait: Duration,
@@ -103,7 +118,11 @@ impl Config {
             slot_timeout: Duration::from_millis(1_000),
             ack_timeout: Duration::from_secs(15),
             join_bound: 1_024,
-            log_memory: 128 << 20,
+            log_memory: LOG_MEMORY,
+            memory: 20 << 30,
+            loose_bytes: LOOSE_BYTES,
+            unsent_bytes: UNSENT_BYTES,
+            log_bytes: 256 << 20,
             longest_repair_wait: Duration::from_millis(50),
             resends_per_ms: 64,
             limits: Limits::DEFAULT,
@@ -111,5 +130,19 @@ impl Config {
             raises_level: true,
             planted: None,
         })
+    }
+
+    /// Sets the memory that the replica can use, in bytes, and the shares of it.
+    pub fn set_memory(&mut self, memory: u64) {
+        let share = |part: u64| usize::try_from(memory / part).unwrap_or(usize::MAX);
+        self.memory = memory;
+        self.log_memory = share(16).min(LOG_MEMORY);
+        self.unsent_bytes = share(16).min(UNSENT_BYTES);
+        self.loose_bytes = (memory / 32).min(LOOSE_BYTES);
+    }
+
+    /// How many bytes of bodies go into one file, about.
+    pub fn body_file_bytes(&self) -> u64 {
+        self.loose_bytes.clamp(1, BODY_FILE)
     }
 }

@@ -99,9 +99,9 @@ pub mod testing {
     pub use crate::queue::*;
     pub use crate::replica::*;
     pub use crate::storage::{
-        Append, DISTRUSTED, Disk, Error as StorageError, Folder, Found, Loss, Made, Piece,
-        Recovered, SEGMENT_LENGTH, Storage, find_loss, make_snapshot, read_copy, read_piece,
-        remove_set_aside,
+        Append, BodyFiles, DISTRUSTED, Disk, Error as StorageError, Folder, Found, Hold, Loss,
+        Made, Piece, Recovered, SEGMENT_LENGTH, Storage, Tidying, find_loss, keep_piece,
+        make_snapshot, read_copy, read_piece, remove_set_aside,
     };
     pub use crate::types::*;
     pub use crate::wire::*;

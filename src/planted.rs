@@ -165,11 +165,27 @@ pub enum PlantedBug {
     OverlookDowngrade,
     /// A cluster that goes on after a loss, or from a backup, gives out leases of before again.
     ReuseLeases,
+    /// Bodies leave the memory although their file found no room.
+    DropUnstoredBodies,
+    /// Acks do not wait while bodies come faster than files are written.
+    NoPushWait,
+    /// A copy replaces the log together with the bodies that only that log has.
+    CopyDropsOwnBodies,
+    /// A log is written again without the bodies that are in no file.
+    RewriteDropsLoose,
+    /// A lost disk counts as recovered while bodies are missing.
+    RecoveredWithoutBodies,
+    /// Pushes go on until the disk is full.
+    NoReserve,
+    /// A replica without room stays a member, though the others have room.
+    NeverStepAside,
+    /// Only a growing log brings a snapshot, so a drained backlog keeps its files.
+    NoSnapshotOnDrain,
 }
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 76] = [
+    pub const ALL: [Self; 84] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -246,6 +262,14 @@ impl PlantedBug {
         Self::KeepForGone,
         Self::WidenEarly,
         Self::OverlookDowngrade,
+        Self::DropUnstoredBodies,
+        Self::NoPushWait,
+        Self::CopyDropsOwnBodies,
+        Self::RewriteDropsLoose,
+        Self::RecoveredWithoutBodies,
+        Self::NoReserve,
+        Self::NeverStepAside,
+        Self::NoSnapshotOnDrain,
     ];
 }
 

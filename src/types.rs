@@ -162,6 +162,36 @@ pub struct Boundary {
     pub first: Seq,
 }
 
+/// What the state keeps of a long body. The bytes themselves are in memory, in a file, or at other replicas.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Stub {
+    /// Long bodies are numbered from 1, in the order of their pushes.
+    pub number: u64,
+    /// How long the body is with its headers and push time, in bytes: 1 to [`Self::LONGEST`].
+    pub length: u32,
+    /// The XXH3-64 of those bytes. It also tells two bodies apart that got one number because a loss was accepted.
+    pub check: u64,
+}
+
+impl Stub {
+    /// No body is longer, in bytes.
+    pub const LONGEST: u32 = (1 << 20) + (64 << 10);
+}
+
+#[cfg(feature = "server")]
+impl Stub {
+    /// The stub of these bytes.
+    pub fn of(number: u64, bytes: &[u8]) -> Self {
+        let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+        Self { number, length, check: xxhash_rust::xxh3::xxh3_64(bytes) }
+    }
+
+    /// Whether it stands for these bytes.
+    pub fn matches(self, bytes: &[u8]) -> bool {
+        Self::of(self.number, bytes) == self
+    }
+}
+
 /// A point on the local monotonic clock: nanoseconds since an origin that only this replica knows.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Instant(pub u64);

@@ -55,6 +55,11 @@ pub(super) enum Failure {
     TooManyStreams { limit: usize },
     /// Other long requests take all the bytes that there are for them.
     TooManyBytes { limit: usize },
+    /// Items were handed out, and released again: the replica could get none of their bodies.
+    BodyUnavailable {
+        /// Whether one of them may still come. Otherwise no replica has them, and the items are dead.
+        is_late: bool,
+    },
     /// The replica makes another backup.
     BackupUnderWay,
     /// The replica cannot make a backup; another one may be able to.
@@ -177,6 +182,28 @@ fn row(failure: Failure) -> Row {
             message: "this replica's disk is full; the operation was not executed".to_owned(),
             metadata: vec![outcome(false)],
         },
+        Failure::Refused(Refusal::DisksShort { replicas }) => {
+            let ids: Vec<_> = replicas.iter().map(|id| id.0.to_string()).collect();
+            Row {
+                code: Code::ResourceExhausted,
+                reason: "STORAGE_FULL",
+                message: format!(
+                    "the disks are nearly full at {}, so pushes are refused: add workers, purge queues, or free some space",
+                    crate::types::in_words(&replicas)
+                ),
+                metadata: vec![outcome(false), ("replicas", ids.join(","))],
+            }
+        }
+        Failure::BodyUnavailable { is_late } => Row {
+            code: Code::Unavailable,
+            reason: "BODY_UNAVAILABLE",
+            message: match is_late {
+                true => "this replica could not get the next item's body in time, and gave the item back: try again",
+                false => "no replica has the next item's body, so the item is now dead: try again",
+            }
+            .to_owned(),
+            metadata: vec![outcome(true)],
+        },
         Failure::Refused(Refusal::Unavailable { reason, sent, detail }) => {
             let mut metadata = vec![outcome(sent)];
             let reason = match reason {
@@ -251,7 +278,9 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
         }
         Rejection::BytesFull { limit } => {
             metadata.push(("limit_bytes", limit.to_string()));
-            let message = format!("the items of all queues together have {limit} bytes, the limit");
+            let message = format!(
+                "the queues take their share of the memory, {limit} bytes: add workers, purge queues, or give the replicas more memory"
+            );
             (Code::ResourceExhausted, "ITEMS_FULL", message)
         }
         Rejection::NotInteger { queue } => {
@@ -419,6 +448,19 @@ mod tests {
                 Failure::Unread(Unread::UnknownMethod),
                 (Code::Unimplemented, "METHOD_UNKNOWN", "outcome=not_executed"),
                 "this server has no such service or method",
+            ),
+            (
+                Failure::BodyUnavailable { is_late: true },
+                (Code::Unavailable, "BODY_UNAVAILABLE", "outcome=unknown"),
+                "this replica could not get the next item's body in time, and gave the item back: try again",
+            ),
+            (
+                Failure::Refused(Refusal::DisksShort {
+                    replicas: vec![ReplicaId(0), ReplicaId(2)],
+                }),
+                (Code::ResourceExhausted, "STORAGE_FULL", "outcome=not_executed replicas=0,2"),
+                "the disks are nearly full at replicas 0 and 2, so pushes are refused: add workers, purge queues, or free \
+                 some space",
             ),
             (
                 Failure::BackupUnderWay,

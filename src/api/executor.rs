@@ -74,6 +74,11 @@ impl Executor {
         }
     }
 
+    /// The replica, for what needs no rights.
+    pub(super) fn replica(&self) -> &Handle {
+        &self.replica
+    }
+
     /// See [`Handle::give_back`].
     pub(super) fn give_back(&self, leases: Vec<u64>) {
         self.replica.give_back(leases);

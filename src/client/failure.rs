@@ -167,6 +167,8 @@ impl Failure {
             // Nobody here cancels a call: the other end's timer, or a proxy, ended it unanswered.
             Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => true,
             // These are one replica's troubles, and pass. QUEUES_FULL and ITEMS_FULL are all replicas'.
+            // So are full disks, if the refusal names the replicas that have them.
+            Code::ResourceExhausted if self.metadata.contains_key("replicas") => false,
             Code::ResourceExhausted => {
                 matches!(self.reason.as_str(), "OVERLOADED" | "STORAGE_FULL")
             }

@@ -70,8 +70,8 @@ pub trait Salvage: Replay + Default {
     /// The last entry's view and number.
     fn end(&self) -> (ViewNumber, Seq);
 
-    /// Promises what another one promised, if that is more, and keeps its fences.
-    fn promise_as(&mut self, other: &Self);
+    /// Promises what another one promised, if that is more, and keeps its fences and the bodies that this one lacks.
+    fn add_from(&mut self, other: Self);
 
     /// Promises more than any view that there may have been before this life: what told of the last ones may be lost, and
     /// another of the same number would be taken for it.

@@ -173,7 +173,7 @@ pub enum Rejection {
     },
     /// No queue has the name.
     NameNotFound,
-    /// The bodies and headers of all items would take more room than they may.
+    /// The queues would take more memory than they may.
     BytesFull {
         /// How much that is, in bytes.
         limit: u64,
@@ -210,10 +210,18 @@ impl Executed {
         matches!(&self.result, Ok(Reply::Done(Done::Received(items) | Done::Items(items, _))) if !items.is_empty())
     }
 
+    /// The items that it hands out or lists.
+    pub fn items_mut(&mut self) -> &mut [work::Item] {
+        match &mut self.result {
+            Ok(Reply::Done(Done::Received(items) | Done::Items(items, _))) => items,
+            _ => &mut [],
+        }
+    }
+
     /// The operation was sent so long ago: the leases and delays that it tells of are shorter by that at most.
     pub(crate) fn shorten_times(&mut self, by: Duration) {
-        if let Ok(Reply::Done(Done::Received(items) | Done::Items(items, _))) = &mut self.result {
-            items.iter_mut().for_each(|item| item.time_left = item.time_left.saturating_sub(by));
+        for item in self.items_mut() {
+            item.time_left = item.time_left.saturating_sub(by);
         }
     }
 

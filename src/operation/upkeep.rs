@@ -1,5 +1,5 @@
-//! What replicas ask of the state machine by themselves: the replicated clock, items of callers that are gone, and
-//! operations that are longer than a message.
+//! What replicas ask of the state machine by themselves: the replicated clock, items of callers that are gone,
+//! operations that are longer than a message, the level, and the limit of memory.
 
 use bytes::Bytes;
 
@@ -46,6 +46,11 @@ pub enum Upkeep {
         /// [`Level::WIDE`] to [`Level::HIGHEST`].
         level: Level,
     },
+    /// The queues' limits follow from this memory from here on, and long bodies get stubs.
+    Limit {
+        /// What a majority of the replicas has, in bytes; at least 1.
+        memory: u64,
+    },
 }
 
 const TICK: u8 = 32;
@@ -54,6 +59,7 @@ const GIVE_BACK: u8 = 34;
 const PIECE: u8 = 35;
 const WHOLE: u8 = 36;
 const RAISE: u8 = Level::RAISE_TAG;
+const LIMIT: u8 = 38;
 
 impl Upkeep {
     /// How many bytes a piece takes besides its own.
@@ -62,7 +68,7 @@ impl Upkeep {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=RAISE).contains(&tag)
+        (TICK..=LIMIT).contains(&tag)
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -73,12 +79,14 @@ impl Upkeep {
             Self::Piece { .. } => PIECE,
             Self::Whole { .. } => WHOLE,
             Self::Raise { .. } => RAISE,
+            Self::Limit { .. } => LIMIT,
         }
     }
 
     pub(super) fn level(&self) -> Level {
         match self {
             Self::Raise { level } => *level,
+            Self::Limit { .. } => Level::WIDE,
             _ => Level::WORK,
         }
     }
@@ -99,6 +107,7 @@ impl Upkeep {
                 writer.u64(*check);
             }
             Self::Raise { level } => writer.u8(level.0),
+            Self::Limit { memory } => writer.varint(*memory),
         }
     }
 
@@ -128,6 +137,10 @@ impl Upkeep {
             RAISE => match Level(reader.u8()?) {
                 level if (Level::WIDE..=Level::HIGHEST).contains(&level) => Self::Raise { level },
                 _ => return Err(Malformed("a level of operations is unknown")),
+            },
+            LIMIT => match reader.varint()? {
+                0 => return Err(Malformed("a limit leaves no memory")),
+                memory => Self::Limit { memory },
             },
             _ => return Err(Malformed("an operation's tag is unknown")),
         })

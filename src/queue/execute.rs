@@ -1,8 +1,10 @@
 //! Executes one operation. A push goes through the first five functions, in their order.
 
 use super::Queues;
-use super::fresh::{Value, bytes_of};
+use super::bodies::Bodies;
+use super::fresh::Value;
 use super::requests::{Asked, Judgement};
+use super::size::Size;
 use crate::operation::work::{Content, Done, Work};
 use crate::operation::{
     Command, Executed, Name, Operation, Rejection, Reply, Upkeep, decode_operations,
@@ -97,21 +99,38 @@ impl Queues {
     }
 
     fn store_items(&mut self, name: &str, items: &[Content]) -> Result<Done, Rejection> {
-        let bytes: u64 = items.iter().map(bytes_of).sum();
         if self.items + items.len() as u64 > self.limits.items {
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        if self.bytes + bytes > self.limits.bytes {
-            return Err(Rejection::BytesFull { limit: self.limits.bytes });
-        }
+        let kept = self.reduce(items);
+        self.admit(kept.iter().map(Size::of).sum())?;
         let id = self.find_or_make(Name::from(name))?;
+        for (kept, item) in kept.iter().zip(items) {
+            if let Some(stub) = kept.stub() {
+                self.bodies.add(stub, item.clone());
+            }
+        }
         let least_id = self.least_id;
         let first = self.change(id, |queue, _| {
-            items.iter().map(|item| queue.push(Value::Content(item.clone()), least_id)).min()
+            kept.into_iter().map(|kept| queue.push(Value::Content(kept), least_id)).min()
         });
         let first = first.flatten().ok_or(Rejection::NameNotFound)?;
         self.events.pushed += items.len() as u64;
         Ok(Done::Pushed { first })
+    }
+
+    /// What the state would keep of these items. Stubs begin with the first limit.
+    fn reduce(&self, items: &[Content]) -> Vec<Content> {
+        if self.memory.is_none() {
+            return items.to_vec();
+        }
+        let mut last = self.bodies.last();
+        let reduce = |item| {
+            let kept = Bodies::reduce(item, last + 1);
+            last += u64::from(kept.stub().is_some());
+            kept
+        };
+        items.iter().map(reduce).collect()
     }
 
     /// An operation that replicas send by themselves. Only the end of an upload has an answer, and only if no piece is missing.
@@ -120,6 +139,10 @@ impl Queues {
             Upkeep::Tick { from } => self.tick(*from),
             Upkeep::Sweep { at } => self.sweep(*at),
             Upkeep::Raise { level } => self.level = self.level.max(*level),
+            Upkeep::Limit { memory } => {
+                self.level = self.level.max(Level::WIDE);
+                self.set_memory(*memory);
+            }
             Upkeep::GiveBack { leases } => self.give_back(leases),
             Upkeep::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),
             Upkeep::Whole { upload, length, check } => {

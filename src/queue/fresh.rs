@@ -4,19 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::digest::Digest;
+use super::size::Size;
 use crate::blocks::Blocks;
 use crate::operation::integer;
 use crate::operation::work::Content;
-
-/// What an item counts for besides what it holds: about the memory that it takes once it was handed out, and its error with
-/// one byte. `Push` pays it at once, so that workers never wait for room, however many items fail. An integer pays it only
-/// while it has a record.
-pub(super) const ITEM_BYTES: u64 = 350;
-
-/// What an item of `Push` counts for.
-pub(super) fn bytes_of(content: &Content) -> u64 {
-    ITEM_BYTES + content.len() as u64
-}
+use crate::types::Stub;
 
 /// What an item holds.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,11 +52,19 @@ impl Value {
         }
     }
 
-    /// What it counts for towards [`super::Limits::bytes`].
-    pub(super) fn bytes(&self) -> u64 {
+    /// What it counts for towards the limits.
+    pub(super) fn size(&self) -> Size {
         match self {
-            Self::Integer(_) => 0,
-            Self::Content(content) => bytes_of(content),
+            Self::Integer(_) => Size::INTEGER,
+            Self::Content(content) => Size::of(content),
+        }
+    }
+
+    /// The stub of its body, if that is long.
+    pub(super) fn stub(&self) -> Option<Stub> {
+        match self {
+            Self::Integer(_) => None,
+            Self::Content(content) => content.stub(),
         }
     }
 }
@@ -260,6 +260,15 @@ impl Fresh {
                 Some((run.first + place, run.get(usize::try_from(place).ok()?)?))
             })
         })
+    }
+
+    /// The stubs of the long bodies.
+    pub(super) fn stubs(&self) -> impl Iterator<Item = Stub> {
+        let contents = self.runs().filter_map(|run| match &run.values {
+            Values::Integers(_) => None,
+            Values::Contents(items) => Some(items.iter()),
+        });
+        contents.flatten().filter_map(Content::stub)
     }
 
     /// The runs, in the order of their ids; the first may be empty.

@@ -7,14 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::digest::Digest;
-use super::fresh::{ITEM_BYTES, Value};
+use super::fresh::Value;
 use super::line::{Line, NO_PLACE};
 use super::records::{Error, Record, Records, Stand, Wait, end_of, short};
+use super::size::{FIRST_RECORD, Size};
 use crate::codec::{Malformed, Writer};
 use crate::operation::options::Options as _;
 use crate::operation::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
 use crate::operation::work::{Item, Released, Settings, State};
 use crate::operation::{Name, QueueId};
+use crate::types::Stub;
 
 /// The queue and the item of each hand-out that was the last of its item.
 pub(super) type Leases = BTreeMap<u64, (QueueId, u64)>;
@@ -24,19 +26,19 @@ pub(super) type Leases = BTreeMap<u64, (QueueId, u64)>;
 pub(super) struct StoredQueue {
     pub(super) name: Name,
     line: Line,
-    bytes: u64,
+    size: Size,
     work: Option<Box<Records>>,
 }
 
 impl StoredQueue {
     /// An empty queue whose first item has this id.
     pub(super) fn new(name: Name, next_id: u64) -> Self {
-        Self { name, line: Line::new(next_id, 0), bytes: 0, work: None }
+        Self { name, line: Line::new(next_id, 0), size: Size::default(), work: None }
     }
 
     /// Appends an item. Gives its id, which is at least `least_id`.
     pub(super) fn push(&mut self, value: Value, least_id: u64) -> u64 {
-        self.bytes += value.bytes();
+        self.size += value.size();
         self.line.push(value, least_id)
     }
 
@@ -50,9 +52,21 @@ impl StoredQueue {
         self.work.as_deref()
     }
 
-    /// What all its items count for towards [`super::Limits::bytes`].
-    pub(super) fn bytes(&self) -> u64 {
-        self.bytes
+    /// What all its items count for towards the limits.
+    pub(super) fn size(&self) -> Size {
+        let memory = if self.record_count() > 0 { FIRST_RECORD } else { 0 };
+        self.size + Size { prepaid: 0, memory }
+    }
+
+    /// How many of its items were handed out.
+    pub(super) fn record_count(&self) -> u64 {
+        self.records().map_or(0, |work| work.records.len() as u64)
+    }
+
+    /// The stubs of its long bodies.
+    pub(super) fn stubs(&self) -> impl Iterator<Item = Stub> {
+        let records = self.records().into_iter().flat_map(|work| work.records.values());
+        records.filter_map(|record| record.value.stub()).chain(self.line.fresh().stubs())
     }
 
     pub(super) fn settings(&self) -> Settings {
@@ -86,18 +100,24 @@ impl StoredQueue {
         Some((id, value))
     }
 
-    /// What a ready item counts for once it is handed out, besides what it counts for now.
-    pub(super) fn needs(&self, id: u64, value: &Value) -> u64 {
-        if matches!(value, Value::Integer(_)) && self.record(id).is_none() { ITEM_BYTES } else { 0 }
+    /// The same for the first item that was handed out before.
+    pub(super) fn first_returned(&self) -> Option<(u64, Value)> {
+        let id = self.line.first_returned()?;
+        Some((id, self.record(id)?.value.clone()))
     }
 
-    /// Frees any item of a deleted queue, whichever is the least work. False if none is left.
-    pub(super) fn free_any(&mut self, leases: &mut Leases) -> bool {
+    /// What a ready item counts for once it is handed out, besides what it counts for now.
+    pub(super) fn needs(&self, id: u64, value: &Value) -> Size {
+        if self.record(id).is_none() { Record::overhead(value) } else { Size::default() }
+    }
+
+    /// Takes any item of a deleted queue, whichever is the least work. None if none is left.
+    pub(super) fn free_any(&mut self, leases: &mut Leases) -> Option<Value> {
         if let Some((_, record)) = self.work.as_mut().and_then(|work| work.records.pop_first()) {
             leases.remove(&record.lease);
-            return true;
+            return Some(record.value);
         }
-        self.line.fresh().first_id().and_then(|id| self.line.take_fresh(id)).is_some()
+        self.line.take_fresh(self.line.fresh().first_id()?).map(|(_, value)| value)
     }
 
     /// Hands out a ready item. The lease of its hand-out before no longer counts.
@@ -120,7 +140,7 @@ impl StoredQueue {
             record.attempts = record.attempts.saturating_add(1);
             return Some(record.item(self.name.clone(), id, clock));
         };
-        self.bytes -= value.bytes();
+        self.size -= value.size();
         let record =
             Record { value, lease, seconds, attempts: 1, place, stand, error: Error::None };
         let item = record.item(self.name.clone(), id, clock);
@@ -129,14 +149,14 @@ impl StoredQueue {
 
     /// Adds an item with a record. False if another item has its id or its place.
     pub(super) fn add_record(&mut self, id: u64, record: Record) -> bool {
-        self.bytes += record.bytes();
+        self.size += record.size();
         let work = self.work.get_or_insert_default();
         work.records.insert(id, record).is_none() && work.enter(&mut self.line, id)
     }
 
-    /// An item is done. False where the lease does not count any more.
-    pub(super) fn ack(&mut self, id: u64, lease: u64, leases: &mut Leases) -> bool {
-        self.claimed(id, lease) && self.remove(id, leases)
+    /// An item is done. Gives what it held, unless the lease does not count any more.
+    pub(super) fn ack(&mut self, id: u64, lease: u64, leases: &mut Leases) -> Option<Value> {
+        if self.claimed(id, lease) { self.remove(id, leases) } else { None }
     }
 
     /// A lease starts again. False where it does not count any more.
@@ -173,9 +193,9 @@ impl StoredQueue {
             return false;
         };
         if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
-            let before = record.error.bytes();
-            record.error = Error::told(error, room + before);
-            self.bytes = self.bytes - before + record.error.bytes();
+            let before = record.error.size();
+            record.error = Error::told(error, room + before.memory);
+            self.size = self.size - before + record.error.size();
         }
         match as_what {
             Released::Untried(0) => {
@@ -215,7 +235,7 @@ impl StoredQueue {
         match (leased, delayed) {
             (Some((until, id)), other) if other.is_none_or(|(other, _)| until <= other) => {
                 if let Some(record) = work.records.get_mut(&id) {
-                    self.bytes -= record.error.bytes();
+                    self.size -= record.error.size();
                     record.error = Error::LeaseEnded;
                 }
                 work.fail(&mut self.line, id, Wait::Not { claimed: true });
@@ -232,18 +252,17 @@ impl StoredQueue {
         }
     }
 
-    /// Takes an item away, wherever it stands. False if there is none.
-    pub(super) fn remove(&mut self, id: u64, leases: &mut Leases) -> bool {
+    /// Takes an item away, wherever it stands. Gives what it held, if there is one.
+    pub(super) fn remove(&mut self, id: u64, leases: &mut Leases) -> Option<Value> {
         if let Some(record) = self.work.as_mut().and_then(|work| work.take(&mut self.line, id)) {
-            self.bytes -= record.bytes();
+            self.size -= record.size();
             leases.remove(&record.lease);
             self.tidy();
-        } else if let Some((_, value)) = self.line.take_fresh(id) {
-            self.bytes -= value.bytes();
-        } else {
-            return false;
+            return Some(record.value);
         }
-        true
+        let (_, value) = self.line.take_fresh(id)?;
+        self.size -= value.size();
+        Some(value)
     }
 
     /// A dead item gets ready, and its attempts count from 0 again. False where it is not dead.
@@ -333,7 +352,7 @@ impl StoredQueue {
         Self {
             name,
             line,
-            bytes: 0,
+            size: Size::default(),
             work: Some(Box::new(Records { settings, ..Records::default() })),
         }
     }
@@ -343,7 +362,7 @@ impl StoredQueue {
     /// # Errors
     /// Those of [`Line::restore`].
     pub(super) fn restore(&mut self, id: u64, value: Value) -> Result<(), Malformed> {
-        self.bytes += value.bytes();
+        self.size += value.size();
         self.line.restore(id, value)
     }
 

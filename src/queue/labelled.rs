@@ -1,6 +1,7 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
 use super::fresh::Value;
+use super::size::Size;
 use super::{Queues, StoredQueue};
 use crate::operation::{Action, Answer, Name, QueueId, Rejection};
 
@@ -28,6 +29,10 @@ impl Queues {
         if self.items >= self.limits.items {
             self.queue(id)?;
             return Err(Rejection::ItemsFull { limit: self.limits.items });
+        }
+        if let Err(full) = self.admit(Size::INTEGER) {
+            self.queue(id)?;
+            return Err(full);
         }
         let least_id = self.least_id;
         self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))

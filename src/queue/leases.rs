@@ -14,7 +14,8 @@ impl Queues {
             {
                 return None;
             }
-            state.change(queue, |queue, leases| queue.ack(id, lease, leases))?.then_some(())?;
+            let value = state.change(queue, |queue, leases| queue.ack(id, lease, leases))??;
+            state.bodies.leave(&value);
             state.events.done += 1;
             Some(())
         })
@@ -40,26 +41,37 @@ impl Queues {
             let Some(id) = self.find(name) else {
                 continue;
             };
-            let (clock, mut room, mut lease) = (self.clock, self.room(), self.last_lease);
+            let (clock, mut room, mut lease) =
+                (self.clock, self.room_for_records(), self.last_lease);
+            let counts_memory = self.memory.is_some();
             self.change(id, |queue, leases| {
                 while handed.len() < most as usize
                     && queue.available() > 0
-                    && let Some((first, value)) = queue.first()
+                    && let Some((mut first, mut value)) = queue.first()
                 {
-                    bytes += value.content().len();
+                    // An item takes far more memory once it was handed out.
+                    let needs = queue.needs(first, &value);
+                    let needs = if counts_memory { needs.memory } else { needs.prepaid };
+                    let left = room.checked_sub(needs);
+                    if left.is_none() {
+                        is_full = true;
+                        // Items that came back need no room, and finishing them makes some.
+                        let Some(returned) = queue.first_returned().filter(|_| counts_memory)
+                        else {
+                            bytes += value.content().full_len();
+                            break;
+                        };
+                        (first, value) = returned;
+                    }
+                    bytes += value.content().full_len();
                     if bytes > MAX_ANSWER && !handed.is_empty() {
                         break;
                     }
-                    // An integer takes far more memory once it was handed out.
-                    let Some(left) = room.checked_sub(queue.needs(first, &value)) else {
-                        is_full = true;
-                        break;
-                    };
                     let Some(item) = queue.hand_out((first, lease + 1), seconds, clock, leases)
                     else {
                         break;
                     };
-                    (room, lease) = (left, lease + 1);
+                    (room, lease) = (left.unwrap_or(room), lease + 1);
                     leases.insert(lease, (id, first));
                     handed.push(item);
                 }
@@ -68,7 +80,7 @@ impl Queues {
         }
         // Not an empty answer: who waits would be told at once that there are items.
         if is_full && handed.is_empty() {
-            return Err(Rejection::BytesFull { limit: self.limits.bytes });
+            return Err(self.full());
         }
         Ok(Done::Received(handed))
     }
@@ -115,13 +127,15 @@ impl Queues {
 
     pub(super) fn remove(&mut self, name: &str, which: &Which) -> Result<Done, Rejection> {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
-        changed(self.change(id, |queue, leases| {
+        let removed = self.change(id, |queue, leases| {
             let ids = match which {
                 Which::Ids(ids) => ids.clone(),
                 Which::State(state) => queue.first_in(*state),
             };
-            ids.into_iter().filter(|item| queue.remove(*item, leases)).count()
-        }))
+            ids.into_iter().filter_map(|item| queue.remove(item, leases)).collect::<Vec<_>>()
+        });
+        removed.iter().flatten().for_each(|value| self.bodies.leave(value));
+        changed(removed.map(|removed| removed.len()))
     }
 
     pub(super) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<Done, Rejection> {

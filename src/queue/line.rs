@@ -60,6 +60,11 @@ impl Line {
         if self.returned.is_none() { self.fresh.first_id() } else { self.ids().next() }
     }
 
+    /// The id of the first item that has a record.
+    pub(super) fn first_returned(&self) -> Option<u64> {
+        self.returned.as_ref()?.ids.values().next().copied()
+    }
+
     /// Appends a new item. Gives its id, which is at least `least_id`.
     pub(super) fn push(&mut self, value: Value, least_id: u64) -> u64 {
         let id = self.next_id.max(least_id);

@@ -71,7 +71,7 @@ impl Queues {
         let (ids, looked_through) = queue.ids_after(after, state);
         let (mut items, mut bytes) = (Vec::new(), 0);
         for item in ids.iter().filter_map(|item| queue.item(*item, self.clock)) {
-            bytes += item.content.len();
+            bytes += item.content.full_len();
             if items.len() == most as usize || bytes > MAX_ANSWER && !items.is_empty() {
                 let next = items.last().map(|last: &work::Item| last.id);
                 return Ok(Done::Items(items, next));

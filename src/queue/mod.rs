@@ -3,6 +3,8 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
+mod bodies;
+mod budget;
 mod digest;
 mod execute;
 mod fresh;
@@ -17,6 +19,7 @@ mod numbers;
 mod parts;
 mod records;
 mod requests;
+mod size;
 mod stats;
 mod totals;
 mod uploads;
@@ -24,11 +27,13 @@ mod uploads;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub use bodies::{Bodies, Stored};
 use digest::Digest;
 use items::{Leases, StoredQueue};
 pub(crate) use lookup::{Lookup, Pattern};
-pub(crate) use parts::MAX_STATE_PART;
+pub(crate) use parts::{MAX_STATE_PART, body_part};
 use requests::Requests;
+use size::Size;
 use totals::Tally;
 pub(crate) use uploads::check_of;
 
@@ -48,7 +53,7 @@ pub struct Limits {
     /// How many items there may be, in all queues together.
     pub items: u64,
     /// What all items may count for that `Push` made or that were handed out: bodies, headers, errors, and a fixed number
-    /// of bytes each. That is about the memory that they take.
+    /// of bytes each. It holds only until the replicas have told their memory.
     pub bytes: u64,
     /// How many answers of named requests are kept, of all clients together: not fewer than of one.
     pub answers: u64,
@@ -77,9 +82,13 @@ pub struct Queues {
     sequence: u64,
     /// The id of the queue made last; 0 before the first. Ids rise and are never used again.
     last_id: QueueId,
-    /// How many items there are in all queues together, and what they count for towards [`Limits::bytes`].
+    /// How many items there are in all queues together, how many of them have records, and what they count for.
     items: u64,
-    bytes: u64,
+    records: u64,
+    size: Size,
+    /// The replicas' memory, from which the limits follow; none until they have told it.
+    memory: Option<u64>,
+    bodies: Bodies,
     queues: BTreeMap<QueueId, StoredQueue>,
     /// The queue of each name: the inverse of `StoredQueue::name`. Those that are labels, and the others.
     labels: BTreeMap<i64, QueueId>,
@@ -129,7 +138,10 @@ impl Queues {
             sequence: 0,
             last_id: 0,
             items: 0,
-            bytes: 0,
+            records: 0,
+            size: Size::default(),
+            memory: None,
+            bodies: Bodies::default(),
             queues: BTreeMap::new(),
             labels: BTreeMap::new(),
             names: BTreeMap::new(),
@@ -225,6 +237,9 @@ impl Queues {
         if self.level > Level::WORK {
             digest.add(self.level.0.into());
         }
+        if let Some(memory) = self.memory {
+            [memory, self.bodies.last()].into_iter().for_each(|word| digest.add(word));
+        }
         digest.finish()
     }
 
@@ -245,8 +260,9 @@ impl Queues {
         if let Some(id) = known {
             return Ok(*id);
         }
-        if self.queues.len() as u64 >= self.limits.queues {
-            return Err(Rejection::QueuesFull { limit: self.limits.queues });
+        let count = self.queues.len() as u64;
+        if count >= self.limits.queues || !self.admits_queue() {
+            return Err(Rejection::QueuesFull { limit: count.min(self.limits.queues) });
         }
         self.last_id += 1;
         self.enter(self.last_id, &name);
@@ -278,17 +294,16 @@ impl Queues {
         true
     }
 
-    /// Gives back the memory of deleted queues, a little at a time: no operation waits for it.
-    fn free_deleted(&mut self) {
-        let Some(queue) = self.deleted.last_mut() else {
-            return;
-        };
+    /// Gives back the memory of deleted queues, a little at a time: no operation waits for it. Says whether more is left.
+    pub(crate) fn free_deleted(&mut self) -> bool {
         for _ in 0..work::limits::MAX_TOUCHED {
-            if !queue.free_any(&mut self.leases) {
-                self.deleted.pop();
-                return;
+            let Some(queue) = self.deleted.last_mut() else { break };
+            match queue.free_any(&mut self.leases) {
+                Some(value) => self.bodies.leave(&value),
+                None => drop(self.deleted.pop()),
             }
         }
+        !self.deleted.is_empty()
     }
 }
 

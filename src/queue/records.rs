@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::digest::Digest;
-use super::fresh::{ITEM_BYTES, Value};
+use super::fresh::Value;
 use super::line::{Line, NO_PLACE, Place};
+use super::size::{PREPAID, RECORD, Size};
 use crate::operation::Name;
 use crate::operation::work::{Item, Settings, State};
 
@@ -77,20 +78,25 @@ impl Error {
         }
     }
 
-    /// What it counts for towards [`super::Limits::bytes`].
-    pub(super) fn bytes(&self) -> u64 {
+    /// What it counts for towards the limits.
+    pub(super) fn size(&self) -> Size {
         match self {
-            Self::Told(error) => error.len() as u64,
-            Self::None | Self::LeaseEnded | Self::NotKept => 0,
+            Self::Told(error) => Size::of_text(error),
+            Self::None | Self::LeaseEnded | Self::NotKept => Size::default(),
         }
     }
 }
 
 impl Record {
-    /// What it counts for towards [`super::Limits::bytes`].
-    pub(super) fn bytes(&self) -> u64 {
-        let own = if let Value::Integer(_) = self.value { ITEM_BYTES } else { 0 };
-        own + self.value.bytes() + self.error.bytes()
+    /// What it counts for towards the limits.
+    pub(super) fn size(&self) -> Size {
+        Self::overhead(&self.value) + self.value.size() + self.error.size()
+    }
+
+    /// What a record adds to the size of this value.
+    pub(super) fn overhead(value: &Value) -> Size {
+        let prepaid = if let Value::Integer(_) = value { PREPAID } else { 0 };
+        Size { prepaid, memory: RECORD }
     }
 
     /// Whether a worker that has this lease may still finish.

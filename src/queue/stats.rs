@@ -54,7 +54,7 @@ pub struct QueueStats {
     pub queues: u64,
     /// How many items of all queues are ready, leased, delayed and dead.
     pub items: [u64; 4],
-    /// How many bytes all items have that `Push` made, and the limit of that.
+    /// How much memory queues and items count for, and from where on pushes are refused, in bytes.
     pub bytes: u64,
     /// See `bytes`.
     pub most_bytes: u64,
@@ -135,7 +135,7 @@ impl Queues {
     /// Looks at some more queues; true once that were all. What changes meanwhile is seen or not.
     pub(crate) fn look(&self, stats: &mut QueueStats) -> bool {
         use std::ops::Bound::{Excluded, Unbounded};
-        (stats.bytes, stats.most_bytes) = (self.bytes, self.limits.bytes);
+        (stats.bytes, stats.most_bytes) = self.fill();
         let mut budget = STEP;
         for (id, queue) in self.queues.range((Excluded(stats.last), Unbounded)) {
             let begun = stats.search.take().filter(|(of, _)| of == id);

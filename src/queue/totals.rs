@@ -1,8 +1,9 @@
-//! What is kept about all queues together: their items and bytes, which is due next, and which can wake receivers.
+//! What is kept about all queues together: their items and size, which is due next, and which can wake receivers.
 //!
 //! Operations do not update these. They reach a queue through [`Queues::change`], which compares it before and after.
 
 use super::items::Leases;
+use super::size::Size;
 use super::{Queues, StoredQueue};
 use crate::operation::{Name, QueueId};
 
@@ -11,7 +12,8 @@ use crate::operation::{Name, QueueId};
 pub(super) struct Tally {
     items: u64,
     dead: u64,
-    bytes: u64,
+    records: u64,
+    size: Size,
     due: Option<u64>,
     available: u64,
 }
@@ -19,8 +21,9 @@ pub(super) struct Tally {
 impl Tally {
     pub(super) fn of(queue: &StoredQueue) -> Self {
         let counts @ [.., dead] = queue.counts();
-        let (bytes, due, available) = (queue.bytes(), queue.next_due(), queue.available());
-        Self { items: counts.iter().sum(), dead, bytes, due, available }
+        let (size, due, available) = (queue.size(), queue.next_due(), queue.available());
+        let records = queue.record_count();
+        Self { items: counts.iter().sum(), dead, records, size, due, available }
     }
 }
 
@@ -42,7 +45,8 @@ impl Queues {
     /// The one place that updates the totals.
     pub(super) fn settle(&mut self, id: QueueId, before: Tally, after: Tally) {
         self.items = self.items - before.items + after.items;
-        self.bytes = self.bytes - before.bytes + after.bytes;
+        self.records = self.records - before.records + after.records;
+        self.size = self.size - before.size + after.size;
         self.events.died += after.dead.saturating_sub(before.dead);
         if before.due != after.due {
             if let Some(due) = before.due {
@@ -58,11 +62,6 @@ impl Queues {
         {
             stirred.push(id);
         }
-    }
-
-    /// How many more bytes the items of all queues can count for.
-    pub(super) fn room(&self) -> u64 {
-        self.limits.bytes.saturating_sub(self.bytes)
     }
 
     /// From now on [`Self::take_stirred`] tells which queues may have more to hand out.

@@ -104,6 +104,16 @@ counters! {
         disks_recovered,
         /// Logs written again, because they could not be read back.
         logs_rewritten,
+        /// Long bodies that moved from memory to a file.
+        bodies_stored,
+        /// Syncs that waited for a file of bodies, because too many were in memory.
+        syncs_held_for_bodies,
+        /// Bodies in files that were found damaged.
+        bodies_damaged,
+        /// Missing bodies that came from other replicas.
+        bodies_fetched,
+        /// Requests for a body that another replica could not answer.
+        bodies_denied,
         /// Contradictions about views and logs: a member broke the rules.
         impossible_views,
         /// Calls refused because too many wait.

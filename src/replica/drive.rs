@@ -6,6 +6,9 @@ use super::event::{Effect, Event, Unavailable};
 use super::status::Status;
 use crate::types::Instant;
 
+/// How many steps of freeing deleted queues a heartbeat takes: a millisecond or two.
+const FREED_STEPS: usize = 16;
+
 impl Replica {
     /// Takes one event in. What follows from it comes with the next [`Self::settle`].
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
@@ -22,14 +25,19 @@ impl Replica {
                 self.refuse_parked(why, effects);
             }
             Event::Datagram { from, bytes } => self.on_datagram(now, from, &bytes, effects),
-            Event::Synced { writes } => self.on_synced(now, writes, effects),
+            Event::Synced { writes } => self.on_synced_unless_spilling(now, writes, effects),
             Event::StorageFull(full) => {
                 self.own_disk.set_full(full);
                 self.assess_readiness(now);
             }
             Event::LogUnreadable => self.rewrite_log(effects),
             Event::Lent { to, pieces } => self.on_lent(to, pieces),
+            Event::CopyKept(bytes) => self.copies.note_kept(bytes),
             Event::CopyUnreadable => self.give_copy_up(),
+            Event::BodiesStored(had_room) => self.on_bodies_stored(now, had_room, effects),
+            Event::BodyRead { to, nack, body } => self.on_body_read(to, nack, body),
+            Event::BodiesDamaged(stubs) => self.on_bodies_damaged(&stubs),
+            Event::Space(space) => self.on_space(space),
             Event::Refused(replica) => self.on_refused(now, replica),
             Event::Leave => self.on_leave(now),
             Event::Timeout => self.on_timeout(now, effects),
@@ -53,6 +61,7 @@ impl Replica {
             self.write_delivered(effects);
         }
         self.trim();
+        self.spill(now, effects);
         self.watch_quiet(now);
         self.assert_invariants();
     }
@@ -67,7 +76,9 @@ impl Replica {
         self.inquire(now);
         self.ask_for_entries(now);
         self.ask_for_copy(now);
+        self.heal(now);
         self.ask_for_fragments(now);
+        self.ask_for_bodies(now);
         self.ask_what_was_lost(now);
         if self.status.is_member() {
             self.plant_in_ack();
@@ -85,6 +96,9 @@ impl Replica {
             self.watch_own_id(now, effects);
             self.watch_stall(now);
             self.watch_disks(now);
+            // An idle cluster executes nothing that would do this.
+            (0..FREED_STEPS).all(|_| self.queues.free_deleted());
+            self.watch_room(now, effects);
             self.assess_readiness(now);
             self.refuse_unsent_calls(now, effects);
             self.shed_load(now, effects);
@@ -138,6 +152,7 @@ impl Replica {
             self.fetch_due(),
             self.copies.due(),
             self.incoming.due(),
+            self.incoming_bodies.due(),
             self.own_disk.due(),
             proposal,
         ];

@@ -1,6 +1,5 @@
 //! What goes into a replica and what comes out.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +8,10 @@ use bytes::Bytes;
 
 use super::loan::Loan;
 use crate::entry::{Record, Replacement};
+use crate::operation::work::Content;
 use crate::operation::{Executed, Operation};
-use crate::types::{Instant, ReplicaId};
-use crate::wire::Chunk;
+use crate::types::{Instant, ReplicaId, Stub};
+use crate::wire::{Chunk, CopyPlace, FragmentNack};
 
 /// A call that waits for its answer, named by the runtime; never used twice in one incarnation of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -64,8 +64,25 @@ pub enum Event {
         /// What [`Loan::answer`] gave.
         pieces: Vec<Chunk>,
     },
-    /// What [`Effect::ReadCopy`] gave is not what a replica's storage holds.
+    /// So many bytes that [`Effect::KeepCopied`] gave take no memory any more.
+    CopyKept(usize),
+    /// A copy could not be kept, or what [`Effect::ReadCopy`] gave is not what a replica's storage holds.
     CopyUnreadable,
+    /// What [`Effect::StoreBodies`] gave is durable (true), or found no room (false).
+    BodiesStored(bool),
+    /// What [`Effect::LendBody`] asked for was read.
+    BodyRead {
+        /// For whom.
+        to: ReplicaId,
+        /// What was asked for.
+        nack: FragmentNack,
+        /// The whole body, checked against its stub; none if no file has it.
+        body: Option<Bytes>,
+    },
+    /// These bodies in the files were found damaged.
+    BodiesDamaged(Vec<Stub>),
+    /// How much room the disk has. It is told within a second of a change.
+    Space(Space),
     /// A datagram to this replica came back refused: nobody listens there. Evidence, never more.
     Refused(ReplicaId),
     /// This replica is to stop: it leaves the view in order, so that nobody waits for a timeout.
@@ -106,6 +123,26 @@ pub enum Effect {
         /// What.
         loan: Loan,
     },
+    /// Add these bytes to a file of a copy, after all earlier ones; answer with [`Event::CopyKept`].
+    KeepCopied {
+        /// Where; offset 0 begins the file again.
+        at: CopyPlace,
+        /// At least one.
+        bytes: Bytes,
+    },
+    /// Write a file of bodies; answer with [`Event::BodiesStored`].
+    StoreBodies(Vec<(Stub, Bytes)>),
+    /// Read a body for another replica; answer with [`Event::BodyRead`], or not at all.
+    LendBody {
+        /// For whom.
+        to: ReplicaId,
+        /// Which body.
+        stub: Stub,
+        /// Which fragments of it.
+        nack: FragmentNack,
+    },
+    /// Make a snapshot of all writes so far, and sweep the body files, to give space back.
+    Snapshot,
     /// Read what was copied of another replica's storage; answer by [`super::Replica::take_over`] or with
     /// [`Event::CopyUnreadable`].
     ReadCopy(Arc<Copied>),
@@ -131,8 +168,32 @@ pub enum Effect {
 pub struct Copied {
     /// The snapshot: the first segment that it does not cover; 1 where there is none.
     pub snapshot: u64,
-    /// The files by segment; 0 is the snapshot's own.
-    pub files: BTreeMap<u64, Vec<u8>>,
+    /// The files that were kept, by segment; 0 is the snapshot's own.
+    pub segments: Vec<u64>,
+}
+
+/// How much room a replica's disk has, in bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Space {
+    /// The size of the file system.
+    pub size: u64,
+    /// What the replica can still use of it.
+    pub free: u64,
+    /// The bodies in files that a sweep would look at.
+    pub stored: u64,
+}
+
+/// What became of a body that was not found in the files.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Whereabouts {
+    /// This is it.
+    Here(Content),
+    /// It is being fetched, or is in a file by now: look again.
+    Coming,
+    /// No replica has it.
+    Lost,
+    /// Its item has left the queue.
+    Gone,
 }
 
 /// Why a replica did not answer a call with an executed operation.
@@ -150,6 +211,11 @@ pub enum Refusal {
     },
     /// Storage has no room left, and every operation takes some. Nothing was executed.
     StorageFull,
+    /// No majority of the replicas has room on its disks for more items. Nothing was executed.
+    DisksShort {
+        /// The replicas whose disks are nearly full, in id order.
+        replicas: Vec<ReplicaId>,
+    },
     /// The call's deadline came first.
     DeadlineExceeded {
         /// Whether the operation was multicast: then it may be executed still, or was.
@@ -205,8 +271,10 @@ pub enum Reason {
     Starting,
     /// It is stopping.
     Stopping,
-    /// Its disk is full.
+    /// Its disk is full, or nearly so.
     StorageFull,
+    /// Its memory is too small for the queues that the others hold.
+    MemoryFull,
     /// Its disk does not finish a write.
     DiskStalled,
     /// Its disk is new, and it waits until all replicas are there for the cluster's first start.
@@ -234,6 +302,7 @@ impl Reason {
             Self::Starting => "STARTING",
             Self::Stopping => "SHUTTING_DOWN",
             Self::StorageFull => "STORAGE_FULL",
+            Self::MemoryFull => "MEMORY_FULL",
             Self::DiskStalled => "DISK_STALLED",
             Self::FirstStart => "FIRST_START",
             Self::Recovering => "RECOVERING",

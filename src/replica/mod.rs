@@ -22,6 +22,8 @@
 //! views      a change of view
 //! catch_up   how a replica that is behind catches up
 //! disk       disks that are new, lost or outdated
+//! bodies     long bodies: in memory, in files, or missing
+//! space      memory and disk, before they run out
 //! datagrams  datagrams in and out
 //! ```
 //!
@@ -32,6 +34,7 @@
 mod drive;
 
 // The rooms.
+mod bodies;
 mod calls;
 mod catch_up;
 mod datagrams;
@@ -40,6 +43,7 @@ mod disk;
 mod log;
 mod repair;
 mod ring;
+mod space;
 mod transfer;
 mod views;
 
@@ -59,14 +63,18 @@ mod report;
 
 pub use counters::Counters;
 pub use detector::peers::Unreached;
-pub use event::{CallId, Copied, Effect, Event, Readiness, Reason, Refusal, Unavailable};
+pub use event::{
+    CallId, Copied, Effect, Event, Readiness, Reason, Refusal, Space, Unavailable, Whereabouts,
+};
 pub use loan::Loan;
 pub use log::snapshot::{Recovery, Snapshot};
 pub use report::{Marks, PeerReport, Report};
 pub use ring::deliver::Unreadable;
+pub use space::usage::Usage;
 pub use view::View;
 
 use self::backoff::Jitter;
+use self::bodies::Keeper;
 use self::calls::open::Calls;
 use self::calls::parked::Parked;
 use self::calls::ticks::Ticks;
@@ -86,6 +94,7 @@ use self::repair::sync_time::SyncTime;
 use self::ring::commit::Quorum;
 use self::ring::messages::Messages;
 use self::ring::state::Ring;
+use self::space::Fills;
 use self::status::Status;
 use self::transfer::capacity::Capacities;
 use self::transfer::incoming::Incoming;
@@ -142,6 +151,12 @@ pub struct Replica {
     copies: Copies,
     brake: Brake,
     own_disk: OwnDisk,
+
+    // Backlogs.
+    keeper: Keeper,
+    /// Bodies come from a disk. In the windows of messages they would be overtaken, and seem lost.
+    incoming_bodies: Incoming,
+    fills: Fills,
 
     // What it says.
     datagrams: Datagrams,
@@ -200,6 +215,9 @@ impl Replica {
             view_attention: true,
             copies: Copies::default(),
             brake: Brake::default(),
+            keeper: Keeper::default(),
+            incoming_bodies: Incoming::new(&config),
+            fills: Fills::default(),
             outbox: Outbox::new(replicas),
             counters: Counters::default(),
             item_events: ItemEvents::default(),
@@ -234,6 +252,7 @@ impl Replica {
             Record::Delivered(through) => {
                 self.deliver_through(through, &mut Vec::new());
                 self.writes.knows_delivered(through);
+                self.queues.bodies_mut().drop_stored(&self.keeper.stored);
                 self.trim();
             }
             Record::Fence(life) => drop(self.log.raise_fence(life)),

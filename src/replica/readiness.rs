@@ -66,6 +66,16 @@ impl Replica {
         if self.own_disk.is_full() {
             return because(Reason::StorageFull, "its disk is full");
         }
+        match self.lacks_room() {
+            Some(reason @ Reason::MemoryFull) => {
+                return because(
+                    reason,
+                    "its memory is too small for the queues: give it as much as the other replicas",
+                );
+            }
+            Some(reason) => return because(reason, "its disk is nearly full"),
+            None => {}
+        }
         if self.disk_hangs() {
             let seconds = self.config.ack_timeout.as_secs();
             let why = format!("its disk hangs: no write has finished for over {seconds} s");
@@ -119,7 +129,7 @@ impl Replica {
             matches!(self.status, Status::Changing(_) | Status::Installing(_) | Status::Member(_))
                 && self.readiness == Readiness::Ready
                 && !self.leaving
-                && !self.own_disk.is_full()
+                && self.lacks_room().is_none()
                 && !self.disk_hangs()
                 && self.lacks_majority(now).is_none()
                 && now.since(self.status_since) < self.config.view_timeout;

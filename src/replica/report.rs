@@ -7,6 +7,7 @@ use super::catch_up::copying::Copying;
 use super::counters::Counters;
 use super::event::Readiness;
 use super::ring::commit::Acks;
+use super::space::usage::Usage;
 use super::status::Status;
 use super::view::View;
 use crate::entry::DiskState;
@@ -47,6 +48,8 @@ pub struct Report {
     pub disk: DiskState,
     /// How much has come of a copy of what a member holds, in bytes; none where nothing is copied.
     pub copied: Option<u64>,
+    /// How full it is.
+    pub usage: Usage,
     /// What was counted since the start.
     pub counters: Counters,
     /// What this replica's calls and ticks did to items since the start.
@@ -125,6 +128,7 @@ impl Replica {
             open_calls: self.calls.open(),
             disk: self.own_disk.state(),
             copied: self.copies.in_progress().map(Copying::bytes),
+            usage: self.usage(),
             counters: self.counters.clone(),
             item_events: self.item_events,
             peers: others.map(|id| self.peer_report(id, now)).collect(),

@@ -11,17 +11,21 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::{debug, info, warn};
 
+use super::handle::Handle;
+use super::progress::Task;
+use super::shared::Shared;
 use super::snapshots::yield_to_others;
 use crate::codec::Malformed;
 use crate::entry::{Record, Replay};
-use crate::replica::Snapshot;
+use crate::queue::{Queues, body_part};
+use crate::replica::{Snapshot, Whereabouts};
 use crate::storage::{BackupHeader, BackupWriter, Folder, Owner, scan};
-use crate::types::ReplicaId;
+use crate::types::{ReplicaId, Stub};
 
 /// How long a piece of a backup is, in bytes; the last one may be shorter.
 const PIECE: usize = 64 << 10;
 /// How many pieces may wait for the caller.
-const WAITING: usize = 16;
+const WAITING: usize = 32;
 /// How long the caller may take for the next piece. The state stays in memory until it has all.
 const STALLED: Duration = Duration::from_secs(60);
 /// How often is looked whether the caller has made room.
@@ -32,6 +36,12 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const LEAST_READINGS: u32 = 3;
 /// How long is waited for that between two readings.
 const PAUSE: Duration = Duration::from_millis(25);
+
+/// How many bodies are read at a time, and how many bytes of them.
+const BODIES_AT_ONCE: usize = 256;
+const BYTES_AT_ONCE: u64 = 1 << 20;
+/// What a part adds to a body, about, in bytes.
+const PART_OVERHEAD: u64 = 25;
 
 /// Makes backups of a replica that runs in this process, one at a time. Cheap to clone.
 #[derive(Clone)]
@@ -54,7 +64,15 @@ pub(crate) struct Place {
 }
 
 /// The pieces of a backup as they are made; or why there are no more, for people.
-pub(crate) type Pieces = mpsc::Receiver<Result<Vec<u8>, String>>;
+pub(crate) type Pieces = mpsc::Receiver<Result<Piece, String>>;
+
+/// The next bytes of a backup.
+#[derive(Debug)]
+pub(crate) struct Piece {
+    pub(crate) bytes: Vec<u8>,
+    /// About how many bytes all pieces have; 0 in all but the first.
+    pub(crate) total: u64,
+}
 
 impl Backups {
     /// Of a replica whose data directory is at `path`.
@@ -87,12 +105,14 @@ impl Place {
     ///
     /// # Errors
     /// When the system has no thread left.
-    pub(crate) fn begin(self, sequence: u64) -> io::Result<Pieces> {
+    pub(crate) fn begin(self, sequence: u64, replica: Handle) -> io::Result<Pieces> {
         let Self { permit, source } = self;
+        let replica =
+            Replica { handle: replica, runtime: tokio::runtime::Handle::try_current().ok() };
         let (to, pieces) = mpsc::channel(WAITING);
         thread::Builder::new().name("backup".to_owned()).spawn(move || {
             yield_to_others();
-            let made = make(&source, sequence, &to);
+            let made = make(&source, &replica, sequence, &to);
             // Before the caller learns of the end, who may ask for another one at once.
             drop(permit);
             match made {
@@ -117,51 +137,141 @@ enum Ended {
     Failed(String),
 }
 
-type Caller = mpsc::Sender<Result<Vec<u8>, String>>;
-
-fn make(source: &Source, sequence: u64, to: &Caller) -> Result<(), Ended> {
-    let began = Instant::now();
-    let state = read_through(source, sequence, to)?;
-    let queues = state.queues();
-    let (queues_count, items) = queues.counts();
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let header = BackupHeader {
-        cluster: source.owner.cluster.clone(),
-        replica: source.owner.replica,
-        unix_milliseconds: u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX),
-        sequence: queues.sequence(),
-        queues: queues_count,
-        items,
-    };
-    let write = || {
-        let mut backup = BackupWriter::begin(PieceWriter { to, piece: Vec::new() }, &header)?;
-        queues.encode(&mut |part| backup.part(part))?;
-        backup.end()
-    };
-    write().map_err(|error: io::Error| match error.kind() {
-        io::ErrorKind::TimedOut => {
-            Ended::Failed(format!("nothing of it was taken for {STALLED:?}"))
+impl From<io::Error> for Ended {
+    /// Of the [`PieceWriter`].
+    fn from(error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::TimedOut => {
+                Self::Failed(format!("nothing of it was taken for {STALLED:?}"))
+            }
+            _ => Self::HungUp,
         }
-        _ => Ended::HungUp,
+    }
+}
+
+type Caller = mpsc::Sender<Result<Piece, String>>;
+
+/// The running replica, for the bodies that its files lack.
+struct Replica {
+    handle: Handle,
+    runtime: Option<tokio::runtime::Handle>,
+}
+
+fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Result<(), Ended> {
+    let (began, shared) = (Instant::now(), &replica.handle.shared);
+    let folding = shared.begin_fold();
+    let hold = shared.files.hold();
+    let reading = shared.backup.begin(0);
+    let state = read_through(source, shared, sequence, to)?;
+    drop(reading);
+    let queues = state.queues();
+    hold.narrow(queues.bodies().last());
+    let mut stored: Vec<Stub> =
+        queues.stubs().filter(|stub| queues.bodies().loose(*stub).is_none()).collect();
+    stored.sort_unstable();
+    let header = header_of(source, queues);
+    let mut total = queues.bodies().bytes() + PART_OVERHEAD * stored.len() as u64;
+    queues.encode(&mut |part| {
+        total += PART_OVERHEAD + part.len() as u64;
+        Ok::<_, Ended>(())
     })?;
+    let out = PieceWriter { to, piece: Vec::new(), total, task: shared.backup.begin(total) };
+    let mut backup = BackupWriter::begin(out, &header)?;
+    queues.encode(&mut |part| backup.part(part))?;
+    queues.encode_loose(&mut |part| backup.part(part))?;
+    // The bodies take far longer, and snapshots must go on meanwhile.
+    drop((state, folding));
+    let lost = write_bodies(replica, &stored, &mut backup)?;
+    backup.end()?;
+    if lost > 0 {
+        warn!(items = lost, "the backup has items without their bodies, which no replica has");
+    }
     info!(
         sequence = header.sequence,
         queues = header.queues,
-        items,
+        items = header.items,
         milliseconds = began.elapsed().as_millis(),
         "backup made"
     );
     Ok(())
 }
 
+fn header_of(source: &Source, state: &Queues) -> BackupHeader {
+    let (queues, items) = state.counts();
+    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    BackupHeader {
+        cluster: source.owner.cluster.clone(),
+        replica: source.owner.replica,
+        unix_milliseconds: u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX),
+        sequence: state.sequence(),
+        queues,
+        items,
+    }
+}
+
+/// Writes the bodies of these stubs. Gives how many were left out because no replica has them.
+fn write_bodies(
+    replica: &Replica,
+    mut stubs: &[Stub],
+    backup: &mut BackupWriter<PieceWriter<'_>>,
+) -> Result<u64, Ended> {
+    let shared = &replica.handle.shared;
+    let (disk, mut part, mut lost) = (shared.bodies(), Vec::new(), 0);
+    while !stubs.is_empty() {
+        let mut bytes = 0;
+        let fitting = stubs.iter().take(BODIES_AT_ONCE).take_while(|stub| {
+            let has_room = bytes < BYTES_AT_ONCE;
+            bytes += u64::from(stub.length);
+            has_room
+        });
+        let some;
+        (some, stubs) = stubs.split_at(fitting.count());
+        let read =
+            shared.files.read(&disk, some).map_err(|error| Ended::Failed(error.to_string()))?;
+        let absent = some.iter().zip(&read).filter(|(_, body)| body.is_none());
+        let mut found =
+            replica.find(&absent.map(|(stub, _)| *stub).collect::<Vec<_>>()).into_iter();
+        for (stub, body) in some.iter().zip(read) {
+            let body = match body.ok_or_else(|| found.next()) {
+                Ok(body) => body,
+                Err(Some(Whereabouts::Here(content))) => content.shared(),
+                Err(Some(Whereabouts::Lost)) => {
+                    lost += 1;
+                    continue;
+                }
+                Err(_) => {
+                    return Err(Ended::Failed(
+                        "it lacks a body that the other replicas did not send".to_owned(),
+                    ));
+                }
+            };
+            body_part(stub.number, &body, &mut part);
+            backup.part(&part)?;
+        }
+    }
+    Ok(lost)
+}
+
+impl Replica {
+    fn find(&self, stubs: &[Stub]) -> Vec<Whereabouts> {
+        let runtime = self.runtime.as_ref().filter(|_| !stubs.is_empty());
+        runtime.map(|it| it.block_on(self.handle.find_bodies(stubs, PATIENCE))).unwrap_or_default()
+    }
+}
+
 /// Reads the log until it is known to be delivered through an operation. What follows the last number that it says was
 /// delivered does not count, whatever it is: it may never have been.
 ///
 /// Each reading is of the whole log. A second one is the exception where that takes long: its end is read last.
-fn read_through(source: &Source, sequence: u64, to: &Caller) -> Result<Box<Snapshot>, Ended> {
+fn read_through(
+    source: &Source,
+    shared: &Shared,
+    sequence: u64,
+    to: &Caller,
+) -> Result<Box<Snapshot>, Ended> {
     let began = Instant::now();
     for reading in 1.. {
-        let mut state = Reading { state: Box::default(), to };
+        let mut state = Reading { state: Box::new(shared.empty_state()), to };
         let read = scan(&source.disk, Some(source.owner.hash()), &mut state);
         if to.is_closed() {
             return Err(Ended::HungUp);
@@ -211,11 +321,16 @@ impl Replay for Reading<'_> {
 struct PieceWriter<'a> {
     to: &'a Caller,
     piece: Vec<u8>,
+    /// The length of the whole backup, until the first piece has told it.
+    total: u64,
+    task: Task,
 }
 
 impl PieceWriter<'_> {
     fn hand_over(&mut self) -> io::Result<()> {
-        let mut piece = Ok(std::mem::take(&mut self.piece));
+        self.task.add(self.piece.len());
+        let bytes = std::mem::replace(&mut self.piece, Vec::with_capacity(PIECE));
+        let mut piece = Ok(Piece { bytes, total: std::mem::take(&mut self.total) });
         let began = Instant::now();
         loop {
             piece = match self.to.try_send(piece) {
@@ -256,13 +371,13 @@ mod tests {
     use super::*;
     use crate::entry::{Body, Entry};
     use crate::operation::{Action, Operation};
-    use crate::queue::{Limits, Queues};
+    use crate::queue::Limits;
     use crate::storage::{Append, BackupReader, SEGMENT_LENGTH, Storage};
     use crate::types::{Incarnation, LocalSeq, MessageName, Seq, ViewNumber};
 
     const VIEW: ViewNumber = ViewNumber { round: 1, proposer: ReplicaId(0) };
     /// Several times what may wait for a caller: the items have nine bytes.
-    const ITEMS: i64 = 400_000;
+    const ITEMS: i64 = 800_000;
     /// How many operations a message has.
     const PACKED: usize = 1_000;
 
@@ -320,6 +435,12 @@ mod tests {
         }
     }
 
+    /// A replica without body files.
+    fn without_files() -> Handle {
+        let ready = tokio::sync::watch::channel(crate::replica::Readiness::Ready).1;
+        Handle::new(mpsc::channel(1).0, mpsc::channel(1).0, ready)
+    }
+
     fn owner() -> Owner {
         Owner { cluster: "running".to_owned(), replica: ReplicaId(2) }
     }
@@ -327,7 +448,7 @@ mod tests {
     fn all(mut pieces: Pieces) -> Result<Vec<u8>, String> {
         let mut bytes = Vec::new();
         while let Some(piece) = pieces.blocking_recv() {
-            let piece = piece?;
+            let piece = piece?.bytes;
             assert!((1..=PIECE).contains(&piece.len()));
             bytes.extend(piece);
         }
@@ -352,7 +473,8 @@ mod tests {
     fn a_backup_waits_until_the_log_says_that_all_of_it_is_delivered() {
         let mut running = Running::new();
         let sequence = running.queues.sequence();
-        let pieces = running.backups().take_place().unwrap().begin(sequence).unwrap();
+        let pieces =
+            running.backups().take_place().unwrap().begin(sequence, without_files()).unwrap();
         // It may have read the log by now, or not.
         running.deliver();
         let bytes = all(pieces).unwrap();
@@ -369,7 +491,8 @@ mod tests {
         running.deliver();
         let (sequence, delivered) = (running.queues.sequence(), running.queues.digest());
         running.append(&[Action::Push { queue: 1, item: 5 }]);
-        let pieces = running.backups().take_place().unwrap().begin(sequence).unwrap();
+        let pieces =
+            running.backups().take_place().unwrap().begin(sequence, without_files()).unwrap();
         let (header, queues) = read(&all(pieces).unwrap());
         assert_eq!((header.sequence, queues.digest()), (sequence, delivered));
     }
@@ -379,14 +502,16 @@ mod tests {
         let running = Running::new();
         let Owner { cluster, replica } = owner();
         let backups = Backups::impatient(running.data.path(), cluster, replica);
-        let why = all(backups.take_place().unwrap().begin(1).unwrap()).unwrap_err();
+        let why =
+            all(backups.take_place().unwrap().begin(1, without_files()).unwrap()).unwrap_err();
         assert_eq!(why, "the log says only that 0 of 1 were delivered");
 
         let log = running.data.path().join(format!("log-{:020}", 1));
         let mut bytes = fs::read(&log).unwrap();
         bytes[1_000] ^= 1;
         fs::write(&log, bytes).unwrap();
-        let why = all(backups.take_place().unwrap().begin(1).unwrap()).unwrap_err();
+        let why =
+            all(backups.take_place().unwrap().begin(1, without_files()).unwrap()).unwrap_err();
         assert!(why.contains("is damaged: at byte "), "{why}");
     }
 
@@ -395,7 +520,7 @@ mod tests {
         let mut running = Running::new();
         running.deliver();
         let backups = running.backups();
-        let mut pieces = backups.take_place().unwrap().begin(1).unwrap();
+        let mut pieces = backups.take_place().unwrap().begin(1, without_files()).unwrap();
         assert!(pieces.blocking_recv().unwrap().is_ok());
         assert!(backups.take_place().is_none(), "more is to come, and there is no room for it");
         drop(pieces);

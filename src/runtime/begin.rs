@@ -5,7 +5,8 @@ use std::path::Path;
 use tracing::{debug, error, info, warn};
 
 use super::NotStarted;
-use crate::entry::{DiskState, Record};
+use super::shared::Shared;
+use crate::entry::{DiskState, Record, Replay as _};
 use crate::replica::{Recovery, Replica};
 use crate::storage::{Disk as _, Error, Folder, Storage, remove_set_aside};
 
@@ -20,13 +21,13 @@ const LARGE: u64 = 256 << 20;
 /// [`NotStarted::Other`] where storage is of another number of replicas; [`Error::Damaged`] of one that is alone,
 /// [`Error::Foreign`], [`Error::Failed`].
 pub(super) fn begin(
-    directory: &Path,
+    shared: &Shared,
     (owner, segment_length): (u64, u64),
     distrusted: Option<Error>,
     replicas: usize,
     new_replica: impl Fn() -> Replica,
 ) -> Result<(Replica, Storage<Folder>), NotStarted> {
-    let alone = replicas == 1;
+    let (directory, alone) = (shared.directory.as_path(), replicas == 1);
     let folder = Folder::new(directory);
     let names = folder.list().unwrap_or_default();
     let bytes: u64 = names.iter().filter_map(|name| folder.length(name).ok()).sum();
@@ -38,8 +39,11 @@ pub(super) fn begin(
     let opened = match distrusted {
         Some(damage) => Err(damage),
         None => {
-            let mut recovery = Recovery::new(&mut replica);
-            Storage::open(Folder::new(directory), owner, segment_length, &mut recovery)
+            let mut recovery = Recovery::new(&mut replica, shared.stored());
+            let opened =
+                Storage::open(Folder::new(directory), owner, segment_length, &mut recovery);
+            recovery.finish();
+            opened
         }
     };
     match opened {
@@ -65,8 +69,9 @@ pub(super) fn begin(
         }
         Err(damage @ Error::Damaged { .. }) if !alone => {
             error!(%damage, "local data cannot be trusted: it is set aside, and recovered from the other replicas");
-            let mut replica = new_replica();
-            replica.replay(Record::Lost);
+            replica = new_replica();
+            // The body files stay: their stubs check them, and they spare most of the copy.
+            Recovery::new(&mut replica, shared.stored()).record(Record::Lost);
             let storage = Storage::begin_lost(Folder::new(directory), owner, segment_length)?;
             Ok((replica, storage))
         }

@@ -1,106 +1,199 @@
-//! Reading what storage holds, for replicas that copy it, and what was copied of others: by a thread, since disks may be slow
-//! and copies long.
+//! The thread for both sides of a copy. It reads the log and bodies for other replicas, and it writes and reads what this
+//! replica copies. Disks may be slow, and copies long.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::{self as std_mpsc, SyncSender};
+use std::sync::mpsc::{self as std_mpsc, Sender};
 use std::thread;
+use std::time::Duration;
 
-use tokio::sync::mpsc;
+use bytes::Bytes;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tracing::{debug, info, warn};
 
-use crate::replica::{Copied, Loan, Snapshot};
-use crate::storage::{self, Folder, Piece, read_piece};
-use crate::types::ReplicaId;
-use crate::wire::{Chunk, CopyPlace};
+use super::shared::Shared;
+use crate::replica::{Copied, Event, Loan, Snapshot};
+use crate::storage::{self, COPY, Folder, Piece, keep_piece, read_piece};
+use crate::types::{ReplicaId, Stub};
+use crate::wire::{Chunk, CopyPlace, FragmentNack};
 
-/// How many jobs may wait: the requests of several full windows. A replica that is not served asks again.
+/// How many loans may wait: the requests of several full windows. A replica that is not served asks again.
 const WAITING: usize = 256;
+/// How many results may wait. Each can hold a whole body.
+const DONE: usize = 16;
+/// The pause after a copy found no room, so that it is not tried at the speed of the network.
+const PAUSE_IF_FAILED: Duration = Duration::from_secs(1);
 
-/// What is to be read.
+/// What is to be done.
 pub(super) enum Job {
-    /// Pieces for another replica.
+    /// Read pieces for another replica.
     Lend { to: ReplicaId, loan: Loan },
-    /// What was copied of another.
+    /// Read a body for another replica.
+    LendBody { to: ReplicaId, stub: Stub, nack: FragmentNack },
+    /// Add bytes to the files of a copy.
+    Keep { at: CopyPlace, bytes: Bytes },
+    /// Read those files.
     Read(Arc<Copied>),
+    /// Remove them.
+    Discard,
 }
 
-/// What was read.
+/// What came of it.
 pub(super) enum Done {
-    /// Pieces for another replica.
-    Lent { to: ReplicaId, pieces: Vec<Chunk> },
-    /// What was copied comes to this; none where it cannot be read.
-    Read(Option<Box<Snapshot>>),
+    Event(Event),
+    /// A copy comes to this.
+    Read(Box<Snapshot>),
 }
 
 /// The event loop's side of the thread, which ends when this is dropped.
 pub(super) struct CopyThread {
-    jobs: SyncSender<Job>,
+    jobs: Sender<(Job, Option<OwnedSemaphorePermit>)>,
+    loans: Arc<Semaphore>,
     done: mpsc::Receiver<Done>,
+    /// Whether there may be files of a copy.
+    has_files: bool,
 }
 
 impl CopyThread {
-    /// Starts the thread.
+    /// Starts the thread. Of a copy's bodies it keeps at most `most_loose` bytes.
     ///
     /// # Errors
     /// When the system has no thread left.
-    pub(super) fn start(disk: Folder) -> io::Result<Self> {
-        let (jobs, given) = std_mpsc::sync_channel(WAITING);
-        let (tell, done) = mpsc::channel(WAITING);
-        thread::Builder::new().name("copies".to_owned()).spawn(move || {
-            for job in given {
-                if let Some(done) = work(&disk, job)
-                    && tell.blocking_send(done).is_err()
-                {
-                    return;
-                }
-            }
-        })?;
-        Ok(Self { jobs, done })
+    pub(super) fn start(shared: Shared, most_loose: u64) -> io::Result<Self> {
+        let (jobs, given) = std_mpsc::channel();
+        let (tell, done) = mpsc::channel(DONE);
+        let copy = Folder::inside(&shared.directory, COPY);
+        let mut worker =
+            Worker { shared, copy, most_loose, tell, has_failed: false, last_body: None };
+        thread::Builder::new()
+            .name("copies".to_owned())
+            .spawn(move || given.iter().try_for_each(|(job, _permit)| worker.work(job)))?;
+        Ok(Self { jobs, loans: Arc::new(Semaphore::new(WAITING)), done, has_files: true })
     }
 
-    /// Has something read, unless too much waits. Says whether it is.
-    pub(super) fn give(&self, job: Job) -> bool {
-        self.jobs.try_send(job).is_ok()
+    /// Has a job done. A loan is dropped if too many wait; the replica bounds the other jobs itself.
+    pub(super) fn give(&mut self, job: Job) {
+        self.has_files |= matches!(job, Job::Keep { .. });
+        let permit = Arc::clone(&self.loans).try_acquire_owned().ok();
+        if permit.is_some() || !matches!(job, Job::Lend { .. } | Job::LendBody { .. }) {
+            // If the thread has ended, `done` tells.
+            self.jobs.send((job, permit)).ok();
+        }
     }
 
-    /// What was read next. May be dropped while it waits.
+    /// No copy is in progress, so its files can go.
+    pub(super) fn discard(&mut self) {
+        if std::mem::take(&mut self.has_files) {
+            self.give(Job::Discard);
+        }
+    }
+
+    /// What was done next. May be dropped while it waits.
     pub(super) async fn done(&mut self) -> Done {
         // A broken invariant ends the process, wherever it was found.
         self.done.recv().await.expect("the thread for copies has ended")
     }
-}
 
-fn work(disk: &Folder, job: Job) -> Option<Done> {
-    match job {
-        Job::Lend { to, loan } => {
-            let pieces = lend(disk, loan)
-                .inspect_err(|error| match error.kind() {
-                    // The file went with a newer snapshot.
-                    io::ErrorKind::NotFound => debug!(%to, "a newer snapshot has replaced what was asked for"),
-                    _ => warn!(peer = %to, %error, "cannot read the log to copy it to another replica: check the disk"),
-                })
-                .ok()?;
-            Some(Done::Lent { to, pieces })
-        }
-        Job::Read(copied) => {
-            let Copied { snapshot, files } = Arc::unwrap_or_clone(copied);
-            Some(Done::Read(read(snapshot, files)))
-        }
+    /// The same, if it is there already.
+    pub(super) fn try_done(&mut self) -> Option<Done> {
+        self.done.try_recv().ok()
     }
 }
 
-fn read(snapshot: u64, files: BTreeMap<u64, Vec<u8>>) -> Option<Box<Snapshot>> {
-    let mut state = Box::<Snapshot>::default();
-    match storage::read_copy(snapshot, files, state.as_mut()) {
-        Ok(()) => {
-            state.encode_ahead();
-            Some(state)
+/// What the thread owns.
+struct Worker {
+    shared: Shared,
+    copy: Folder,
+    most_loose: u64,
+    tell: mpsc::Sender<Done>,
+    /// Whether the copy in progress could not be written.
+    has_failed: bool,
+    /// A long body is asked for in many requests.
+    last_body: Option<(Stub, Bytes)>,
+}
+
+impl Worker {
+    /// None once the event loop is gone.
+    fn work(&mut self, job: Job) -> Option<()> {
+        let event = match job {
+            Job::Lend { to, loan } => match lend(&self.shared.log(), loan) {
+                Ok(pieces) => Some(Event::Lent { to, pieces }),
+                Err(error) => {
+                    match error.kind() {
+                        io::ErrorKind::NotFound => {
+                            debug!(%to, "a newer snapshot has replaced what was asked for")
+                        }
+                        _ => {
+                            warn!(peer = %to, %error, "cannot read the log to copy it to another replica: check the disk")
+                        }
+                    }
+                    None
+                }
+            },
+            Job::LendBody { to, stub, nack } => {
+                let read = self.body(stub).inspect_err(|error| warn!(%error, "cannot read bodies"));
+                read.ok().map(|body| Event::BodyRead { to, nack, body })
+            }
+            Job::Keep { at, bytes } => {
+                self.keep(at, &bytes)?;
+                Some(Event::CopyKept(bytes.len()))
+            }
+            Job::Read(copied) => return self.tell.clone().blocking_send(self.read(&copied)).ok(),
+            Job::Discard => {
+                self.discard();
+                None
+            }
+        };
+        event.map_or(Some(()), |event| self.tell.blocking_send(Done::Event(event)).ok())
+    }
+
+    fn body(&mut self, stub: Stub) -> io::Result<Option<Bytes>> {
+        if self.last_body.as_ref().is_none_or(|(last, _)| *last != stub) {
+            let read = self.shared.files.read(&self.shared.bodies(), &[stub])?;
+            self.last_body = read.into_iter().flatten().next().map(|body| (stub, body));
         }
-        Err(error) => {
-            info!(%error, "the copy from another replica cannot be read");
-            None
+        Ok(self.last_body.as_ref().map(|(_, body)| body.clone()))
+    }
+
+    fn keep(&mut self, at: CopyPlace, bytes: &[u8]) -> Option<()> {
+        // Each copy begins with the snapshot, or with the first segment if there is none.
+        self.has_failed &= at.offset > 0 || at.segment > 1;
+        if !self.has_failed
+            && let Err(error) =
+                keep_piece(&mut self.copy, at.snapshot, (at.segment, at.offset), bytes)
+        {
+            warn!(%error, "cannot store the copy from another replica: free some space outside the data directory");
+            self.has_failed = true;
+            self.discard();
+            thread::sleep(PAUSE_IF_FAILED);
+            self.tell.blocking_send(Done::Event(Event::CopyUnreadable)).ok()?;
+        }
+        Some(())
+    }
+
+    fn read(&mut self, Copied { snapshot, segments }: &Copied) -> Done {
+        let shared = self.shared.clone();
+        let _folding = shared.begin_fold();
+        let mut state = Box::new(shared.empty_state().keeping(self.most_loose));
+        let read = storage::read_copy(&mut self.copy, *snapshot, segments, state.as_mut());
+        // The replacement needs the room.
+        self.discard();
+        match read {
+            Ok(()) if !self.has_failed => {
+                state.encode_ahead();
+                Done::Read(state)
+            }
+            Ok(()) => Done::Event(Event::CopyUnreadable),
+            Err(error) => {
+                info!(%error, "the copy from another replica cannot be read");
+                Done::Event(Event::CopyUnreadable)
+            }
+        }
+    }
+
+    fn discard(&mut self) {
+        if let Err(error) = self.copy.remove_all() {
+            warn!(%error, "cannot remove the files of a copy");
         }
     }
 }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, info, trace, warn};
 
+use super::body_thread::BodyThread;
 use super::calls::Calls;
 use super::clock::Clock;
 use super::copies::{CopyThread, Done, Job};
@@ -19,11 +20,15 @@ use super::handle::{Query, Stopped, Submission, Wait};
 use super::links::{Links, NotSent};
 use super::peers::Peers;
 use super::service_log::ServiceLog;
+use super::shared::Shared;
 use super::socket::{Received, RingSocket};
 use super::timer::Timer;
 use crate::entry::Record;
 use crate::operation::Executed;
-use crate::replica::{CallId, Effect, Event, Readiness, Reason, Refusal, Replica, Unreadable};
+use crate::replica::{
+    CallId, Effect, Event, Readiness, Reason, Refusal, Replica, Space, Unreadable,
+};
+use crate::storage::Append;
 use crate::types::{Incarnation, Instant, ReplicaId};
 
 /// How many datagrams are taken in one turn at most. Enough for one turn to answer many, few enough that callers'
@@ -31,6 +36,8 @@ use crate::types::{Incarnation, Instant, ReplicaId};
 const DATAGRAMS_PER_TURN: usize = 256;
 /// How many calls are taken in one turn at most.
 const CALLS_PER_TURN: usize = 1_024;
+/// How many results of the thread for copies are taken in one turn at most.
+const LOANS_PER_TURN: usize = 16;
 /// How long records wait for those that follow. Each sync costs every replica wake-ups and acks, which slow the ring down.
 const GATHER_TIME: Duration = Duration::from_millis(3);
 
@@ -51,6 +58,10 @@ pub(crate) struct EventLoop {
     pub(super) peers: Peers,
     pub(super) disk: DiskThread,
     pub(super) copies: CopyThread,
+    pub(super) bodies: BodyThread,
+    pub(super) shared: Shared,
+    /// The room on the disk, as the replica was told last.
+    pub(super) space: Option<Space>,
     /// How many writes are known to be durable, and whether storage is known to be full.
     pub(super) durable: u64,
     pub(super) full: bool,
@@ -175,7 +186,7 @@ impl EventLoop {
     }
 
     /// Waits until there is something to do. What can be counted off later stays where it is, for `take_in`.
-    async fn wait(&mut self) -> io::Result<Option<Submission>> {
+    async fn wait(&mut self) -> Result<Option<Submission>, Failure> {
         let running = self.stopped_by.is_none();
         // What is rare goes first, so that a flood of the others does not hide it.
         tokio::select! {
@@ -185,6 +196,11 @@ impl EventLoop {
             query = self.queries.recv(), if running => self.answer_query(query),
             peer = self.links.refused() => self.refused(peer),
             () = self.disk.progressed() => {}
+            stored = self.bodies.stored() => {
+                let stored = stored.map_err(|error| Failure::Storage(error.to_string()))?;
+                let event = Event::BodiesStored(stored == Append::Written);
+                self.replica.handle(self.clock.now(), event, &mut self.effects);
+            }
             done = self.copies.done() => self.take_copy(done),
             expired = self.timer.expired() => expired?,
             readable = self.socket.readable() => readable?,
@@ -212,6 +228,7 @@ impl EventLoop {
         self.counters.turns += 1;
         let now = self.clock.now();
         self.take_progress(now)?;
+        let now = self.take_copies().unwrap_or(now);
         let datagrams = self.take_datagrams(now);
         let mut calls = 0;
         if let Some(submission) = woken {
@@ -229,6 +246,10 @@ impl EventLoop {
             self.replica.handle(now, Event::Gone(gone), &mut self.effects);
         }
         if self.replica.next_timeout() <= now {
+            let damaged = self.shared.files.take_damaged();
+            if !damaged.is_empty() {
+                self.replica.handle(now, Event::BodiesDamaged(damaged), &mut self.effects);
+            }
             self.replica.handle(now, Event::Timeout, &mut self.effects);
         }
         if self.peers.next_look_up() <= now {
@@ -255,6 +276,10 @@ impl EventLoop {
             self.unreadable = progress.unreadable;
             self.replica.handle(now, Event::LogUnreadable, &mut self.effects);
         }
+        if let Some(space) = progress.space.filter(|space| self.space != Some(*space)) {
+            self.space = Some(space);
+            self.replica.handle(now, Event::Space(space), &mut self.effects);
+        }
         if progress.full != self.full {
             self.full = progress.full;
             self.replica.handle(now, Event::StorageFull(self.full), &mut self.effects);
@@ -267,28 +292,43 @@ impl EventLoop {
         self.replica.handle(self.clock.now(), Event::Refused(peer), &mut self.effects);
     }
 
-    /// What the thread for copies has read.
+    /// What the thread for copies has done.
     fn take_copy(&mut self, done: Done) {
         let now = self.clock.now();
         match done {
-            Done::Lent { to, pieces } => {
-                self.replica.handle(now, Event::Lent { to, pieces }, &mut self.effects);
-            }
-            Done::Read(Some(copy)) => self.replica.take_over(now, *copy, &mut self.effects),
-            Done::Read(None) => self.replica.handle(now, Event::CopyUnreadable, &mut self.effects),
+            Done::Event(event) => self.replica.handle(now, event, &mut self.effects),
+            Done::Read(copy) => self.replica.take_over(now, *copy, &mut self.effects),
         }
+    }
+
+    /// The same for more of its results, so that they share a turn. Gives the time afterwards, if there were any.
+    fn take_copies(&mut self) -> Option<Instant> {
+        let mut taken = 0;
+        while taken < LOANS_PER_TURN
+            && let Some(done) = self.copies.try_done()
+        {
+            self.take_copy(done);
+            taken += 1;
+        }
+        (taken > 0).then(|| self.clock.now())
     }
 
     fn answer_query(&mut self, query: Option<Query>) {
         // Whoever asked may be gone.
         match query {
             Some(Query::Report(answer)) => {
-                let report = self.replica.report(self.clock.now());
+                let mut report = self.replica.report(self.clock.now());
+                report.usage.snapshot_percent = self.shared.snapshot.get();
+                report.usage.backup_percent = self.shared.backup.get();
                 answer.send((report, self.counters.clone())).ok();
             }
             Some(Query::Queues(mut stats, answer)) => {
                 let is_all = self.replica.look_at_queues(&mut stats);
                 answer.send((stats, is_all)).ok();
+            }
+            Some(Query::Bodies(stubs, answer)) => {
+                let found = stubs.into_iter().map(|stub| self.replica.look_for_body(stub));
+                answer.send(found.collect()).ok();
             }
             Some(Query::Rekey(key)) => self.replica.rekey(&key),
             Some(Query::GiveBack(leases)) => {
@@ -385,7 +425,6 @@ impl EventLoop {
             }
         }
         self.write_unless_more_follow();
-        let mut unread = false;
         let mut unheard = Vec::new();
         // By receiver, so that they can leave in runs.
         let mut datagrams: Vec<(ReplicaId, Vec<Bytes>)> = Vec::new();
@@ -401,11 +440,17 @@ impl EventLoop {
                 Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
                     unreachable!("taken out before")
                 }
-                Effect::Lend { to, loan } => {
-                    // Who is not served asks again.
-                    self.copies.give(Job::Lend { to, loan });
+                Effect::Lend { to, loan } => self.copies.give(Job::Lend { to, loan }),
+                Effect::LendBody { to, stub, nack } => {
+                    self.copies.give(Job::LendBody { to, stub, nack })
                 }
-                Effect::ReadCopy(copied) => unread |= !self.copies.give(Job::Read(copied)),
+                Effect::KeepCopied { at, bytes } => self.copies.give(Job::Keep { at, bytes }),
+                Effect::ReadCopy(copied) => self.copies.give(Job::Read(copied)),
+                Effect::StoreBodies(bodies) => self.bodies.store(bodies),
+                Effect::Snapshot => {
+                    self.disk.write(std::mem::take(&mut self.records));
+                    self.disk.snapshot();
+                }
                 Effect::Waits { call } => {
                     if let Some(since) = self.calls.may_wait.get(&call) {
                         since.note();
@@ -419,8 +464,8 @@ impl EventLoop {
         self.send_all(&datagrams);
         // Its memory is used again.
         self.effects = effects;
-        if unread {
-            self.replica.handle(self.clock.now(), Event::CopyUnreadable, &mut self.effects);
+        if !self.replica.is_copying() {
+            self.copies.discard();
         }
         if !unheard.is_empty() {
             let event = Event::Unheard { leases: unheard };

@@ -7,10 +7,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::counters::Counters;
+use super::shared::Shared;
 use crate::callers::{Held, Screen};
 use crate::operation::{Executed, Operation};
 use crate::queue::QueueStats;
-use crate::replica::{Readiness, Refusal, Report, Unavailable};
+use crate::replica::{Readiness, Refusal, Report, Unavailable, Whereabouts};
+use crate::types::Stub;
 use crate::wire::ClusterKey;
 
 /// An operation on its way to the event loop.
@@ -93,6 +95,8 @@ pub(crate) enum Query {
     Rekey(Box<ClusterKey>),
     /// To give back the items of these leases: no caller has heard of them.
     GiveBack(Vec<u64>),
+    /// What became of bodies that are not in the files.
+    Bodies(Vec<Stub>, oneshot::Sender<Vec<Whereabouts>>),
 }
 
 /// Whether a caller has gone before its answer. Until one does, workers that wait cost the event loop nothing.
@@ -122,6 +126,8 @@ pub(crate) struct Handle {
     queries: mpsc::Sender<Query>,
     readiness: watch::Receiver<Readiness>,
     pub(super) departures: Departures,
+    pub(super) shared: Shared,
+    turn: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Handle {
@@ -131,7 +137,14 @@ impl Handle {
         queries: mpsc::Sender<Query>,
         readiness: watch::Receiver<Readiness>,
     ) -> Self {
-        Self { submissions, queries, readiness, departures: Departures::default() }
+        Self {
+            submissions,
+            queries,
+            readiness,
+            departures: Departures::default(),
+            shared: Shared::default(),
+            turn: Arc::default(),
+        }
     }
 
     /// How the replica is. Asked beside the calls, so it is answered however many of those wait.
@@ -182,6 +195,18 @@ impl Handle {
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move { queries.send(Query::GiveBack(leases)).await.ok() });
         }
+    }
+
+    /// Waits for a place among the queries. None if the replica stops.
+    pub(super) async fn ask_in_turn<T>(
+        &self,
+        query: impl FnOnce(oneshot::Sender<T>) -> Query,
+    ) -> Option<T> {
+        // One at a time, so that many of these leave room for `status`.
+        let _turn = self.turn.lock().await;
+        let (answer, answered) = oneshot::channel();
+        self.queries.send(query(answer)).await.ok()?;
+        answered.await.ok()
     }
 
     async fn ask<T>(&self, query: impl FnOnce(oneshot::Sender<T>) -> Query) -> Result<T, Refusal> {

@@ -5,17 +5,26 @@ use std::time::{Duration, Instant};
 use tracing::error;
 
 use super::disk_thread::{NotWritten, Store};
-use super::snapshots::SnapshotThread;
+use super::snapshots::{SnapshotThread, Wanted};
 use crate::entry::{DiskState, Record, Replacement};
-use crate::storage::{Append, Disk as _, Error, Folder, Made, Storage, remove_set_aside};
+use crate::replica::Space;
+use crate::storage::{
+    Append, BodyFiles, Disk as _, Error, Folder, Made, Storage, remove_set_aside,
+};
 
 /// How soon a snapshot is tried again that found no room.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// With less than this part of the disk free, body files are merged eagerly.
+const SHORT: u64 = 6;
 
 /// A replica's log in its folder.
 pub(super) struct Log {
     storage: Storage<Folder>,
     snapshots: SnapshotThread,
+    files: BodyFiles,
+    /// Whether the replica has asked for a snapshot that is not begun yet.
+    is_asked: bool,
     /// Before which segment the last snapshot was wanted.
     wanted: u64,
     /// When one that found no room is tried again.
@@ -29,10 +38,16 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub(super) fn new(storage: Storage<Folder>, snapshots: SnapshotThread) -> Self {
+    pub(super) fn new(
+        storage: Storage<Folder>,
+        snapshots: SnapshotThread,
+        files: BodyFiles,
+    ) -> Self {
         Self {
             storage,
             snapshots,
+            files,
+            is_asked: false,
             wanted: 0,
             again_at: None,
             damaged: false,
@@ -58,15 +73,26 @@ impl Log {
         if self.snapshots.is_busy() || self.damaged {
             return Ok(());
         }
-        // One that came to nothing is wanted again when there is more to gain, or may be room.
+        // One that failed is wanted again when there is more to gain, or may be room.
         let again = self.again_at.is_some_and(|at| at <= Instant::now());
-        if (again || self.storage.segment() > self.wanted)
-            && let Some(below) = self.storage.snapshot_due_with(self.free())
-        {
-            (self.wanted, self.again_at) = (below, None);
-            self.snapshots.want(below);
+        let below = if self.is_asked && self.end_segment()? {
+            Some(self.storage.segment())
+        } else if again || self.storage.segment() > self.wanted {
+            self.storage.snapshot_due_with(self.room().1)
+        } else {
+            None
+        };
+        if let Some(below) = below {
+            (self.wanted, self.again_at, self.is_asked) = (below, None, false);
+            let (size, free) = self.room();
+            self.snapshots.want(Wanted { below, is_short: free < size / SHORT });
         }
         Ok(())
+    }
+
+    /// Says whether there was room for that.
+    fn end_segment(&mut self) -> Result<bool, String> {
+        Ok(self.storage.end_segment().map_err(|error| error.to_string())? == Append::Written)
     }
 
     /// Passes on what became of a write. What a snapshot takes the place of may be all the room there is.
@@ -77,10 +103,14 @@ impl Log {
         written
     }
 
-    /// How many bytes are free on the disk, for this process; plenty where nobody says.
-    fn free(&self) -> u64 {
-        let found = rustix::fs::statvfs(self.storage.disk().path(""));
-        found.map_or(u64::MAX, |found| found.f_bavail.saturating_mul(found.f_frsize))
+    /// The size of the disk, and what is free on it for this process, in bytes; plenty if nobody says.
+    fn room(&self) -> (u64, u64) {
+        let found = rustix::fs::statvfs(self.storage.disk().path("")).ok();
+        // Some network and FUSE file systems answer with zeros.
+        found.filter(|found| found.f_blocks > 0).map_or((u64::MAX, u64::MAX), |found| {
+            let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+            (bytes(found.f_blocks), bytes(found.f_bavail))
+        })
     }
 }
 
@@ -124,6 +154,13 @@ impl Store for Log {
             removed.map_err(|error| NotWritten::Failed(error.to_string()))?;
         }
         Ok(())
+    }
+
+    fn look_after(&mut self, snapshot: bool) -> Result<Space, String> {
+        self.is_asked |= snapshot;
+        self.watch_snapshots()?;
+        let (size, free) = self.room();
+        Ok(Space { size, free, stored: self.files.sweepable_bytes() })
     }
 
     fn mark_async(&mut self, runs_ahead: bool) -> Result<(), NotWritten> {

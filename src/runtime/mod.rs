@@ -7,6 +7,8 @@
 mod address;
 mod backups;
 mod begin;
+mod body_reader;
+mod body_thread;
 mod calls;
 mod clock;
 mod copies;
@@ -19,7 +21,9 @@ mod links;
 mod log_store;
 mod offload;
 mod peers;
+mod progress;
 mod service_log;
+mod shared;
 mod snapshots;
 mod socket;
 mod timer;
@@ -31,7 +35,8 @@ use tokio::sync::{mpsc, watch};
 use tracing::warn;
 
 pub(crate) use address::Address;
-pub(crate) use backups::{Backups, Pieces};
+pub(crate) use backups::{Backups, Piece, Pieces};
+use body_thread::BodyThread;
 use clock::Clock;
 use copies::CopyThread;
 pub(crate) use counters::Counters;
@@ -44,6 +49,7 @@ pub(crate) use handle::{Handle, Stopped, Wait, WaitsSince};
 use links::Links;
 use peers::Peers;
 use service_log::ServiceLog;
+use shared::Shared;
 use snapshots::SnapshotThread;
 pub(crate) use socket::KERNEL_BUFFER;
 use socket::RingSocket;
@@ -54,12 +60,12 @@ pub(crate) use crate::queue::{ItemEvents, QueueLength, QueueStats};
 pub(crate) use crate::replica::Counters as RingCounters;
 // What the API says to callers.
 pub(crate) use crate::replica::{
-    PeerReport, Readiness, Reason, Refusal, Report, Unavailable, View,
+    PeerReport, Readiness, Reason, Refusal, Report, Unavailable, Usage, View, Whereabouts,
 };
 
 use crate::config::Config;
 use crate::replica::Replica;
-use crate::storage::{self, Folder};
+use crate::storage;
 use crate::types::Incarnation;
 use crate::wire::ClusterKey;
 use log_store::Log;
@@ -152,34 +158,43 @@ pub(crate) async fn start(
     let clock = Clock::start();
     let (submit, submissions) = mpsc::channel(config.max_waiting);
     let (ask, queries) = mpsc::channel(QUERIES);
-    let folder = || Folder::new(&directory);
-    let copies =
-        CopyThread::start(folder()).map_err(|error| format!("no thread for copies: {error}"))?;
-    let snapshots = SnapshotThread::start(folder(), owner)
-        .map_err(|error| format!("no thread for snapshots: {error}"))?;
+    config.log_bytes = storage::SEGMENTS_PER_SNAPSHOT * segment_length;
+    let (loose_bytes, file_bytes) = (config.loose_bytes, config.body_file_bytes());
     let begin = move || {
-        let replicas = config.replicas;
+        let (shared, replicas) = (Shared::open(&directory)?, config.replicas);
         let new_replica = || Replica::new(config.clone(), incarnation, &key, seed, clock.now());
-        begin::begin(&directory, (owner, segment_length), distrusted, replicas, new_replica)
+        let begun =
+            begin::begin(&shared, (owner, segment_length), distrusted, replicas, new_replica);
+        begun.map(|begun| (shared, begun))
     };
     // Much may have to be read, and signals are heard meanwhile.
-    let (replica, storage) = match tokio::task::spawn_blocking(begin).await {
+    let (shared, (replica, storage)) = match tokio::task::spawn_blocking(begin).await {
         Ok(begun) => begun?,
         Err(panic) => std::panic::resume_unwind(panic.into_panic()),
     };
+    let copies = CopyThread::start(shared.clone(), loose_bytes)
+        .map_err(|error| format!("no thread for copies: {error}"))?;
+    let snapshots = SnapshotThread::start(shared.clone(), owner, file_bytes)
+        .map_err(|error| format!("no thread for snapshots: {error}"))?;
+    let bodies = BodyThread::start(shared.clone())
+        .map_err(|error| format!("no thread for bodies: {error}"))?;
     if durability == Durability::Async {
         warn!("--durability async: a power failure can undo calls that were answered");
     }
-    let disk = DiskThread::start(Log::new(storage, snapshots), durability)
+    let disk = DiskThread::start(Log::new(storage, snapshots, shared.files.clone()), durability)
         .map_err(|error| format!("no thread for the disk: {error}"))?;
     let (readiness, watched) =
         watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
-    let handle = Handle::new(submit, ask, watched);
+    let mut handle = Handle::new(submit, ask, watched);
+    handle.shared = shared.clone();
     let event_loop = EventLoop {
         peers: Peers::new(own, &addresses, socket.family(), clock.now()),
         links: Links::new(socket.local().ip()),
         disk,
         copies,
+        bodies,
+        shared,
+        space: None,
         durable: 0,
         full: false,
         unreadable: 0,

@@ -1,5 +1,5 @@
 //! Snapshots are made beside all else: a thread reads what nobody writes to any more and writes the snapshot. It never
-//! touches the replica, so no operation waits for it.
+//! touches the replica, so no operation waits for it. Afterwards it gives the space of finished bodies back.
 
 use std::io;
 use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError};
@@ -8,39 +8,53 @@ use std::time::Instant;
 
 use tracing::{debug, warn};
 
-use crate::replica::Snapshot;
-use crate::storage::{Error, Folder, Made, make_snapshot};
+use super::progress::Counted;
+use super::shared::Shared;
+use crate::storage::{Disk as _, Error, Made, Tidying, make_snapshot};
+
+/// A snapshot that is wanted.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted {
+    /// The first segment that it does not cover.
+    pub(super) below: u64,
+    /// Whether the disk is short of room.
+    pub(super) is_short: bool,
+}
 
 /// The side of whoever wants snapshots. The thread ends when it is dropped, after the snapshot that it makes.
 pub(super) struct SnapshotThread {
-    wanted: SyncSender<u64>,
+    wanted: SyncSender<Wanted>,
     made: Receiver<Result<Made, Error>>,
     busy: bool,
 }
 
 impl SnapshotThread {
-    /// Starts the thread, for the log of `owner`.
+    /// Starts the thread, for the log of `owner`. It merges bodies into files of `file_length` bytes.
     ///
     /// # Errors
     /// When the system has no thread left.
-    pub(super) fn start(mut disk: Folder, owner: u64) -> io::Result<Self> {
-        let (wanted, given) = mpsc::sync_channel::<u64>(1);
+    pub(super) fn start(shared: Shared, owner: u64, file_length: u64) -> io::Result<Self> {
+        let (wanted, given) = mpsc::sync_channel(1);
         let (tell, made) = mpsc::sync_channel(1);
         thread::Builder::new().name("snapshots".to_owned()).spawn(move || {
             yield_to_others();
-            for below in given {
-                let result = make(&mut disk, owner, below);
-                if tell.send(result).is_err() {
+            let mut next = given.recv().ok();
+            while let Some(Wanted { below, is_short }) = next {
+                let result = make(&shared, owner, below);
+                let keeps_damaged = !matches!(result, Ok((_, false)));
+                if tell.send(result.map(|(made, _)| made)).is_err() {
                     return;
                 }
+                let how = Tidying { file_length, is_eager: is_short, keeps_damaged };
+                next = tidy(&shared, how, &given).or_else(|| given.recv().ok());
             }
         })?;
         Ok(Self { wanted, made, busy: false })
     }
 
-    /// Has a snapshot made before a segment, unless one is being made.
-    pub(super) fn want(&mut self, below: u64) {
-        self.busy = self.busy || self.wanted.try_send(below).is_ok();
+    /// Has a snapshot made, unless one is being made.
+    pub(super) fn want(&mut self, wanted: Wanted) {
+        self.busy = self.busy || self.wanted.try_send(wanted).is_ok();
     }
 
     /// What came of the last one that was wanted, once that is known.
@@ -72,10 +86,30 @@ impl SnapshotThread {
     }
 }
 
-fn make(disk: &mut Folder, owner: u64, below: u64) -> Result<Made, Error> {
-    let began = Instant::now();
-    let mut state = Snapshot::default();
-    let made = make_snapshot(disk, owner, below, &mut state)?;
+/// Deletes and merges body files until there is nothing to gain, or the next snapshot is wanted.
+fn tidy(shared: &Shared, how: Tidying, given: &Receiver<Wanted>) -> Option<Wanted> {
+    let mut disk = shared.bodies();
+    let warn = |error: &Error| warn!(%error, "cannot give the space of finished bodies back: check the disk");
+    while shared.files.tidy(&mut disk, how).inspect_err(warn).unwrap_or(false) {
+        if let Ok(wanted) = given.try_recv() {
+            return Some(wanted);
+        }
+    }
+    None
+}
+
+/// Makes a snapshot and sweeps the body files. Also says whether bodies are missing.
+fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> {
+    let _folding = shared.begin_fold();
+    let (began, mut disk) = (Instant::now(), shared.log());
+    let lengths =
+        disk.list().unwrap_or_default().into_iter().filter_map(|name| disk.length(&name).ok());
+    let mut fold =
+        Counted { state: shared.empty_state(), task: shared.snapshot.begin(lengths.sum()) };
+    let made = make_snapshot(&mut disk, owner, below, &mut fold)?;
+    let state = fold.state;
+    // Also without room for the snapshot: the acks are in the log, and this may make room.
+    shared.files.sweep(|number| state.queues().bodies().is_garbage(number));
     match made {
         Made::Snapshot { segment, bytes } => debug!(
             segment,
@@ -88,7 +122,8 @@ fn make(disk: &mut Folder, owner: u64, below: u64) -> Result<Made, Error> {
             "no room for a snapshot, so the log keeps growing: free some space outside the data directory"
         ),
     }
-    Ok(made)
+    let is_missing = state.queues().without_bodies(&shared.stored()).next().is_some();
+    Ok((made, is_missing))
 }
 
 /// How far the priority is lowered, of 19: where nothing is idle the thread still gets a tenth of a core. With less the log

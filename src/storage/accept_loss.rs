@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use super::copy::Copied;
 use super::directory::DataDirectory;
 use super::disk::{Disk, Folder};
 use super::error::Error;
 use super::foreign::refuse_foreign;
+use super::in_memory::InMemory;
 use super::log::{Append, SEGMENT_LENGTH, Storage, state_of};
 use super::lost::{SetAside, name_before, remove_set_aside};
 use super::names::is_of_log;
@@ -84,7 +84,7 @@ pub fn find_loss<D: Disk, S: Salvage>(
         if !less_is_set_aside {
             std::mem::swap(&mut held, &mut set_aside);
         }
-        held.promise_as(&set_aside);
+        held.add_from(set_aside);
     }
     Ok(Found::Lost(Loss { disk, owner, noted, held, less_is_set_aside }))
 }
@@ -125,7 +125,7 @@ impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
 }
 
 /// What can be read of some files, by the names that they have in a log.
-fn files(disk: &impl Disk, name_in_log: impl Fn(&str) -> Option<&str>) -> Result<Copied, Error> {
+fn files(disk: &impl Disk, name_in_log: impl Fn(&str) -> Option<&str>) -> Result<InMemory, Error> {
     let failed = |path| move |source| Error::Failed { doing: "reading", path, source };
     let mut files = BTreeMap::new();
     for name in disk.list().map_err(failed(disk.path("")))? {
@@ -134,7 +134,7 @@ fn files(disk: &impl Disk, name_in_log: impl Fn(&str) -> Option<&str>) -> Result
             files.insert(in_log.to_owned(), bytes);
         }
     }
-    Ok(Copied(files))
+    Ok(InMemory(files))
 }
 
 /// What can be read from the beginning on. A snapshot that cannot be read to its end says nothing.

@@ -1,15 +1,16 @@
 //! What another replica's storage held: the newest snapshot and the segments after it, piece by piece, and what they come
 //! to.
 
-use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
 
 use super::disk::Disk;
 use super::error::Error;
-use super::names::{name_of, newest, segment_of, snapshot_name};
+use super::names::{name_of, newest, segment_of, snapshot_name, snapshot_of};
 use super::scan::scan;
 use crate::entry::Replay;
+
+/// The folder in a data directory that has the files of a copy until they are read. Nothing in it counts after a restart.
+pub(crate) const COPY: &str = "copy";
 
 /// A piece of what storage holds.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -45,7 +46,7 @@ pub fn read_piece(
     let (segment, offset) = if snapshot == present { (segment, offset) } else { (0, 0) };
     let mut piece =
         Piece { snapshot: present, segment, offset, length: 0, last_segment, bytes: Vec::new() };
-    let name = if segment == 0 { snapshot_name(present) } else { name_of(segment) };
+    let name = name_in_copy(present, segment);
     if segment > 0 || names.contains(&name) {
         piece.bytes = disk.read_at(&name, offset, most)?;
         piece.length = disk.length(&name)?;
@@ -53,83 +54,49 @@ pub fn read_piece(
     Ok(piece)
 }
 
-/// Reads what was copied: a snapshot, where there is one, and the segments after it, each with its number. Hands all to
-/// `state`, as a start does. A torn tail is nothing strange: it was being written.
+/// Adds the next bytes to a file of a copy. Offset 0 begins the file again.
 ///
 /// # Errors
-/// [`Error::Damaged`], where it is not what a replica writes.
-pub fn read_copy(
+/// As the disk says.
+pub fn keep_piece(
+    disk: &mut impl Disk,
     snapshot: u64,
-    files: BTreeMap<u64, Vec<u8>>,
+    (segment, offset): (u64, u64),
+    bytes: &[u8],
+) -> io::Result<()> {
+    let name = name_in_copy(snapshot, segment);
+    if offset == 0 {
+        // What an earlier snapshot of the source left behind would pile up.
+        let is_past = |other: &str| {
+            segment_of(other).or_else(|| snapshot_of(other)).is_some_and(|its| its < snapshot)
+        };
+        remove_where(disk, |other| other == name || is_past(other))?;
+        disk.create(&name)?;
+    }
+    disk.write(&name, offset, bytes)
+}
+
+/// Reads these `segments` of a copy, where 0 is the snapshot's file. Hands all to `state`, as a start does. A torn tail is
+/// nothing strange: it was being written.
+///
+/// # Errors
+/// [`Error::Damaged`] if it is not what a replica writes; [`Error::Failed`].
+pub fn read_copy(
+    disk: &mut impl Disk,
+    snapshot: u64,
+    segments: &[u64],
     state: &mut dyn Replay,
 ) -> Result<(), Error> {
-    let name = |(number, bytes): (u64, Vec<u8>)| {
-        let name = if number == 0 { snapshot_name(snapshot) } else { name_of(number) };
-        (name, bytes)
-    };
-    // A file that was not there has no bytes.
-    let files = files.into_iter().filter(|(number, bytes)| *number > 0 || !bytes.is_empty());
-    scan(&Copied(files.map(name).collect()), None, state).map(drop)
+    let names: Vec<_> = segments.iter().map(|segment| name_in_copy(snapshot, *segment)).collect();
+    let removed = remove_where(disk, |name| !names.iter().any(|copied| copied == name));
+    removed.map_err(|source| Error::Failed { doing: "tidying", path: disk.path(""), source })?;
+    scan(disk, None, state).map(drop)
 }
 
-/// Files in memory, to be read.
-pub(super) struct Copied(pub(super) BTreeMap<String, Vec<u8>>);
-
-impl Copied {
-    fn file(&self, name: &str) -> io::Result<&Vec<u8>> {
-        self.0.get(name).ok_or_else(|| io::ErrorKind::NotFound.into())
-    }
+fn name_in_copy(snapshot: u64, segment: u64) -> String {
+    if segment == 0 { snapshot_name(snapshot) } else { name_of(segment) }
 }
 
-impl Disk for Copied {
-    fn list(&self) -> io::Result<Vec<String>> {
-        Ok(self.0.keys().cloned().collect())
-    }
-
-    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.file(name).cloned()
-    }
-
-    fn read_at(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>> {
-        let bytes = self.file(name)?;
-        let from = usize::try_from(offset).unwrap_or(usize::MAX).min(bytes.len());
-        let to = from.saturating_add(length).min(bytes.len());
-        Ok(bytes.get(from..to).unwrap_or_default().to_vec())
-    }
-
-    fn length(&self, name: &str) -> io::Result<u64> {
-        self.file(name).map(|bytes| bytes.len() as u64)
-    }
-
-    fn create(&mut self, _: &str) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn write(&mut self, _: &str, _: u64, _: &[u8]) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn truncate(&mut self, _: &str, _: u64) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn sync(&mut self, _: &str) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn remove(&mut self, _: &str) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn rename(&mut self, _: &str, _: &str) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn sync_names(&mut self) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        PathBuf::from(format!("copied {name}"))
-    }
+fn remove_where(disk: &mut impl Disk, goes: impl Fn(&str) -> bool) -> io::Result<()> {
+    disk.list()?.iter().filter(|name| goes(name)).try_for_each(|name| disk.remove(name))
 }

@@ -1,9 +1,9 @@
 //! What storage asks of a disk: a flat folder of files. The simulator has another one, which loses what was not synced.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _};
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
@@ -67,6 +67,8 @@ const BLOCK: usize = 4_096;
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
+    /// Whether it is made with its first file. Until then it counts as empty.
+    is_lazy: bool,
     /// The files that were written to.
     open: BTreeMap<String, File>,
 }
@@ -74,7 +76,25 @@ pub struct Folder {
 impl Folder {
     /// The folder at `path`, which is there.
     pub fn new(path: &Path) -> Self {
-        Self { path: path.to_owned(), open: BTreeMap::new() }
+        Self { path: path.to_owned(), is_lazy: false, open: BTreeMap::new() }
+    }
+
+    /// The folder `name` in `parent`. It is made with its first file.
+    pub fn inside(parent: &Path, name: &str) -> Self {
+        Self { is_lazy: true, ..Self::new(&parent.join(name)) }
+    }
+
+    /// Removes it with all its files, if it is there.
+    ///
+    /// # Errors
+    /// As the operating system says.
+    pub(crate) fn remove_all(&mut self) -> io::Result<()> {
+        self.open.clear();
+        if self.is_absent()? { Ok(()) } else { fs::remove_dir_all(&self.path) }
+    }
+
+    fn is_absent(&self) -> io::Result<bool> {
+        Ok(self.is_lazy && !self.path.try_exists()?)
     }
 
     fn read_once(&self, name: &str) -> io::Result<Vec<u8>> {
@@ -106,13 +126,16 @@ impl Folder {
 impl Clone for Folder {
     /// The same folder, with no file of it open.
     fn clone(&self) -> Self {
-        Self::new(&self.path)
+        Self { is_lazy: self.is_lazy, ..Self::new(&self.path) }
     }
 }
 
 impl Disk for Folder {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
+        if self.is_absent()? {
+            return Ok(names);
+        }
         for entry in fs::read_dir(&self.path)? {
             names.extend(entry?.file_name().into_string().ok());
         }
@@ -145,6 +168,11 @@ impl Disk for Folder {
     }
 
     fn create(&mut self, name: &str) -> io::Result<()> {
+        if self.is_absent()? {
+            // Another thread may be doing the same.
+            let made = DirBuilder::new().mode(0o700).create(&self.path);
+            made.or_else(|error| if self.is_absent()? { Err(error) } else { Ok(()) })?;
+        }
         OpenOptions::new().write(true).create_new(true).open(self.path.join(name)).map(drop)
     }
 
@@ -180,6 +208,9 @@ impl Disk for Folder {
     }
 
     fn sync_names(&mut self) -> io::Result<()> {
+        if let Some(parent) = self.path.parent().filter(|_| self.is_lazy) {
+            File::open(parent)?.sync_all()?;
+        }
         File::open(&self.path)?.sync_all()
     }
 

@@ -19,7 +19,7 @@ use crate::entry::{DiskState, Record, Replacement, Replay, encode_record};
 /// A segment that is longer than this is followed by another, in bytes.
 pub const SEGMENT_LENGTH: u64 = 64 << 20;
 /// So many whole segments may follow a snapshot, in lengths of a segment; more where the snapshot itself is longer.
-const SEGMENTS_PER_SNAPSHOT: u64 = 4;
+pub(crate) const SEGMENTS_PER_SNAPSHOT: u64 = 4;
 /// There is little room on a disk where no more segments have any.
 const SEGMENTS_FREE: u64 = 2;
 /// The most bytes of one batch's records.
@@ -284,6 +284,18 @@ impl<D: Disk> Storage<D> {
         self.end = Position { segment, offset: SEGMENT_HEADER_LEN as u64 };
         self.synced = self.end;
         Ok(())
+    }
+
+    /// Ends the segment early, so that a snapshot can cover all that was written. [`Append::Full`] if there is no room.
+    ///
+    /// # Errors
+    /// [`Error::Failed`].
+    pub fn end_segment(&mut self) -> Result<Append, Error> {
+        let before = self.end.segment;
+        if self.sync()? == Append::Written && self.end.segment == before {
+            self.begin_segment(self.format)?;
+        }
+        Ok(if self.end.segment > before { Append::Written } else { Append::Full })
     }
 
     /// The segment that is appended to; those before it are whole.

@@ -11,13 +11,15 @@
 //! log          appending to them                     buffered     reading a long file
 //! snapshot     what they come to, in their place     compact      making one
 //! lost         a disk that cannot be trusted        accept_loss  what is left of it, on an operator's word
-//! copy         what another replica's storage holds
+//! copy         what another replica's storage holds      in_memory  files that were read whole
+//! bodies       long bodies, in files of their own
 //! backup       a state in a file of its own            restore  a directory that begins with one
 //! ```
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
 mod accept_loss;
 mod backup;
+mod bodies;
 mod buffered;
 mod compact;
 mod copy;
@@ -25,6 +27,7 @@ mod directory;
 mod disk;
 mod error;
 mod foreign;
+mod in_memory;
 mod incarnation;
 mod log;
 mod lost;
@@ -38,18 +41,21 @@ mod version;
 
 pub use accept_loss::{Found, Loss, find_loss};
 pub(crate) use backup::{BackupHeader, BackupReader, BackupWriter};
+pub(crate) use bodies::BODIES;
+pub use bodies::{BodyFiles, Hold, Tidying};
 pub use compact::make_snapshot;
-pub use copy::{Piece, read_copy, read_piece};
+pub(crate) use copy::COPY;
+pub use copy::{Piece, keep_piece, read_copy, read_piece};
 pub(crate) use directory::DataDirectory;
 pub use disk::Disk;
 pub use disk::Folder;
 pub use error::Error;
 pub(crate) use incarnation::Owner;
-pub(crate) use log::runs_ahead;
 pub use log::{Append, Recovered, SEGMENT_LENGTH, Storage};
+pub(crate) use log::{SEGMENTS_PER_SNAPSHOT, runs_ahead};
 pub use lost::remove_set_aside;
 pub(crate) use lost::{count_set_aside, distrust};
 pub use names::DISTRUSTED;
-pub(crate) use restore::restore;
+pub(crate) use restore::Restore;
 pub(crate) use scan::{Scan, scan};
 pub use snapshot::Made;

@@ -1,8 +1,11 @@
 //! A data directory that begins with a state instead of with nothing.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use bytes::Bytes;
+
+use super::bodies::{BODIES, BodyFiles};
 use super::directory::{DataDirectory, LOCK, UNFINISHED_RESTORE};
 use super::disk::{Disk as _, Folder};
 use super::error::Error;
@@ -10,51 +13,99 @@ use super::incarnation::{Owner, is_of_incarnation};
 use super::log::{Append, SEGMENT_LENGTH, Storage};
 use super::names::is_of_log;
 use crate::entry::{Record, Replacement};
+use crate::types::Stub;
 
 /// Each ext4 file system has a folder of this name.
 const LOST_AND_FOUND: &str = "lost+found";
 
-/// Makes a data directory of `owner` in an empty or missing folder: its log is `replacement`. What a crash or an error
-/// leaves is no data directory: [`DataDirectory::open`] refuses it, and the next restore begins anew with it.
+/// Makes a data directory in an empty or missing folder. It touches the folder only once there is something to write.
 ///
-/// # Errors
-/// [`Error::Unusable`] where the folder holds anything, [`Error::Locked`], [`Error::Failed`].
-pub(crate) fn restore(
-    path: &Path,
-    owner: &Owner,
-    unix_milliseconds: u64,
-    replacement: &Replacement,
-) -> Result<(), Error> {
-    let failed = |doing, path| move |source| Error::Failed { doing, path, source };
-    look_for_foreign(path)?;
-    let directory = DataDirectory::lock(path)?;
-    // Somebody may have been here meanwhile.
-    look_for_foreign(path)?;
-    let mut folder = directory.folder();
-    let mark = folder.path(UNFINISHED_RESTORE);
-    if directory.is_half_restored()? {
-        remove_unfinished(&mut folder).map_err(failed("emptying", path.to_owned()))?;
-    } else {
-        let marked = folder.create(UNFINISHED_RESTORE).and_then(|()| folder.sync_names());
-        marked.map_err(failed("making", mark.clone()))?;
+/// What a crash or an error leaves is no data directory: [`DataDirectory::open`] refuses it, and the next restore begins again
+/// with it.
+pub(crate) struct Restore {
+    path: PathBuf,
+    directory: Option<DataDirectory>,
+    bodies: BodyFiles,
+}
+
+impl Restore {
+    pub(crate) fn of(path: &Path) -> Self {
+        Self { path: path.to_owned(), directory: None, bodies: BodyFiles::default() }
     }
-    directory.begin_life(owner, directory.last_life(owner)?, unix_milliseconds)?;
-    let ignored = &mut |_: Record| {};
-    let (mut storage, _) =
-        Storage::open(directory.folder(), owner.hash(), SEGMENT_LENGTH, ignored)?;
-    match storage.replace(replacement)? {
-        Append::Written => {}
-        Append::Full => {
-            let full = io::ErrorKind::StorageFull.into();
-            return Err(failed("writing to", path.to_owned())(full));
+
+    /// Writes a file of bodies.
+    ///
+    /// # Errors
+    /// [`Error::Unusable`] if the folder holds anything, [`Error::Locked`], [`Error::Failed`].
+    pub(crate) fn store(&mut self, bodies: &[(Stub, Bytes)]) -> Result<(), Error> {
+        self.directory = Some(self.begin()?);
+        self.written(self.bodies.store(&mut Folder::inside(&self.path, BODIES), bodies)?)
+    }
+
+    /// Makes it a directory of `owner` whose log is `replacement`.
+    ///
+    /// # Errors
+    /// As [`Self::store`].
+    pub(crate) fn finish(
+        mut self,
+        owner: &Owner,
+        unix_milliseconds: u64,
+        replacement: &Replacement,
+    ) -> Result<(), Error> {
+        let directory = self.begin()?;
+        directory.begin_life(owner, directory.last_life(owner)?, unix_milliseconds)?;
+        let ignored = &mut |_: Record| {};
+        let (mut storage, _) =
+            Storage::open(directory.folder(), owner.hash(), SEGMENT_LENGTH, ignored)?;
+        self.written(storage.replace(replacement)?)?;
+        let mut folder = directory.folder();
+        let unmarked = folder.remove(UNFINISHED_RESTORE).and_then(|()| folder.sync_names());
+        unmarked.map_err(self.failed("finishing"))
+    }
+
+    /// Gives the space of what was written back. The mark stays, so no replica takes the folder for a new disk.
+    pub(crate) fn abandon(self) {
+        if self.directory.is_some() {
+            // The next restore tries again.
+            remove_unfinished(&self.path).ok();
         }
     }
-    let unmarked = folder.remove(UNFINISHED_RESTORE).and_then(|()| folder.sync_names());
-    unmarked.map_err(failed("removing", mark))
+
+    /// Takes the locked directory, which is marked the first time.
+    fn begin(&mut self) -> Result<DataDirectory, Error> {
+        if let Some(directory) = self.directory.take() {
+            return Ok(directory);
+        }
+        look_for_foreign(&self.path)?;
+        let directory = DataDirectory::lock(&self.path)?;
+        // Somebody may have been here meanwhile.
+        look_for_foreign(&self.path)?;
+        if directory.is_half_restored()? {
+            remove_unfinished(&self.path).map_err(self.failed("emptying"))?;
+        } else {
+            let mut folder = directory.folder();
+            let marked = folder.create(UNFINISHED_RESTORE).and_then(|()| folder.sync_names());
+            marked.map_err(self.failed("marking"))?;
+        }
+        Ok(directory)
+    }
+
+    fn written(&self, append: Append) -> Result<(), Error> {
+        match append {
+            Append::Written => Ok(()),
+            Append::Full => Err(self.failed("writing to")(io::ErrorKind::StorageFull.into())),
+        }
+    }
+
+    fn failed(&self, doing: &'static str) -> impl FnOnce(io::Error) -> Error {
+        move |source| Error::Failed { doing, path: self.path.clone(), source }
+    }
 }
 
 /// Removes what an earlier restore made of a data directory.
-fn remove_unfinished(folder: &mut Folder) -> io::Result<()> {
+fn remove_unfinished(path: &Path) -> io::Result<()> {
+    Folder::inside(path, BODIES).remove_all()?;
+    let mut folder = Folder::new(path);
     for name in folder.list()?.iter().filter(|name| is_restored(name)) {
         folder.remove(name)?;
     }
@@ -63,7 +114,7 @@ fn remove_unfinished(folder: &mut Folder) -> io::Result<()> {
 
 /// Whether a restore makes a file of this name.
 fn is_restored(name: &str) -> bool {
-    is_of_log(name) || is_of_incarnation(name)
+    is_of_log(name) || is_of_incarnation(name) || name == BODIES
 }
 
 /// A folder that holds anything but what an earlier restore left is not for one.
@@ -96,6 +147,10 @@ mod tests {
 
     fn owner() -> Owner {
         Owner { cluster: "new".to_owned(), replica: ReplicaId(1) }
+    }
+
+    fn restore(path: &Path, owner: &Owner, now: u64, log: &Replacement) -> Result<(), Error> {
+        Restore::of(path).finish(owner, now, log)
     }
 
     fn replacement() -> Replacement {

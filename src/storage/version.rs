@@ -4,7 +4,7 @@
 //! | --- | --- | --- |
 //! | 2 | 0.1.0 | |
 //! | 3 | 0.2.0 | operations of `Queues`, queues by name, items with bodies |
-//! | 4 | 0.3.0 | operations of level 2, entries of up to 256 KiB, XXH3 as the check of records and parts |
+//! | 4 | 0.3.0 | operations of level 2, entries of up to 256 KiB, XXH3 as the check of records and parts, stubs and body files |
 
 use std::path::Path;
 

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::transfer::{Capacity, CopyPlace, Fragment, FragmentNack, Transfer};
 use crate::entry::Entry;
 use crate::types::{
-    Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, Stub, ViewNumber,
 };
 
 /// What a datagram says of its sender before its chunks. The view covers every chunk: a receiver in another view
@@ -235,7 +235,14 @@ pub enum Chunk {
     /// "I lack these fragments; send them."
     FragmentNack(Box<FragmentNack>),
     /// "This is what I can take."
-    Capacity(Capacity),
+    Capacity(Box<Capacity>),
+    /// "I cannot send this body."
+    NoBody {
+        /// The body whose fragments were asked for.
+        stub: Stub,
+        /// Whether the sender's disk is sound, and it has executed the body's push. Otherwise it may get the body yet.
+        is_sure: bool,
+    },
 }
 
 impl Chunk {
@@ -243,7 +250,11 @@ impl Chunk {
     pub fn is_new(&self) -> bool {
         matches!(
             self,
-            Self::Announce(_) | Self::Fragment(_) | Self::FragmentNack(_) | Self::Capacity(_)
+            Self::Announce(_)
+                | Self::Fragment(_)
+                | Self::FragmentNack(_)
+                | Self::Capacity(_)
+                | Self::NoBody { .. }
         )
     }
 }

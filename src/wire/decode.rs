@@ -8,19 +8,22 @@ use bytes::Bytes;
 use super::chunk::{Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::encode::{
     ACK, ANNOUNCE, CAPACITY, COPY, COPY_REQUEST, DATA, ENTRY, FETCH, FORMATTED, FRAGMENT,
-    FRAGMENT_NACK, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS, NEW_VIEW, PREPARE, PROMISE, RECOVER,
-    RECOVERY, SEQUENCE, SUMMARY,
+    FRAGMENT_NACK, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS, NEW_VIEW, NO_BODY, PREPARE, PROMISE,
+    RECOVER, RECOVERY, SEQUENCE, SUMMARY,
 };
 use super::limits::{
     MAX_ASKED, MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES,
     MAX_TRANSFER, MIN_FRAGMENT, fragment_size,
 };
 use super::seal::MAX_DATAGRAM;
-use super::transfer::{Capacity, Cause, CopyPlace, Fragment, FragmentNack, Subject, Transfer};
+use super::transfer::{
+    Capacity, Cause, CopyPlace, Fill, Fragment, FragmentNack, Subject, Transfer, block_of,
+};
 use crate::codec::{Malformed, Reader};
 use crate::entry::{Body, decode_disks, decode_entry};
 use crate::types::{
-    Boundary, DiskId, Incarnation, Level, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    Boundary, DiskId, Incarnation, Level, LocalSeq, Member, MessageName, ReplicaId, Seq, Stub,
+    ViewNumber,
 };
 
 /// Reads one datagram's body.
@@ -113,12 +116,19 @@ impl<'a> Decoder<'a> {
             ANNOUNCE => Ok(Chunk::Announce(Box::new(self.transfer()?))),
             FRAGMENT => self.fragment(),
             FRAGMENT_NACK => self.fragment_nack(),
-            CAPACITY => Ok(Chunk::Capacity(Capacity {
+            CAPACITY => Ok(Chunk::Capacity(Box::new(Capacity {
                 level: Level(self.reader.u8()?),
                 windows: self.list(self.replicas, Self::amount)?,
                 unasked: self.amount()?,
                 brake: self.amount()?,
-            })),
+                fill: Fill {
+                    memory: self.number()?,
+                    state: self.number()?,
+                    bodies: self.number()?,
+                    is_short: self.reader.bool()?,
+                },
+            }))),
+            NO_BODY => Ok(Chunk::NoBody { stub: self.stub()?, is_sure: self.reader.bool()? }),
             _ => Err(Malformed("a chunk's tag is unknown")),
         }
     }
@@ -160,11 +170,21 @@ impl<'a> Decoder<'a> {
                 name: self.message_name()?,
             },
             COPY => Subject::File(self.copy_place()?),
+            NO_BODY => Subject::Body { stub: self.stub()?, block: self.reader.u8()? },
             _ => return Err(Malformed("a transfer's subject is unknown")),
         };
         let length = self.length(1..=MAX_TRANSFER)?;
         let fragment_size = self.length(MIN_FRAGMENT..=fragment_size(MAX_DATAGRAM))?;
+        if matches!(subject, Subject::Body { stub, block } if block_of(stub, block).len() != length)
+        {
+            return Err(Malformed("a body has no such block"));
+        }
         Ok(Transfer { subject, length, fragment_size })
+    }
+
+    fn stub(&mut self) -> Result<Stub, Malformed> {
+        let stub = Stub::decode(&mut self.reader)?;
+        if stub.number <= MAX_NUMBER { Ok(stub) } else { Err(TOO_GREAT) }
     }
 
     fn length(&mut self, range: RangeInclusive<usize>) -> Result<usize, Malformed> {

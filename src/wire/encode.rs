@@ -35,6 +35,7 @@ pub(super) const ANNOUNCE: u8 = 20;
 pub(super) const FRAGMENT: u8 = 21;
 pub(super) const FRAGMENT_NACK: u8 = 22;
 pub(super) const CAPACITY: u8 = 23;
+pub(super) const NO_BODY: u8 = 24;
 
 /// Appends a header's bytes. Sender and incarnation are not among them: the seal says them.
 pub(super) fn header(header: &Header, out: &mut Vec<u8>) {
@@ -133,13 +134,24 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
             index(nack.first, writer);
             writer.u64(nack.wanted);
         }
-        Chunk::Capacity(Capacity { level, windows, unasked, brake }) => {
-            writer.u8(CAPACITY);
-            writer.u8(level.0);
-            writer.count(windows.len());
-            windows.iter().chain([unasked, brake]).for_each(|value| writer.varint((*value).into()));
+        Chunk::Capacity(told) => capacity(told, writer),
+        Chunk::NoBody { stub, is_sure } => {
+            writer.u8(NO_BODY);
+            stub.encode(writer);
+            writer.bool(*is_sure);
         }
     }
+}
+
+fn capacity(Capacity { level, windows, unasked, brake, fill }: &Capacity, writer: &mut Writer<'_>) {
+    writer.u8(CAPACITY);
+    writer.u8(level.0);
+    writer.count(windows.len());
+    windows.iter().chain([unasked, brake]).for_each(|value| writer.varint((*value).into()));
+    for bytes in [fill.memory, fill.state, fill.bodies] {
+        number(bytes.min(MAX_NUMBER), writer);
+    }
+    writer.bool(fill.is_short);
 }
 
 /// What differs between the fragments of a transfer has a fixed length: the system sends datagrams of one length in a run.
@@ -159,7 +171,7 @@ fn fragment(fragment: &Fragment, writer: &mut Writer<'_>) {
     writer.bytes(&fragment.bytes);
 }
 
-/// A subject has the tag of the chunk that would carry it whole.
+/// A subject has the tag of the chunk that would carry it whole, or deny it.
 fn transfer(transfer: &Transfer, writer: &mut Writer<'_>) {
     match transfer.subject {
         Subject::Message(name) => {
@@ -175,6 +187,11 @@ fn transfer(transfer: &Transfer, writer: &mut Writer<'_>) {
         Subject::File(at) => {
             writer.u8(COPY);
             copy_place(at, writer);
+        }
+        Subject::Body { stub, block } => {
+            writer.u8(NO_BODY);
+            stub.encode(writer);
+            writer.u8(block);
         }
     }
     writer.count(transfer.length);

@@ -34,7 +34,9 @@ pub use limits::{
 };
 pub use notice::{NOTICE_LEN, Notice, NoticeFrom, is_notice, open_notice, seal_notice};
 pub use seal::{ClusterId, ClusterKey, MAX_DATAGRAM, Opened, Opener, Sealer};
-pub use transfer::{Capacity, Cause, CopyPlace, Fragment, FragmentNack, Subject, Transfer};
+pub use transfer::{
+    Capacity, Cause, CopyPlace, Fill, Fragment, FragmentNack, Subject, Transfer, block_of,
+};
 
 #[cfg(test)]
 mod tests;

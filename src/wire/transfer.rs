@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::types::{Level, MessageName, Seq, ViewNumber};
+use crate::entry::MAX_MESSAGE;
+use crate::types::{Level, MessageName, Seq, Stub, ViewNumber};
 
 /// A place in what a replica's storage holds: its newest snapshot and the segments that follow it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -33,6 +34,13 @@ pub enum Subject {
     },
     /// The bytes of one of the holder's files, from this place on.
     File(CopyPlace),
+    /// A block of a long body.
+    Body {
+        /// Which body.
+        stub: Stub,
+        /// Which `MAX_TRANSFER` bytes of it, from 0. The transfer has exactly the length of that block.
+        block: u8,
+    },
 }
 
 /// Bytes that travel in fragments, and how they are cut.
@@ -92,6 +100,27 @@ pub struct Capacity {
     pub unasked: u32,
     /// While it catches up: how fast the log can grow so that it does, in bytes a second. Otherwise 0.
     pub brake: u32,
+    /// How full it is.
+    pub fill: Fill,
+}
+
+/// How full a replica is. All amounts are in bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Fill {
+    /// The memory that it can use.
+    pub memory: u64,
+    /// What its state takes of that.
+    pub state: u64,
+    /// What the long bodies of that state take.
+    pub bodies: u64,
+    /// Whether its disk is nearly full.
+    pub is_short: bool,
+}
+
+/// The bytes of a body that one of its blocks has; empty past its end.
+pub fn block_of(stub: Stub, block: u8) -> Range<usize> {
+    let offset = |block: usize| (block * MAX_MESSAGE).min(stub.length as usize);
+    offset(block.into())..offset(usize::from(block) + 1)
 }
 
 impl Transfer {

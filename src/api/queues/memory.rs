@@ -12,7 +12,7 @@ use tonic::server::NamedService;
 use tonic::{Request, Response};
 use tower::Service;
 
-use super::QueuesService;
+use super::{QueuesService, bodies};
 use crate::api::bounds::long_answers::{self, LongAnswers, Room};
 use crate::api::bounds::long_requests::LongRequests;
 use crate::api::errors::Failure;
@@ -27,6 +27,9 @@ use crate::runtime::Refusal;
 const MAX_OTHER: usize = 64 << 10;
 /// What a queue takes in an answer, or an item besides its content and error, in bytes: a name and numbers.
 const PER_ROW: usize = MAX_NAME + 200;
+
+/// How long received items can wait for room and for their bodies, however short their leases are.
+const LEAST_WAIT: Duration = Duration::from_millis(200);
 
 /// Serves `Queues` within the room for long requests and answers.
 pub(in crate::api) fn bounded(service: QueuesService) -> Bounded {
@@ -98,20 +101,24 @@ impl<'a> Reservation<'a> {
     }
 
     /// Waits for room for items that were handed out: a receive cannot hold room while it waits for them. Meanwhile they
-    /// share their contents with the queue. They are given back if the call ends, or half of a lease has passed.
+    /// share their contents with the queue. Then reads the bodies that are on disk. The items are given back if the call ends,
+    /// or half of a lease has passed.
     pub(super) async fn for_received(
         &mut self,
-        items: &mut [Item],
+        items: &mut Vec<Item>,
         executor: &Executor,
     ) -> Result<(), Failure> {
         let error = |item: &Item| item.last_error.as_deref().map_or(0, str::len);
-        let bytes = items.iter().map(|item| PER_ROW + item.content.len() + error(item)).sum();
+        let bytes = items.iter().map(|item| PER_ROW + item.content.full_len() + error(item)).sum();
         let begun = Instant::now();
         let shortest = items.iter().map(|item| item.time_left).min().unwrap_or_default();
-        self.patience = self.patience.min(begun - self.begun + shortest / 2);
+        // A lease of 1 s that took long to commit must still leave time to read.
+        self.patience = self.patience.min(begun - self.begun + (shortest / 2).max(LEAST_WAIT));
         let unheard = Unheard { items, executor };
         self.take(bytes, true).await?;
+        let lost = bodies::complete(executor.replica(), unheard.items, self.left()).await;
         std::mem::forget(unheard);
+        bodies::release_incomplete(executor.replica(), items, lost)?;
         let waited = begun.elapsed();
         items.iter_mut().for_each(|item| item.time_left = item.time_left.saturating_sub(waited));
         Ok(())
@@ -126,7 +133,8 @@ impl<'a> Reservation<'a> {
         response
     }
 
-    fn left(&self) -> Duration {
+    /// The time that the call still has.
+    pub(super) fn left(&self) -> Duration {
         self.patience.saturating_sub(self.begun.elapsed())
     }
 
@@ -149,7 +157,7 @@ impl<'a> Reservation<'a> {
 
 /// Gives items back when it is dropped.
 struct Unheard<'a> {
-    items: &'a [Item],
+    items: &'a mut [Item],
     executor: &'a Executor,
 }
 

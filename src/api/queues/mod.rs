@@ -1,5 +1,6 @@
 //! The gRPC service `Queues`: its requests become operations, and what comes of those becomes responses.
 
+mod bodies;
 mod memory;
 mod request;
 mod response;
@@ -210,9 +211,10 @@ impl Queues for QueuesService {
         call.patience = room.for_items(most).await?;
         let work = Work::ListItems { queue, state, after, most };
         let answered = self.execute(call, check, work).await?;
-        let Answered { done: Done::Items(items, next), sequence, .. } = answered else {
+        let Answered { done: Done::Items(mut items, next), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
+        bodies::complete(self.executor.replica(), &mut items, room.left()).await;
         Ok(room.respond(response::page(items, next, sequence)))
     }
 

@@ -11,7 +11,10 @@ use crate::api::deadline::no_time;
 use crate::api::errors::Failure;
 use crate::operation::{Action, Operation};
 use crate::proto::BackupResponse;
-use crate::runtime::{Backups, Handle, Pieces};
+use crate::runtime::{Backups, Handle, Piece, Pieces};
+
+/// With more missing bodies, another replica makes the backup far sooner.
+const FEW_MISSING: u64 = 100;
 
 /// A backup on its way to a caller.
 pub(in crate::api) type BackupStream =
@@ -31,14 +34,19 @@ pub(in crate::api) async fn begin(
     // Its answer does not matter, only its place.
     let read = Operation::new(Action::Id { label: 0 }, None);
     let executed = replica.submit(read, patience).await.map_err(Failure::Refused)?;
+    let usage = replica.report().await.map(|report| report.usage).unwrap_or_default();
+    if usage.missing_bodies > usage.lost_bodies + FEW_MISSING {
+        let why = "it is still fetching bodies from the other replicas".to_owned();
+        return Err(Failure::BackupFailed { why });
+    }
     let failed = |error| Failure::BackupFailed { why: format!("no thread for it: {error}") };
-    place.begin(executed.sequence).map_err(failed)
+    place.begin(executed.sequence, replica.clone()).map_err(failed)
 }
 
 /// The pieces as the caller gets them.
 pub(in crate::api) fn stream(pieces: Pieces) -> BackupStream {
-    let response = |piece: Result<Vec<u8>, String>| match piece {
-        Ok(piece) => Ok(BackupResponse { piece }),
+    let response = |piece: Result<Piece, String>| match piece {
+        Ok(Piece { bytes, total }) => Ok(BackupResponse { piece: bytes, total_bytes: total }),
         Err(why) => Err(Failure::BackupFailed { why }.into()),
     };
     Box::pin(ReceiverStream::new(pieces).map(response))

@@ -224,7 +224,7 @@ async fn take(
     file: &mut WholeFile,
     progress: &ProgressBar,
 ) -> Result<(), NotMade> {
-    while let Some(BackupResponse { piece }) = pieces.next().await.map_err(NotMade::Call)? {
+    while let Some(BackupResponse { piece, .. }) = pieces.next().await.map_err(NotMade::Call)? {
         file.write_all(&piece)?;
         progress.inc(piece.len() as u64);
     }
@@ -327,7 +327,10 @@ mod tests {
     }
 
     fn pieces(bytes: &[u8]) -> Vec<Piece> {
-        bytes.chunks(10).map(|piece| Ok(BackupResponse { piece: piece.to_vec() })).collect()
+        bytes
+            .chunks(10)
+            .map(|piece| Ok(BackupResponse { total_bytes: 0, piece: piece.to_vec() }))
+            .collect()
     }
 
     /// Starts a replica that sends these pieces.

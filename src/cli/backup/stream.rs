@@ -30,7 +30,7 @@ pub(super) async fn pass_on(
     let (tell, passed) = oneshot::channel();
     // Whoever reads the output may stall. A thread of its own lets signals end the command nevertheless.
     thread::Builder::new().spawn(move || tell.send(pass(Passing::new(received, out))))?;
-    while let Some(BackupResponse { piece }) = pieces.next().await.map_err(NotMade::Call)? {
+    while let Some(BackupResponse { piece, .. }) = pieces.next().await.map_err(NotMade::Call)? {
         progress.inc(piece.len() as u64);
         if send.send(piece).await.is_err() {
             // The thread says why it wants no more.

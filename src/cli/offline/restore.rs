@@ -1,8 +1,10 @@
 //! `ftqueue restore`: the data directory of a replica of a new cluster, from a backup.
 
-use std::io::{self, IsTerminal as _, Read, Write as _};
+use std::fs::File;
+use std::io::{self, BufReader, IsTerminal as _, Read, Write as _};
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use clap::Args;
 use serde_json::json;
 
@@ -12,18 +14,21 @@ use crate::cli::flags::arguments::{OutputArguments, is_stream};
 use crate::cli::output::paste::{quoted, typed};
 use crate::cli::serve::{cluster_name, unix_milliseconds};
 use crate::entry::Replacement;
-use crate::queue::{Limits, Queues};
+use crate::queue::{Limits, Queues, Stored};
 use crate::replica::Snapshot;
-use crate::storage::{self, BackupHeader, BackupReader, Owner};
-use crate::types::{MAX_REPLICAS, ReplicaId, ViewNumber};
+use crate::storage::{self, BackupHeader, BackupReader, Owner, Restore};
+use crate::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
 use crate::wire::ClusterId;
+
+/// How many bytes of bodies go into one file.
+const BODY_FILE: u64 = 16 << 20;
 
 /// The arguments of `restore`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Run it once for every replica of the new cluster, each with its own --id and directory, and all with the same backup and \
---cluster-name. Then start the replicas. No running server is needed. The whole backup is checked before anything is \
-written. `-` reads it from standard input.
+--cluster-name. Then start the replicas. No running server is needed. The directory is usable only once the whole \
+backup was checked. `-` reads it from standard input.
 
 The new cluster has the queues of the backup with their ids, labels and items. Sequences and queue ids continue from there. \
 A named request that was answered before the backup gets the same answer again and is not executed twice. Everything that was \
@@ -128,48 +133,84 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
 
 fn make(arguments: &RestoreArguments) -> Result<Summary, NotMade> {
     let RestoreArguments { file, data, id, cluster_name, same_name, .. } = arguments;
-    let (summary, mut queues) = read(file)?;
-    if *cluster_name == summary.header.cluster && !same_name {
+    let (backup, header) = open(file)?;
+    if *cluster_name == header.cluster && !same_name {
         let why = format!(
             "the backup is of a cluster that is called {cluster_name}, too: give the new one another name, so that \
              the replicas of both keep apart (or see --same-name)"
         );
         return Err(NotMade { exit: Exit::Usage, why });
     }
+    let mut restore = Restore::of(data);
+    let (summary, mut queues) =
+        match read_all((backup, header), file, |bodies| restore.store(bodies)) {
+            Ok(read) => read,
+            Err(error) => {
+                restore.abandon();
+                return Err(error.into());
+            }
+        };
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
     queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
-    let replacement = replacement(queues, summary.check);
-    storage::restore(data, &owner, unix_milliseconds(), &replacement)?;
+    restore.finish(&owner, unix_milliseconds(), &replacement(queues, summary.check))?;
     Ok(summary)
 }
 
-/// Reads a whole backup, all of which must be right; from standard input if it is `-`.
+/// Reads a whole backup, all of which must be right; from standard input if it is `-`. Most long bodies are only checked.
 ///
 /// # Errors
 /// [`storage::Error::Damaged`], [`storage::Error::Failed`].
 pub(in crate::cli) fn read(file: &Path) -> Result<(Summary, Queues), storage::Error> {
+    read_all(open(file)?, file, |_| Ok(()))
+}
+
+type Opened = (BackupReader<Box<dyn Read>>, BackupHeader);
+
+fn open(file: &Path) -> Result<Opened, storage::Error> {
+    let failed = |doing, path: &Path, source| storage::Error::Failed {
+        doing,
+        path: path.to_owned(),
+        source,
+    };
     if !is_stream(file) {
-        return read_all(BackupReader::open(file)?, file);
+        let opened = File::open(file).map_err(|source| failed("opening", file, source))?;
+        return BackupReader::begin(Box::new(BufReader::new(opened)), file);
     }
     let (stdin, path) = (io::stdin().lock(), Path::new("standard input"));
     if stdin.is_terminal() {
-        let source = io::Error::other("it is a terminal");
-        return Err(storage::Error::Failed { doing: "reading", path: path.to_owned(), source });
+        return Err(failed("reading", path, io::Error::other("it is a terminal")));
     }
-    read_all(BackupReader::begin(stdin, path)?, file)
+    BackupReader::begin(Box::new(stdin), path)
 }
 
-fn read_all<R: Read>(
-    (mut backup, header): (BackupReader<R>, BackupHeader),
+/// Reads the state. Long bodies go to `store` whenever they would fill a file, so that they take little memory.
+fn read_all(
+    (mut backup, header): Opened,
     file: &Path,
+    mut store: impl FnMut(&[(Stub, Bytes)]) -> Result<(), storage::Error>,
 ) -> Result<(Summary, Queues), storage::Error> {
-    let mut queues = Queues::new(Limits::DEFAULT);
+    let (mut queues, mut stored) = (Queues::new(Limits::DEFAULT), Vec::new());
     while let Some(part) = backup.part()? {
         queues.read_part(&part).map_err(|malformed| backup.bad(malformed.0))?;
+        if queues.bodies().loose_bytes() >= BODY_FILE {
+            let bodies = queues.bodies().oldest_loose(u64::MAX, u64::MAX);
+            store(&bodies)?;
+            stored.extend(bodies.iter().map(|(stub, _)| *stub));
+            queues.bodies_mut().drop_loose_beyond(0);
+        }
     }
     queues.parts_end().map_err(|malformed| backup.bad(malformed.0))?;
     if (queues.sequence(), queues.counts()) != (header.sequence, (header.queues, header.items)) {
         return Err(backup.bad("it is not what its header says"));
+    }
+    stored.sort_unstable();
+    let stored = Stored::by(move |stub| stored.binary_search(&stub).is_ok());
+    let lost = queues.without_bodies(&stored).count();
+    if lost > 0 {
+        let warning = format!(
+            "{lost} items in this backup have no body, because no replica had it: they will become dead"
+        );
+        writeln!(io::stderr(), "warning: {warning}").ok();
     }
     let summary =
         Summary { file: file.to_owned(), header, bytes: backup.bytes(), check: backup.check() };

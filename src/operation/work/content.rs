@@ -9,12 +9,16 @@ use super::limits::{MAX_BODY, MAX_HEADER_BYTES, MAX_HEADERS};
 use super::tables::ItemOptions;
 use crate::codec::{Malformed, Reader, Writer};
 use crate::operation::options::{Options as _, longest};
+use crate::types::Stub;
 
 /// An item's push time, options, headers and body, in one piece of memory that never changes. Cheap to clone.
 ///
 /// ```text
 /// push time | how many headers | tagged options, if any | key, value of each: length, bytes | body, to the end
+/// push time | 32               | tagged options, if any | stub
 /// ```
+///
+/// The second form is what the state keeps of a long content. No operation has it.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Content(Arc<[u8]>);
 
@@ -24,6 +28,10 @@ pub(crate) const MAX_CONTENT: usize =
 
 /// The bit in the number of headers that says that options follow.
 const HAS_OPTIONS: usize = 0x40;
+/// In the place of that number, it says that a stub follows instead of headers and body.
+const STUB: usize = 0x20;
+
+const _: () = assert!(MAX_HEADERS < STUB && MAX_CONTENT <= Stub::LONGEST as usize);
 
 impl Content {
     /// Of an item that was pushed at `push_time`, in milliseconds since 1970; 0 where that is not known. Headers are put in
@@ -48,13 +56,7 @@ impl Content {
         headers.sort_unstable();
         let mut bytes = Vec::with_capacity(16 + body.len());
         let mut writer = Writer::new(&mut bytes);
-        writer.varint(push_time);
-        if options.needs_tags() {
-            writer.count(headers.len() | HAS_OPTIONS);
-            options.encode_tagged(&mut writer);
-        } else {
-            writer.count(headers.len());
-        }
+        write_head(push_time, headers.len(), options, &mut writer);
         for text in headers.iter().flat_map(|(key, value)| [key, value]) {
             writer.count(text.len());
             writer.bytes(text.as_bytes());
@@ -70,6 +72,9 @@ impl Content {
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
         let (_, count, _) = head(&mut reader)?;
+        if count > MAX_HEADERS {
+            return Err(Malformed("an item has too many headers"));
+        }
         let (mut last, mut total) = (None, 0);
         for _ in 0..count {
             let (key, value) = (text(&mut reader)?, text(&mut reader)?);
@@ -83,6 +88,46 @@ impl Content {
             return Err(Malformed("an item is too long"));
         }
         Ok(Self(bytes.into()))
+    }
+
+    /// As [`Self::read`], but it can also be a stub.
+    pub(crate) fn read_kept(bytes: &[u8]) -> Result<Self, Malformed> {
+        let mut reader = Reader::new(bytes);
+        if head(&mut reader)?.1 != STUB {
+            return Self::read(bytes);
+        }
+        Stub::decode(&mut reader)?;
+        if reader.is_empty() {
+            Ok(Self(bytes.into()))
+        } else {
+            Err(Malformed("bytes follow a stub"))
+        }
+    }
+
+    /// Its push time and options, with `stub` in the place of headers and body.
+    pub(crate) fn reduced_to(&self, stub: Stub) -> Self {
+        let mut bytes = Vec::with_capacity(32);
+        let mut writer = Writer::new(&mut bytes);
+        write_head(self.push_time(), STUB, &self.options(), &mut writer);
+        stub.encode(&mut writer);
+        Self(bytes.into())
+    }
+
+    /// Its stub, if it has that in the place of headers and body.
+    pub fn stub(&self) -> Option<Stub> {
+        let mut reader = Reader::new(&self.0);
+        head(&mut reader).ok().filter(|(_, count, _)| *count == STUB)?;
+        Stub::decode(&mut reader).ok()
+    }
+
+    /// How many bytes it had when it was pushed.
+    pub(crate) fn full_len(&self) -> usize {
+        self.stub().map_or(self.0.len(), |stub| stub.length as usize)
+    }
+
+    /// All of it, without a copy.
+    pub fn shared(&self) -> Bytes {
+        Bytes::from_owner(Arc::clone(&self.0))
     }
 
     /// All of it.
@@ -106,19 +151,19 @@ impl Content {
         head(&mut Reader::new(self.bytes())).expect("a content was read before").2
     }
 
-    /// The headers, in the order of their keys.
+    /// The headers, in the order of their keys; none if it has a stub.
     pub fn headers(&self) -> Vec<(&str, &str)> {
         self.parts().1
     }
 
-    /// The body.
+    /// The body; empty if it has a stub.
     pub fn body(&self) -> &[u8] {
         self.parts().2
     }
 
     /// The body, without a copy.
     pub(crate) fn shared_body(&self) -> Bytes {
-        Bytes::from_owner(Arc::clone(&self.0)).slice_ref(self.body())
+        self.shared().slice_ref(self.body())
     }
 
     /// What follows the push time: two pushes of the same items differ in nothing else.
@@ -132,6 +177,9 @@ impl Content {
         let mut reader = Reader::new(&self.0);
         let parts = (|| {
             let (push_time, count, _) = head(&mut reader)?;
+            if count == STUB {
+                return Ok((push_time, Vec::new(), &[][..]));
+            }
             let mut headers = Vec::with_capacity(count);
             for _ in 0..count {
                 headers.push((text(&mut reader)?, text(&mut reader)?));
@@ -146,8 +194,21 @@ impl Content {
 impl fmt::Debug for Content {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (push_time, headers, body) = self.parts();
+        if let Some(stub) = self.stub() {
+            return write!(f, "Content({stub:?}, at {push_time})");
+        }
         let body = String::from_utf8_lossy(body);
         write!(f, "Content({body:.40?}, {headers:?}, at {push_time})")
+    }
+}
+
+fn write_head(push_time: u64, count: usize, options: &ItemOptions, writer: &mut Writer<'_>) {
+    writer.varint(push_time);
+    if options.needs_tags() {
+        writer.count(count | HAS_OPTIONS);
+        options.encode_tagged(writer);
+    } else {
+        writer.count(count);
     }
 }
 
@@ -155,9 +216,6 @@ impl fmt::Debug for Content {
 fn head(reader: &mut Reader<'_>) -> Result<(u64, usize, ItemOptions), Malformed> {
     let (push_time, byte) = (reader.varint()?, usize::from(reader.u8()?));
     let count = byte & !HAS_OPTIONS;
-    if count > MAX_HEADERS {
-        return Err(Malformed("an item has too many headers"));
-    }
     let options =
         if byte == count { ItemOptions::default() } else { ItemOptions::decode_tagged(reader)? };
     Ok((push_time, count, options))
@@ -183,6 +241,23 @@ mod tests {
         let later = Content::new(1 << 40, vec![("kind", ""), ("trace", "é")], b"\0body");
         assert_eq!(later.without_time(), content.without_time());
         assert_ne!(later, content);
+    }
+
+    #[test]
+    fn a_stub_is_kept_but_cannot_be_pushed() {
+        let content = Content::new(7, vec![("kind", "")], &[1; 500]);
+        let stub = Stub { number: 9, length: 508, check: u64::MAX };
+        let reduced = content.reduced_to(stub);
+        assert_eq!((content.stub(), reduced.stub()), (None, Some(stub)));
+        assert_eq!((reduced.push_time(), reduced.full_len()), (7, content.len()));
+        assert_eq!(Content::read_kept(reduced.bytes()), Ok(reduced.clone()));
+        assert!(Content::read(reduced.bytes()).is_err());
+        let mut random = Random::new(2);
+        for _ in 0..20_000 {
+            if let Ok(read) = Content::read_kept(&random.mutated(reduced.bytes())) {
+                assert!(read.stub().is_none_or(|stub| read.reduced_to(stub) == read));
+            }
+        }
     }
 
     #[test]

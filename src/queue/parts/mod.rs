@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! counts    1 | sequence | last id | queues | items | clients | clients forgotten through | clock | last lease
-//!             | new queues' first item id | least item id | uploads | has worked | level, from 2 on      first
+//!             | new queues' first item id | least item id | uploads | has worked | level, from 2 on
+//!             | memory and last body, once there is a limit                               first
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
 //! answer        number | what was asked | sequence | result              numbers rising
 //! queue     5 | id | name | next item id | settings | items that joined the line again      in the order of the ids
@@ -10,6 +11,7 @@
 //! contents  7 | first id | contents, each with its length, to the end of the part           likewise
 //! record    8 | id | lease | …                                                              likewise
 //! upload    9 | origin | upload | bytes, to the end of the part
+//! body     10 | number | content, to the end of the part                                    last, numbers rising
 //! ```
 //!
 //! Format 2 had other queues, of labels and integers alone, and shorter counts:
@@ -29,10 +31,10 @@ use super::fresh::Value;
 use super::items::Leases;
 use super::{Queues, StoredQueue};
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
-use crate::operation::work::MAX_CONTENT;
 use crate::operation::work::limits::MAX_ERROR;
+use crate::operation::work::{Content, MAX_CONTENT};
 use crate::operation::{Name, QueueId};
-use crate::types::Level;
+use crate::types::{Level, Stub};
 
 const COUNTS: u8 = 1;
 const OLD_QUEUE: u8 = 2;
@@ -43,9 +45,12 @@ const INTEGERS: u8 = 6;
 const CONTENTS: u8 = 7;
 const RECORD: u8 = 8;
 const UPLOAD: u8 = 9;
+const BODY: u8 = 10;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
+/// No body's number is as great: datagrams carry twice that.
+const MOST_BODIES: u64 = 1 << 55;
 
 /// How many integers a part has at most.
 const INTEGERS_OF_PART: usize = 8_192;
@@ -60,8 +65,28 @@ pub(crate) const MAX_STATE_PART: usize = {
 
 type Each<'a, E> = &'a mut dyn FnMut(&[u8]) -> Result<(), E>;
 
+/// Makes `part` that of a body.
+pub(crate) fn body_part(number: u64, content: &[u8], part: &mut Vec<u8>) {
+    part.clear();
+    let mut writer = Writer::new(part);
+    unsigned(BODY, number, &mut writer);
+    writer.bytes(content);
+}
+
 impl Queues {
-    /// Gives all of it to `each`, in parts of 1 to [`MAX_STATE_PART`] bytes.
+    /// Gives the loose bodies to `each`, as parts that follow those of [`Self::encode`].
+    ///
+    /// # Errors
+    /// Those of `each`.
+    pub(crate) fn encode_loose<E>(&self, each: Each<'_, E>) -> Result<(), E> {
+        let mut part = Vec::new();
+        self.bodies.all_loose().try_for_each(|(stub, content)| {
+            body_part(stub.number, content.bytes(), &mut part);
+            each(&part)
+        })
+    }
+
+    /// Gives all but the long bodies to `each`, in parts of 1 to [`MAX_STATE_PART`] bytes.
     ///
     /// # Errors
     /// Those of `each`.
@@ -81,6 +106,10 @@ impl Queues {
         writer.bool(self.has_worked);
         if self.level > Level::WORK {
             writer.u8(self.level.0);
+        }
+        if let Some(memory) = self.memory {
+            writer.varint(memory);
+            writer.varint(self.bodies.last);
         }
         each(&part)?;
         for (id, queue) in &self.queues {
@@ -146,6 +175,14 @@ impl Queues {
             }
             RECORD => self.take_record(reader)?,
             UPLOAD => self.uploads.take_part(reader)?,
+            BODY => {
+                let number = reader.varint()?;
+                if !(1..=self.bodies.last).contains(&number) {
+                    return Err(Malformed("a body's number was not given out"));
+                }
+                let content = Content::read(reader.take(reader.remaining())?)?;
+                self.bodies.hold(Stub::of(number, content.bytes()), content);
+            }
             _ => return Err(Malformed("a part of the state is unknown, or out of order")),
         }
         if reader.is_empty() { Ok(()) } else { Err(Malformed("bytes follow a part of the state")) }
@@ -163,7 +200,7 @@ impl Queues {
         }
         // The dead items of a snapshot did not die now.
         self.take_events();
-        Ok(())
+        self.count_bodies()
     }
 
     fn take_counts(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
@@ -193,6 +230,14 @@ impl Queues {
             if !(Level::WIDE..=Level::HIGHEST).contains(&self.level) {
                 return Err(Malformed("the state's level is unknown"));
             }
+        }
+        if !reader.is_empty() {
+            let memory = reader.varint()?;
+            self.bodies.last = reader.varint()?;
+            if memory == 0 || self.bodies.last >= MOST_BODIES {
+                return Err(Malformed("the state's limit or its last body is impossible"));
+            }
+            self.set_memory(memory);
         }
         let numbers = [self.sequence, self.clock, self.last_lease, self.first_id, self.least_id];
         if numbers.into_iter().any(|number| number >= MOST) || self.first_id.min(self.least_id) == 0

@@ -126,7 +126,7 @@ fn encode_content(content: &Content, writer: &mut Writer<'_>) {
 
 pub(super) fn content(reader: &mut Reader<'_>) -> Result<Content, Malformed> {
     let length = reader.count(MAX_CONTENT)?;
-    Content::read(reader.take(length)?)
+    Content::read_kept(reader.take(length)?)
 }
 
 pub(super) fn encode_record(id: u64, record: &Record, writer: &mut Writer<'_>) {

@@ -233,6 +233,7 @@ fn rejected(kind: Kind, first: i64, rejection: Rejection) -> Option<Outcome> {
     match (kind, rejection) {
         (Kind::Create, Rejection::QueuesFull { .. }) => Some(Outcome::QueuesFull),
         (Kind::Push, Rejection::ItemsFull { .. }) => Some(Outcome::ItemsFull),
+        (Kind::Push, Rejection::BytesFull { .. }) => Some(Outcome::BytesFull),
         (Kind::Pop | Kind::Top, Rejection::NotInteger { queue }) if queue == first => {
             Some(Outcome::NotInteger)
         }
@@ -309,8 +310,8 @@ mod tests {
                 assert_eq!((kept.asked(), kept.result(limits)), (this, result));
             }
         }
-        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 2 + 2 + 2 + 1 + 3 + 0.
-        assert_eq!(fitting, 12 + 12);
+        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 3 + 2 + 2 + 1 + 3 + 0.
+        assert_eq!(fitting, 12 + 13);
         let other = Err(Rejection::QueueNotFound { queue: 8 });
         assert!(Kept::new(1, 1, Asked::Action(Action::Pop { queue }), other).is_none());
     }

@@ -13,7 +13,7 @@
 //! sequence its client was unknown ([`crate::operation::Operation::unknown_at`]), which was before the client began, and so before it was last
 //! used. One hole is left, which no bounded table closes: a client's number 1 that is asked again once the client is forgotten
 //! is executed again, and so are its others then. No client is forgotten before so many others called that they have all
-//! [`Limits::answers`], each at most [`Limits::answers_of_client`] of them.
+//! [`Limits::answers`], each at most [`Limits::answers_of_client`] of them, or all the memory that the table can take.
 
 mod kept;
 
@@ -27,6 +27,11 @@ use super::{Digest, Limits};
 use crate::codec::Malformed;
 use crate::operation::{Executed, Rejection, RequestName};
 use crate::planted::{PlantedBug, planted};
+
+/// The memory of a client besides its answers, in bytes.
+const CLIENT_BYTES: u64 = 280;
+/// How many clients a request pushes out at most after the budget has shrunk: no call waits for all of them.
+const FORGOTTEN_AT_ONCE: usize = 100;
 
 /// The answers that are kept, by client. At most [`Limits::answers`] in all: beyond, the client that was not used for
 /// longest is forgotten with all its answers.
@@ -44,6 +49,8 @@ pub(super) struct Requests {
     answers: u64,
     /// The sum of the clients' digests.
     digest: u64,
+    /// How much memory the table can take, in bytes.
+    budget: u64,
 }
 
 /// What is kept of a client.
@@ -110,7 +117,18 @@ impl Requests {
             forgotten_through: 0,
             answers: 0,
             digest: 0,
+            budget: u64::MAX,
         }
+    }
+
+    /// From now on the table takes at most `budget` bytes, and a repeated refusal names `limit`.
+    pub(super) fn set_budget(&mut self, budget: u64, limit: u64) {
+        (self.budget, self.limits.bytes) = (budget, limit);
+    }
+
+    /// About how much memory it takes, in bytes.
+    pub(super) fn memory(&self) -> u64 {
+        self.clients.len() as u64 * CLIENT_BYTES + self.answers * size_of::<Kept>() as u64
     }
 
     /// Plants a bug, if it is one of this table's.
@@ -172,6 +190,12 @@ impl Requests {
         client.add(kept, self.limits.answers_of_client);
         self.put(client, executed.sequence);
         while self.answers > self.limits.answers {
+            self.forget_least_used();
+        }
+        for _ in 0..FORGOTTEN_AT_ONCE {
+            if self.memory() <= self.budget || self.clients.len() == 1 {
+                break;
+            }
             self.forget_least_used();
         }
     }

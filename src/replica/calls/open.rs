@@ -6,13 +6,10 @@ use std::time::Duration;
 use super::overload::Drain;
 use super::unsent::{Packed, Unsent};
 use crate::operation::work::Work;
-use crate::operation::{Command, Executed, Operation};
+use crate::operation::{Action, Command, Executed, Operation};
 use crate::replica::Replica;
-use crate::replica::event::{CallId, Effect, Refusal};
+use crate::replica::event::{CallId, Effect, Reason, Refusal};
 use crate::types::{Instant, Level, LocalSeq, in_words};
-
-/// How many bytes can wait to be multicast before pushes are refused.
-pub(super) const MAX_UNSENT_BYTES: usize = 64 << 20;
 
 /// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
 fn may_be_long(operation: &Operation) -> bool {
@@ -44,18 +41,22 @@ impl Replica {
     /// Why a call is refused at once, if it is.
     pub(in crate::replica) fn refusal_of(&mut self, now: Instant, call: &Call) -> Option<Refusal> {
         let operation = &call.operation;
-        Some(if self.own_disk.is_full() {
+        let adds_items = may_be_long(operation)
+            || matches!(operation.command, Command::Action(Action::Push { .. }));
+        Some(if self.lacks_room() == Some(Reason::StorageFull) {
             Refusal::StorageFull
         } else if let Some((reason, detail)) = self.cannot_answer(now) {
             Refusal::Unavailable { reason, sent: false, detail }
         } else if let Some((reason, detail)) = self.awaits_upgrade(operation) {
             Refusal::Unavailable { reason, sent: false, detail }
+        } else if adds_items && let Some(refusal) = self.refusal_for_disks(now) {
+            refusal
         } else if call.deadline <= now {
             let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
             Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
-        } else if may_be_long(operation) && self.calls.unsent.bytes() >= MAX_UNSENT_BYTES {
+        } else if may_be_long(operation) && self.calls.unsent.bytes() >= self.config.unsent_bytes {
             self.counters.calls_refused_overloaded += 1;
-            Refusal::Backlogged { limit: MAX_UNSENT_BYTES }
+            Refusal::Backlogged { limit: self.config.unsent_bytes }
         } else if self.calls.waiting() + self.calls.unsent.uploads() >= self.config.max_waiting {
             self.counters.calls_refused_overloaded += 1;
             Refusal::Overloaded { limit: self.config.max_waiting }

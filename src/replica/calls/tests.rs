@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::open::{Call, MAX_UNSENT_BYTES};
+use super::open::Call;
+use crate::config::UNSENT_BYTES;
 use crate::operation::work::limits::MAX_IDS;
 use crate::operation::work::{Content, Work};
 use crate::operation::{Action, Command, Operation, Upkeep, decode_operations};
@@ -81,7 +82,7 @@ fn long_pushes_that_wait_refuse_only_pushes() {
         let call = Call { id: CallId(id), operation, deadline, wait_until: None };
         replica.on_call(START, call, &mut effects);
         if id == 1 {
-            let bytes = vec![0; MAX_UNSENT_BYTES].into();
+            let bytes = vec![0; UNSENT_BYTES].into();
             replica.calls.unsent.add_upkeep(Upkeep::Piece { upload: 1, bytes });
         }
         match effects.as_slice() {

@@ -48,7 +48,7 @@ pub(crate) struct Brake {
 
 impl Brake {
     /// This replica has received so many bytes that it lacked.
-    pub(super) fn received(&mut self, now: Instant, bytes: usize) {
+    pub(crate) fn received(&mut self, now: Instant, bytes: usize) {
         if self.received == 0 {
             self.period_began = now;
         }

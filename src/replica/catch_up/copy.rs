@@ -21,7 +21,15 @@ use crate::wire::{Chunk, CopyPlace, Subject, Transfer, fragment_size};
 /// What a source may need to read from its disk, besides the round trip.
 const READ_TIME: Duration = Duration::from_millis(1);
 
+/// No more is asked for while so many bytes wait to be written.
+const MAX_UNKEPT: usize = 4 << 20;
+
 impl Replica {
+    /// Whether files of a copy are still needed.
+    pub fn is_copying(&self) -> bool {
+        self.copies.copying.is_some()
+    }
+
     /// Begins to copy what a member holds, unless that is in progress.
     pub(in crate::replica) fn begin_copying(&mut self, now: Instant, giver: ReplicaId) {
         // One that is being read needs its source no more.
@@ -37,7 +45,8 @@ impl Replica {
     /// up that makes no progress.
     pub(in crate::replica) fn ask_for_copy(&mut self, now: Instant) {
         let longest = self.config.longest_repair_wait;
-        let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_));
+        let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_))
+            && self.copies.unkept <= MAX_UNKEPT;
         let patience = self.copies.copying.as_ref().map(|copying| self.patience_with(copying, now));
         let Some((copying, patience)) = self.copies.copying.as_mut().zip(patience) else {
             return;
@@ -147,12 +156,15 @@ impl Replica {
         if copying.take(now, at, length, last_segment, bytes) {
             self.counters.copy_pieces_taken += 1;
         }
+        for (at, bytes) in copying.to_keep.drain(..) {
+            self.copies.unkept += bytes.len();
+            effects.push(Effect::KeepCopied { at, bytes });
+        }
         // While some come, the rest may be in flight.
         copying.again.restart(if copying.came >= PIECES { now } else { due });
         if copying.complete {
             copying.again.stop();
-            let files = std::mem::take(&mut copying.files);
-            let copied = Copied { snapshot: copying.next.snapshot, files };
+            let copied = Copied { snapshot: copying.next.snapshot, segments: copying.segments() };
             effects.push(Effect::ReadCopy(Arc::new(copied)));
         }
     }
@@ -234,6 +246,11 @@ impl Replica {
             copy.raise_promise(self.promised);
         }
         copy.keep(self.own_disk.state(), self.log.lives(), self.own_disk.first_disks());
+        if !planted!(self, CopyDropsOwnBodies) {
+            let undelivered = self.log.delivered_through().0 + 1..=self.log.ordered_through().0;
+            let undelivered = undelivered.filter_map(|seq| self.log.get(Seq(seq)));
+            copy.keep_bodies_of(&mut self.queues, undelivered);
+        }
         let replacement = copy.make_replacement();
         self.begin_with(copy);
         self.write_replacement(Arc::new(replacement), effects);

@@ -28,8 +28,10 @@ pub(crate) struct Copying {
     pub(super) giver: ReplicaId,
     /// What comes next; of snapshot 0 before the first piece.
     pub(crate) next: CopyPlace,
-    /// What came, by segment; 0 is the snapshot's file.
-    pub(crate) files: BTreeMap<u64, Vec<u8>>,
+    /// How many bytes came, by segment; 0 is the snapshot's file.
+    files: BTreeMap<u64, u64>,
+    /// The bytes that came in order, until they are given to storage.
+    pub(super) to_keep: Vec<(CopyPlace, Bytes)>,
     /// With which segment the copy ends, as far as is known, and how many there were after the one before that.
     end: Option<(u64, u64)>,
     /// How long the present file is, in bytes, and which segment was the last then. What is added to it later is not copied.
@@ -55,6 +57,7 @@ impl Copying {
             giver,
             next: CopyPlace { snapshot: 0, segment: 0, offset: 0 },
             files: BTreeMap::new(),
+            to_keep: Vec::new(),
             end: None,
             file: None,
             ahead: BTreeMap::new(),
@@ -79,7 +82,21 @@ impl Copying {
 
     /// How much has come, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        self.files.values().map(|file| file.len() as u64 + SHORTEST_SEGMENT).sum()
+        self.files.values().map(|file| file + SHORTEST_SEGMENT).sum()
+    }
+
+    /// The segments of which something came.
+    pub(super) fn segments(&self) -> Vec<u64> {
+        self.files.iter().filter(|(_, bytes)| **bytes > 0).map(|(segment, _)| *segment).collect()
+    }
+
+    /// About how far it is, from 0 to 100. Each file counts the same, since the lengths of later ones are not known.
+    pub(crate) fn percent(&self) -> u8 {
+        let Some((last, _)) = self.end else { return 0 };
+        let place = |segment: u64| (segment + 1).saturating_sub(self.next.snapshot.max(1));
+        let of_file = u128::from(self.next.offset) * 100 / u128::from(self.length().max(1));
+        let done = u128::from(place(self.next.segment)) * 100 + of_file;
+        (done / u128::from(place(last) + 1)).min(100) as u8
     }
 
     /// When the last piece came.
@@ -171,9 +188,13 @@ impl Copying {
             && *entry.key() <= self.next.offset
         {
             let (offset, bytes) = entry.remove_entry();
-            let new = bytes.get((self.next.offset - offset) as usize..).unwrap_or_default();
-            file.extend_from_slice(new);
+            let new = bytes.slice(bytes.len().min((self.next.offset - offset) as usize)..);
+            let at = self.next;
             self.next.offset += new.len() as u64;
+            *file = self.next.offset;
+            if !new.is_empty() {
+                self.to_keep.push((at, new));
+            }
         }
         if self.next.offset >= length {
             // The file's end, as it was when this piece was sent.
@@ -214,12 +235,15 @@ mod tests {
         let mut take = |segment, offset| {
             let at = CopyPlace { snapshot: 3, segment, offset };
             assert!(copying.take(Instant(2), at, 1_000, 3, vec![7; 500].into()));
-            copying.describe()
+            (copying.describe(), copying.percent())
         };
-        assert_eq!(take(0, 0), "copying from replica 1: 556 of at least 1056 bytes");
-        assert_eq!(take(0, 500), "copying from replica 1: 1056 of at least 1056 bytes");
-        assert_eq!(take(3, 0), "copying from replica 1: 1612 of at least 2112 bytes");
-        assert_eq!(take(3, 500), "reading the copy from replica 1");
+        assert_eq!(take(0, 0), ("copying from replica 1: 556 of at least 1056 bytes".into(), 25));
+        assert_eq!(
+            take(0, 500),
+            ("copying from replica 1: 1056 of at least 1056 bytes".into(), 50)
+        );
+        assert_eq!(take(3, 0), ("copying from replica 1: 1612 of at least 2112 bytes".into(), 75));
+        assert_eq!(take(3, 500), ("reading the copy from replica 1".into(), 100));
     }
 
     #[test]

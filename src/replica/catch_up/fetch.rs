@@ -77,8 +77,8 @@ impl Replica {
         // What is not written yet is in memory: a disk that is slow or full is waited for.
         let unwritten =
             self.log.weights().between(self.log.durable_through(), self.log.ordered_through());
-        let behind = self.own_disk.is_full() || unwritten > MAX_UNWRITTEN;
-        let waits_for_disk = behind && !self.own_disk.is_full() && !self.disk_hangs();
+        let behind = self.cannot_learn() || unwritten > MAX_UNWRITTEN;
+        let waits_for_disk = behind && !self.cannot_learn() && !self.disk_hangs();
         let longest = self.config.longest_repair_wait;
         let jitter = &mut self.jitter;
         let Some(fetch) = fetch_of(&mut self.status) else {

@@ -17,7 +17,7 @@ impl Replica {
         let ordered = self.log.ordered_through();
         // What a new disk is to hold is not known yet.
         let new = self.has_new_disk();
-        let (due, full) = (now, self.own_disk.is_full() || self.copies.copying.is_some() || new);
+        let (due, full) = (now, self.cannot_learn() || self.copies.copying.is_some() || new);
         let Status::Outside(learner) = &mut self.status else {
             return;
         };

@@ -34,12 +34,19 @@ pub(crate) struct Copies {
     /// A copy that was read, until it can replace the log.
     copied: Option<Snapshot>,
     givers: Givers,
+    /// How many bytes of copies wait to be written to their files.
+    unkept: usize,
 }
 
 impl Copies {
     /// The copy that this replica is receiving.
     pub(crate) fn in_progress(&self) -> Option<&Copying> {
         self.copying.as_ref()
+    }
+
+    /// So many bytes have left the memory.
+    pub(crate) fn note_kept(&mut self, bytes: usize) {
+        self.unkept -= bytes;
     }
 
     /// Discards that copy: the log is complete without it.

@@ -156,6 +156,7 @@ impl Replica {
             Chunk::Fragment(fragment) => self.on_fragment(now, from, &fragment, effects),
             Chunk::FragmentNack(nack) => self.on_fragment_nack(from, *nack, effects),
             Chunk::Capacity(capacity) => self.on_capacity(sender, &capacity),
+            Chunk::NoBody { stub, is_sure } => self.on_no_body(now, from, stub, is_sure),
             Chunk::Known { lives } => self.on_known(now, from, &lives, effects),
             Chunk::NewDisks { disks } => self.on_new_disks(now, from, disks),
             Chunk::Formatted { disks } => self.on_formatted(now, disks, effects),

@@ -54,7 +54,7 @@ impl Replica {
     pub(in crate::replica) fn heartbeat(&self, now: Instant) -> Chunk {
         // What is delivered and not durable here would be learnt again by the next incarnation.
         let delivered = self.log.delivered_through().min(self.log.durable_through());
-        let able = self.takes_part() && !self.own_disk.is_full() && !self.disk_hangs();
+        let able = self.takes_part() && self.lacks_room().is_none() && !self.disk_hangs();
         let leaving = self.leaving || !able;
         let heard = self.peers.heard(now, self.config.silence);
         Chunk::Heartbeat { sent_at: microseconds(now), delivered, leaving, heard }

@@ -144,6 +144,10 @@ impl Replica {
         if (own, through).cmp(&end) == Ordering::Less {
             return;
         }
+        // If this replica acked a body, one of so many others has it.
+        if !self.has_bodies_unless_denied_by(self.answers_needed()) {
+            return;
+        }
         let answers = std::mem::take(&mut self.own_disk.recovering).answers;
         for Answer { promised, fences, .. } in answers.into_iter().flatten() {
             if promised > self.promised {
@@ -189,6 +193,9 @@ impl Replica {
                 format!("its disk was lost: {answered} of {needed} needed replicas have answered{wait}")
             }
             (Some(_), Some(copying)) => format!("its disk was lost: {}", copying.describe()),
+            (Some(_), None) if let Some(percent) = self.percent_of_bodies() => {
+                format!("its disk was lost: fetching bodies from the other replicas, {percent} % done")
+            }
             (Some((_, through)), None) => {
                 let delivered = self.log.delivered_through().0;
                 format!("its disk was lost: entry {delivered} of {} is recovered", through.0)

@@ -26,6 +26,8 @@ pub(super) struct Contents<'a> {
     pub(super) boundaries: &'a Boundaries,
     pub(super) undelivered: Vec<&'a Entry>,
     pub(super) queues: &'a Queues,
+    /// A planted bug.
+    pub(super) drops_loose: bool,
 }
 
 /// What is given each part.
@@ -36,6 +38,7 @@ impl Contents<'_> {
     pub(super) fn to_replacement(&self, queues: Vec<Vec<u8>>) -> Replacement {
         let mut parts = in_memory(|each| self.encode_all_but_queues(each));
         parts.extend(if queues.is_empty() { self.queues_in_parts() } else { queues });
+        parts.extend(in_memory(|each| self.encode_loose(each)));
         Replacement {
             promised: self.promised,
             delivered: self.delivered_through,
@@ -54,10 +57,11 @@ impl Contents<'_> {
     /// Those of `each`.
     pub(super) fn encode(&self, each: Each<'_>) -> io::Result<()> {
         self.encode_all_but_queues(each)?;
-        self.encode_queues(each)
+        self.encode_queues(each)?;
+        self.encode_loose(each)
     }
 
-    /// The parts of the queues' state.
+    /// The parts of the queues' state, without long bodies.
     pub(super) fn queues_in_parts(&self) -> Vec<Vec<u8>> {
         in_memory(|each| self.encode_queues(each))
     }
@@ -90,13 +94,22 @@ impl Contents<'_> {
     }
 
     fn encode_queues(&self, each: Each<'_>) -> io::Result<()> {
-        let mut part = Vec::new();
-        self.queues.encode(&mut |state| {
-            part.clear();
-            part.push(STATE);
-            part.extend_from_slice(state);
-            each(&part)
-        })
+        self.queues.encode(&mut of_state(each))
+    }
+
+    fn encode_loose(&self, each: Each<'_>) -> io::Result<()> {
+        if self.drops_loose { Ok(()) } else { self.queues.encode_loose(&mut of_state(each)) }
+    }
+}
+
+/// Passes parts of the queues' state on as parts of a snapshot.
+fn of_state(each: Each<'_>) -> impl FnMut(&[u8]) -> io::Result<()> {
+    let mut part = Vec::new();
+    move |state| {
+        part.clear();
+        part.push(STATE);
+        part.extend_from_slice(state);
+        each(&part)
     }
 }
 

@@ -34,6 +34,7 @@ impl Replica {
             boundaries: self.log.boundaries(),
             undelivered,
             queues: &self.queues,
+            drops_loose: planted!(self, RewriteDropsLoose),
         };
         let replacement = Arc::new(contents.to_replacement(Vec::new()));
         tracing::warn!(replica = %self.me.id, through = %replacement.last, "the log on disk cannot be read back, and is rewritten from memory: check the disk");

@@ -5,7 +5,7 @@
 //! head     1 | promised | delivered | last delivered message of each origin | lives | disk | first disks      first
 //! views    2 | boundaries
 //! entry    3 | an entry that is not delivered                                  in order
-//! state    4 | a part of the queues' state                                     in order
+//! state    4 | a part of the queues' state, then the loose bodies                in order
 //! ```
 
 use std::io;
@@ -23,9 +23,9 @@ use crate::entry::{
 };
 use crate::operation::decode_message;
 use crate::planted::PlantedBug;
-use crate::queue::{Limits, MAX_STATE_PART, Queues};
+use crate::queue::{Limits, MAX_STATE_PART, Queues, Stored};
 use crate::replica::Replica;
-use crate::types::{Boundary, DiskId, Incarnation, LOST_ROUNDS, Member, Seq, ViewNumber};
+use crate::types::{Boundary, DiskId, Incarnation, LOST_ROUNDS, Seq, ViewNumber};
 use crate::wire::MAX_NUMBER;
 
 const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_MESSAGE + 1_024 <= MAX_PART);
@@ -49,6 +49,9 @@ pub struct Snapshot {
     part: u8,
     /// The queues' parts as of the last delivered entry, where they were encoded ahead.
     encoded: Vec<Vec<u8>>,
+    /// Which bodies need no memory, and how many bytes of the others are kept.
+    stored: Stored,
+    most_loose: u64,
 }
 
 impl Default for Snapshot {
@@ -75,7 +78,19 @@ impl Snapshot {
             undelivered: Blocks::default(),
             part: 0,
             encoded: Vec::new(),
+            stored: Stored::default(),
+            most_loose: u64::MAX,
         }
+    }
+
+    /// The same beside body files: it keeps only the bodies that those lack.
+    pub fn beside(self, stored: Stored) -> Self {
+        Self { stored, ..self }
+    }
+
+    /// The same for a copy, which keeps at most so many bytes of bodies. The others can be fetched later.
+    pub fn keeping(self, most_loose: u64) -> Self {
+        Self { most_loose, ..self }
     }
 }
 
@@ -157,9 +172,25 @@ impl Snapshot {
     }
 
     /// Encodes the queues, of which there may be so much that a replica's turn must not wait for it: what then takes the
-    /// place of a log is that.
+    /// place of a log is that. Finds the missing bodies, too.
     pub fn encode_ahead(&mut self) {
         self.encoded = self.contents().queues_in_parts();
+        self.queues.find_missing(&self.stored);
+    }
+
+    /// Takes the bodies that it misses from a state that it replaces, and from that state's undelivered entries. A replica
+    /// must keep what it has acked: it may be one of the few that have it (docs/internals/backlog.md, B5).
+    pub(in crate::replica) fn keep_bodies_of<'a>(
+        &mut self,
+        old: &mut Queues,
+        undelivered: impl Iterator<Item = &'a Entry>,
+    ) {
+        let bodies = self.queues.bodies_mut();
+        old.bodies_mut().hand_over(bodies);
+        for entry in undelivered {
+            // After each operation: the next one may be an ack that was never committed.
+            execute(old, entry, |old| old.bodies_mut().hand_over(bodies));
+        }
     }
 
     /// The same, to be put in the place of a log.
@@ -179,6 +210,7 @@ impl Snapshot {
             boundaries: &self.boundaries,
             undelivered: self.undelivered.iter().collect(),
             queues: &self.queues,
+            drops_loose: false,
         }
     }
 
@@ -195,30 +227,24 @@ impl Snapshot {
     /// Delivers the first entry that is not delivered. False where there is none, or it cannot be read: then it stays, and a
     /// replica that gets to it ends.
     fn deliver(&mut self) -> bool {
-        let readable = |entry: &Entry| match &entry.body {
-            Body::Message { payload, .. } => decode_message(payload).ok(),
-            Body::View(_) => Some(Vec::new()),
-        };
-        let Some(operations) = self.undelivered.get(0).and_then(readable) else {
+        if !self.undelivered.get(0).is_some_and(|entry| execute(&mut self.queues, entry, |_| {})) {
             return false;
-        };
+        }
         self.encoded.clear();
         let entry = self.undelivered.pop_front().expect("it was just read");
         self.delivered_through = entry.seq;
         self.boundaries.trim(entry.seq);
-        let name = match &entry.body {
-            Body::Message { name, .. } => *name,
-            Body::View(members) => {
-                self.queues.begin_view(entry.view, members);
-                return true;
-            }
-        };
-        self.delivered_names.note(name);
-        let origin = Member { id: name.origin, incarnation: name.incarnation };
-        for operation in operations {
-            self.queues.deliver(origin, &operation);
+        if let Some(name) = entry.name() {
+            self.delivered_names.note(name);
         }
+        while self.queues.free_deleted() {}
+        self.drop_bodies();
         true
+    }
+
+    fn drop_bodies(&mut self) {
+        self.queues.bodies_mut().drop_stored(&self.stored);
+        self.queues.bodies_mut().drop_loose_beyond(self.most_loose);
     }
 
     fn take_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
@@ -262,11 +288,26 @@ impl Snapshot {
                 self.lives.note(&entry);
                 self.undelivered.push_back(entry);
             }
-            STATE => return self.queues.take_part(reader),
+            STATE => return self.queues.take_part(reader).map(|()| self.drop_bodies()),
             _ => return Err(Malformed("a part's kind is unknown")),
         }
         if reader.is_empty() { Ok(()) } else { Err(Malformed("bytes follow a part")) }
     }
+}
+
+/// Executes an entry, and calls `after` after each operation. False if it cannot be read: then nothing was executed.
+fn execute(queues: &mut Queues, entry: &Entry, mut after: impl FnMut(&mut Queues)) -> bool {
+    match &entry.body {
+        Body::View(members) => queues.begin_view(entry.view, members),
+        Body::Message { name, payload } => {
+            let Ok(operations) = decode_message(payload) else { return false };
+            for operation in &operations {
+                queues.deliver(name.member(), operation);
+                after(queues);
+            }
+        }
+    }
+    true
 }
 
 impl Replay for Snapshot {
@@ -307,9 +348,11 @@ impl Salvage for Snapshot {
         (self.boundaries.last_view(), self.ordered_through())
     }
 
-    fn promise_as(&mut self, other: &Self) {
+    fn add_from(&mut self, mut other: Self) {
         self.raise_promise(other.promised);
         self.lives.merge(&other.lives);
+        self.queues.find_missing(&self.stored);
+        self.keep_bodies_of(&mut other.queues, other.undelivered.iter());
     }
 
     fn promise_beyond_lost(&mut self, life: Incarnation) {
@@ -337,14 +380,21 @@ pub struct Recovery<'a> {
 }
 
 impl<'a> Recovery<'a> {
-    /// For a replica that has just been made.
-    pub fn new(replica: &'a mut Replica) -> Self {
+    /// For a replica that has just been made, and whose files have these bodies.
+    pub fn new(replica: &'a mut Replica, stored: Stored) -> Self {
+        replica.keeper.stored = stored;
         Self { replica, snapshot: None }
     }
 
+    /// Storage has no more.
+    pub fn finish(self) {
+        self.replica.queues.find_missing(&self.replica.keeper.stored);
+    }
+
     fn snapshot(&mut self) -> &mut Snapshot {
-        let (limits, planted) = (self.replica.config.limits, self.replica.config.planted);
-        self.snapshot.get_or_insert_with(|| Snapshot::new(limits, planted))
+        let Replica { config, keeper, .. } = &*self.replica;
+        let empty = || Snapshot::new(config.limits, config.planted).beside(keeper.stored.clone());
+        self.snapshot.get_or_insert_with(empty)
     }
 }
 
@@ -379,8 +429,7 @@ impl Replica {
             queues,
             boundaries,
             undelivered,
-            part: _,
-            encoded: _,
+            ..
         } = snapshot;
         self.promised = self.promised.max(promised);
         self.writes.knows_delivered(delivered_through);

@@ -131,9 +131,10 @@ impl Replica {
     }
 
     /// Step 8: the replica that was called answers, unless the caller has given up.
-    fn answer(&mut self, call: CallId, executed: Executed, effects: &mut Vec<Effect>) {
+    fn answer(&mut self, call: CallId, mut executed: Executed, effects: &mut Vec<Effect>) {
         let sent = self.calls.start_of_leases(call, &executed);
         if self.calls.end(call) {
+            self.queues.bodies().complete(&mut executed);
             effects.push(Effect::Answer { call, result: Ok(executed), sent });
         } else {
             self.give_back_unheard(&executed);

@@ -39,8 +39,9 @@ impl Replica {
             windows: self.incoming.windows().map(small).collect(),
             unasked: small(self.incoming.share()),
             brake: self.wanted_brake(now),
+            fill: self.fill(),
         };
-        self.outbox.for_all(Chunk::Capacity(capacity));
+        self.outbox.for_all(Chunk::Capacity(Box::new(capacity)));
     }
 
     pub(in crate::replica) fn on_capacity(&mut self, from: Member, capacity: &Capacity) {
@@ -53,6 +54,8 @@ impl Replica {
             unasked: (capacity.unasked as usize).clamp(1, MAX_ASKED),
         };
         self.incoming.note_round_trip(from.id, self.peers.round_trip_to(from.id));
+        self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
+        self.note_fill(from.id, capacity.fill);
         self.note_level(from, capacity.level);
         self.note_brake(from.id, capacity.brake);
     }

@@ -1,9 +1,10 @@
-//! What is longer than a datagram: messages, entries and blocks of files. The receiver asks for the fragments as fast as it
+//! What is longer than a datagram: messages, entries, and blocks of files and bodies. The receiver asks for the fragments as fast as it
 //! can take them. The holder answers in order and remembers nothing. Other rooms see only what is whole.
 //!
 //! ```text
 //! send      the holder announces, sends the beginning, and answers     ANNOUNCE, FRAGMENT
 //! receive   which transfers the receiver wants, and where they go      FRAGMENTNACK
+//! bodies    the same for missing bodies
 //! incoming  all transfers in progress: what to ask of whom next
 //! assembly  the fragments of one transfer
 //! flow      the fragments that are awaited from one peer, and which of them are lost
@@ -12,6 +13,7 @@
 //! ```
 
 mod assembly;
+mod bodies;
 pub(super) mod capacity;
 mod flow;
 pub(super) mod incoming;

@@ -23,8 +23,9 @@ impl Replica {
         transfer: Transfer,
         unasked: usize,
     ) {
-        // This replica chooses the blocks of a copy itself.
-        if !matches!(transfer.subject, Subject::File(_)) && self.wants(transfer.subject, from) {
+        // This replica chooses the blocks of copies and bodies itself.
+        let is_chosen = matches!(transfer.subject, Subject::File(_) | Subject::Body { .. });
+        if !is_chosen && self.wants(transfer.subject, from) {
             self.incoming.begin(now, from, transfer, unasked);
         }
     }
@@ -40,10 +41,10 @@ impl Replica {
         if let Cause::Unasked(count) = fragment.cause {
             self.on_announce(now, from, fragment.transfer, count);
         }
-        let taken = if self.wants(subject, from) {
-            self.incoming.take(now, from, fragment)
-        } else {
-            Taken::Useless
+        let taken = match subject {
+            _ if !self.wants(subject, from) => Taken::Useless,
+            Subject::Body { .. } => self.incoming_bodies.take(now, from, fragment),
+            _ => self.incoming.take(now, from, fragment),
         };
         if matches!(taken, Taken::Useless) {
             self.counters.fragments_dropped += 1;
@@ -54,6 +55,7 @@ impl Replica {
             Subject::Message(_) => {}
             Subject::Entry { .. } => self.note_fetch_progress(now, from, fragment.bytes.len()),
             Subject::File(_) => self.note_copy_progress(now, fragment.bytes.len()),
+            Subject::Body { .. } => self.note_body_progress(now, from, fragment.bytes.len()),
         }
         if let Taken::Whole(bytes) = taken {
             self.on_whole(now, from, subject, bytes, effects);
@@ -79,6 +81,7 @@ impl Replica {
                 );
             }
             Subject::File(at) => self.on_block(now, at, payload, effects),
+            Subject::Body { stub, block } => self.on_body_block(now, stub, block, payload),
         }
     }
 
@@ -96,7 +99,7 @@ impl Replica {
             Subject::Message(_) => others & members,
             Subject::Entry { .. } => others,
             // The files of two replicas differ.
-            Subject::File(_) => ReplicaSet::EMPTY,
+            Subject::File(_) | Subject::Body { .. } => ReplicaSet::EMPTY,
         };
         for (to, nack) in self.incoming.ask(now, &mut self.jitter, holders) {
             self.counters.fragment_nacks_sent += 1;
@@ -123,6 +126,7 @@ impl Replica {
             Subject::Message(name) => self.wants_message(name),
             Subject::Entry { seq, view, .. } => self.wants_entry(seq, view),
             Subject::File(at) => self.wants_block(from, at),
+            Subject::Body { stub, .. } => self.wants_body(from, stub),
         }
     }
 

@@ -75,6 +75,9 @@ impl Replica {
         if let Subject::File(at) = nack.transfer.subject {
             return effects.push(Effect::Lend { to: from, loan: Loan::Fragments { at, nack } });
         }
+        if let Subject::Body { stub, .. } = nack.transfer.subject {
+            return self.lend_body(from, stub, nack, effects);
+        }
         match self.held(nack.transfer.subject).filter(|held| held.len() == nack.transfer.length) {
             Some(held) => {
                 let fragments = nack.answer(held.slice(nack.span()));
@@ -98,7 +101,7 @@ impl Replica {
                     Body::View(_) => None,
                 }
             }
-            Subject::File(_) => None,
+            Subject::File(_) | Subject::Body { .. } => None,
         }
     }
 }

@@ -92,7 +92,7 @@ impl Wish {
 impl Replica {
     /// When this replica proposes the view that it wants; none if it leaves that to others.
     pub(super) fn time_to_propose(&mut self, now: Instant, standing: &Standing) -> Option<Instant> {
-        let willing = !self.leaving && !self.own_disk.is_full() && !self.disk_hangs();
+        let willing = !self.leaving && self.lacks_room().is_none() && !self.disk_hangs();
         if !willing || !standing.can_form_view {
             return None;
         }

@@ -14,6 +14,7 @@ use tracing::{info, warn};
 
 use super::durability::Durability;
 use crate::entry::{Record, Replacement};
+use crate::replica::Space;
 
 /// How soon writes are tried again for which there was no room.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -21,6 +22,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const LONGEST_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// How long what was written may stay without a sync where nobody waits for one.
 const SYNC_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How often the room on the disk is looked at while there are writes, and without any.
+const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+const IDLE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// About so many bytes share a sync at most. On a slow disk, more would hold up the acks for too long.
 const MAX_GROUP: usize = 4 << 20;
@@ -49,6 +54,12 @@ pub(super) trait Store: Send + 'static {
     /// Whether it was found, since this was asked last, that what was written cannot be read back.
     fn cannot_be_read_back(&mut self) -> bool;
 
+    /// Goes on with snapshots, and tells how much room there is. With `snapshot`, the next one is wanted now.
+    ///
+    /// # Errors
+    /// Why storage failed, for people.
+    fn look_after(&mut self, snapshot: bool) -> Result<Space, String>;
+
     /// Notes durably whether acks run ahead of the disk from now on: what a crash leaves then is not to be trusted.
     ///
     /// # Errors
@@ -74,6 +85,8 @@ pub(super) struct Progress {
     pub full: bool,
     /// How often it was found that what was written cannot be read back.
     pub unreadable: u64,
+    /// How much room there is; none before the first look.
+    pub space: Option<Space>,
     /// Why the thread has ended before it was told to, for people.
     pub failure: Option<String>,
 }
@@ -82,6 +95,7 @@ pub(super) struct Progress {
 enum Batch {
     Records(Vec<Record>),
     Replacement(Arc<Replacement>),
+    Snapshot,
 }
 
 /// The event loop's side of the thread. Once it is dropped, the thread writes down what it was given and ends.
@@ -113,6 +127,8 @@ impl DiskThread {
             must_be_durable: false,
             retry_at: None,
             marked: false,
+            wants_snapshot: false,
+            looked_at: Instant::now(),
         };
         let thread = thread::Builder::new().name("disk".to_owned()).spawn(|| writer.run())?;
         Ok(Self { batches: Some(batches), progress, thread })
@@ -130,6 +146,13 @@ impl DiskThread {
     pub(super) fn replace(&self, replacement: Arc<Replacement>) {
         if let Some(batches) = &self.batches {
             batches.send(Batch::Replacement(replacement)).ok();
+        }
+    }
+
+    /// Asks for a snapshot of all that was handed over.
+    pub(super) fn snapshot(&self) {
+        if let Some(batches) = &self.batches {
+            batches.send(Batch::Snapshot).ok();
         }
     }
 
@@ -187,6 +210,8 @@ struct Writer<S> {
     retry_at: Option<Instant>,
     /// Whether storage says that acks run ahead of the disk.
     marked: bool,
+    wants_snapshot: bool,
+    looked_at: Instant,
 }
 
 impl<S: Store> Writer<S> {
@@ -207,8 +232,22 @@ impl<S: Store> Writer<S> {
             {
                 self.write_down(now)?;
             }
+            if more && (self.wants_snapshot || self.looked_at.elapsed() >= LOOK_INTERVAL) {
+                self.look_after()?;
+            }
         }
         self.close()
+    }
+
+    fn look_after(&mut self) -> Result<(), String> {
+        let space = self.store.look_after(std::mem::take(&mut self.wants_snapshot))?;
+        self.looked_at = Instant::now();
+        let unreadable = self.store.cannot_be_read_back();
+        self.report.send_if_modified(|progress| {
+            progress.unreadable += u64::from(unreadable);
+            progress.space.replace(space) != Some(space) || unreadable
+        });
+        Ok(())
     }
 
     /// When what was written is synced at the latest.
@@ -219,11 +258,9 @@ impl<S: Store> Writer<S> {
     /// Waits for something to do and takes all that waits; gives whether more may come.
     fn take(&mut self) -> bool {
         // Without room nothing else is due before the next try.
-        let first = match self.retry_at.or_else(|| self.sync_due()) {
-            Some(due) => self.given.recv_timeout(due.saturating_duration_since(Instant::now())),
-            None => self.given.recv().map_err(|_| RecvTimeoutError::Disconnected),
-        };
-        match first {
+        let due = self.retry_at.or_else(|| self.sync_due());
+        let due = due.unwrap_or_else(|| self.looked_at + IDLE_LOOK_INTERVAL);
+        match self.given.recv_timeout(due.saturating_duration_since(Instant::now())) {
             Ok(batch) => {
                 let mut bytes = self.take_batch(batch);
                 while bytes < MAX_GROUP
@@ -251,6 +288,10 @@ impl<S: Store> Writer<S> {
                 self.covered += self.waiting.len() as u64 + 1;
                 self.waiting.clear();
                 self.replacement = Some(replacement);
+                0
+            }
+            Batch::Snapshot => {
+                self.wants_snapshot = true;
                 0
             }
         }

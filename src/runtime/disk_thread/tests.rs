@@ -77,6 +77,10 @@ impl Store for TestStore {
         Ok(())
     }
 
+    fn look_after(&mut self, _: bool) -> Result<Space, String> {
+        Ok(Space::default())
+    }
+
     fn cannot_be_read_back(&mut self) -> bool {
         std::mem::take(&mut self.state().unreadable)
     }

@@ -283,8 +283,18 @@ fn transfers() {
         "16  0e 030400 8210 8008  07000000 00 0500000000000000",
     );
 
-    let capacity = Capacity { level: Level::WIDE, windows: vec![16, 300], unasked: 69, brake: 0 };
-    assert_chunk(Chunk::Capacity(capacity), "17 02  02 10 ac02  45 00");
+    let fill = Fill { memory: 300, state: 2, bodies: 3, is_short: true };
+    let capacity =
+        Capacity { level: Level::WIDE, windows: vec![16, 300], unasked: 69, brake: 0, fill };
+    assert_chunk(Chunk::Capacity(Box::new(capacity)), "17 02  02 10 ac02  45 00  ac02 02 03 01");
+
+    let stub = crate::types::Stub { number: 5, length: 300, check: 7 };
+    assert_chunk(Chunk::NoBody { stub, is_sure: true }, "18  05 ac02 0700000000000000  01");
+    let transfer = Transfer { subject: Subject::Body { stub, block: 0 }, length: 300, ..transfer };
+    assert_chunk(
+        Chunk::Announce(Box::new(transfer)),
+        "14  18 05 ac02 0700000000000000 00  ac02 8008",
+    );
 }
 
 #[test]
@@ -298,6 +308,9 @@ fn fragments_and_ranges_outside_their_transfer_are_malformed() {
         "15  01 02ac0201 8210 8008  03 00 07000000",
         "15  01 02ac0201 8210 8008  02 04  6162",
         "15  01 02ac0201 8210 8008  02 03  61",
+        // A block that is longer than its body, and one past its end.
+        "14  18 05 ac02 0700000000000000 00  ad02 8008",
+        "14  18 05 ac02 0700000000000000 01  ac02 8008",
         // Nothing is asked for, or a fourth of three.
         "16  01 02ac0201 8210 8008  07000000 00 0000000000000000",
         "16  01 02ac0201 8210 8008  07000000 01 0500000000000000",

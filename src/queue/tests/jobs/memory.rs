@@ -1,7 +1,7 @@
 //! What items count for, and what happens when there is no more room.
 
 use super::*;
-use crate::queue::fresh::ITEM_BYTES;
+use crate::queue::size::PREPAID;
 
 const ITEMS: u64 = 20_000;
 
@@ -13,7 +13,7 @@ fn measured(fill: impl Fn(&mut Queues)) -> (u64, u64) {
     let taken = allocation_counter::measure(|| {
         let mut queues = Queues::new(Limits::DEFAULT);
         fill(&mut queues);
-        counted = queues.bytes;
+        counted = queues.size.prepaid;
         std::mem::forget(queues);
     });
     (taken.bytes_current.cast_unsigned() / ITEMS, counted / ITEMS)
@@ -84,7 +84,7 @@ fn items_take_no_more_memory_than_they_count_for() {
 /// However full the queues are, items are handed out, fail and are done. Only what goes wrong is not written down.
 #[test]
 fn workers_go_on_where_nothing_more_has_room() {
-    let length = ITEM_BYTES + content("a").len() as u64;
+    let length = PREPAID + content("a").len() as u64;
     let mut queues = Queues::new(Limits { bytes: 2 * length + 100, ..Limits::DEFAULT });
     push(&mut queues, "mail", &["a", "b"]);
     let third = Work::Push { queue: "mail".into(), items: vec![content("c")] };
@@ -116,19 +116,19 @@ fn workers_go_on_where_nothing_more_has_room() {
     let leases: Vec<u64> =
         receive(&mut queues, "mail", 2, None).iter().map(|it| it.lease).collect();
     assert_eq!(call(&mut queues, Work::Ack { leases }), NONE_LOST);
-    assert_eq!(queues.bytes, 0);
+    assert_eq!(queues.size.prepaid, 0);
     assert_eq!(call(&mut queues, third), Ok(Done::Pushed { first: 3 }));
 }
 
 /// Integers take no room until they are handed out, and then they cannot be refused any.
 #[test]
 fn integers_are_handed_out_while_there_is_room() {
-    let limit = 3 * ITEM_BYTES;
+    let limit = 3 * PREPAID;
     let mut queues = Queues::new(Limits { bytes: limit, ..Limits::DEFAULT });
     push_integers(&mut queues);
-    assert_eq!(queues.bytes, 0);
+    assert_eq!(queues.size.prepaid, 0);
     let items = receive(&mut queues, "7", 5, None);
-    assert_eq!((items.len(), queues.bytes), (3, limit));
+    assert_eq!((items.len(), queues.size.prepaid), (3, limit));
     let full = Err(Rejection::BytesFull { limit });
     let pushed = Work::Push { queue: "mail".into(), items: vec![content("a")] };
     assert_eq!(call(&mut queues, pushed), full);
@@ -137,8 +137,8 @@ fn integers_are_handed_out_while_there_is_room() {
     // What was handed out goes on, and makes room.
     assert_eq!(release(&mut queues, items[0].lease, Released::Failed(Some(0)), "e"), NONE_LOST);
     assert_eq!(call(&mut queues, Work::Ack { leases: vec![items[1].lease] }), NONE_LOST);
-    assert_eq!(again(&queues).bytes, 2 * ITEM_BYTES);
+    assert_eq!(again(&queues).size.prepaid, 2 * PREPAID);
     assert_eq!(receive(&mut queues, "7", 5, None).len(), 1);
     assert_eq!(act(&mut queues, Action::Destroy { queue: 1 }), Ok(Answer::Destroyed));
-    assert_eq!(queues.bytes, 0);
+    assert_eq!(queues.size.prepaid, 0);
 }

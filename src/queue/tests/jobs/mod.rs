@@ -2,6 +2,7 @@
 
 #![allow(clippy::cast_possible_truncation, reason = "the numbers here are small")]
 
+mod backlog;
 mod encoding;
 mod memory;
 mod model;
@@ -314,9 +315,10 @@ fn again(queues: &Queues) -> Queues {
     let mut built = Queues::new(Limits::DEFAULT);
     let mut each = |part: &[u8]| built.take_part(&mut Reader::new(part));
     queues.encode(&mut each).unwrap();
+    queues.encode_loose(&mut each).unwrap();
     built.parts_end().unwrap();
     assert_eq!(built.digest(), queues.digest());
-    assert_eq!(built.bytes, queues.bytes, "else one of them has room that the other has not");
+    assert_eq!(built.size, queues.size, "else one of them has room that the other has not");
     assert_eq!((built.items, &built.due), (queues.items, &queues.due));
     assert_eq!(built.take_events().died, 0);
     built

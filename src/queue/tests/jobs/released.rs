@@ -90,7 +90,7 @@ fn logs_answers_snapshots_and_digests_are_those_of_the_release() {
             let events = queues.take_events();
             let events =
                 [events.pushed, events.done, events.failed, events.leases_ended, events.died];
-            let sums = [queues.items, queues.bytes, queues.leases.len() as u64];
+            let sums = [queues.items, queues.size.prepaid, queues.leases.len() as u64];
             let due = queues.due.iter().map(|(due, _)| *due);
             events.into_iter().chain(sums).chain(due).for_each(|word| totals.add(word));
             if step % 10 == 9 {

@@ -1,0 +1,268 @@
+//! A body is missing after a copy, or once it was found damaged. The replica fetches it from the others, one after the other:
+//! first the bodies that callers wait for, then the oldest (docs/internals/backlog.md, B6).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::operation::work::Content;
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::Whereabouts;
+use crate::replica::ids::ReplicaSet;
+use crate::types::{Instant, MAX_REPLICAS, ReplicaId, Stub};
+use crate::wire::MAX_TRANSFER;
+
+/// How many bodies are fetched at a time, and how many bytes of them. A member leaves most of its link to the ring.
+const AT_ONCE: usize = 96;
+const BYTES_OUTSIDE: u64 = 2 << 20;
+const BYTES_AS_MEMBER: u64 = 256 << 10;
+/// How long a replica can send nothing before the next one is asked.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The pause after a pass through all missing bodies, and after one that left only lost ones.
+const PAUSE: Duration = Duration::from_millis(200);
+const PAUSE_IF_LOST: Duration = Duration::from_secs(10);
+
+/// A body on its way.
+#[derive(Debug)]
+struct Fetch {
+    stub: Stub,
+    holder: ReplicaId,
+    since: Instant,
+    /// The replicas that were asked in this pass, the holder included.
+    asked: ReplicaSet,
+    blocks: Vec<Option<Bytes>>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Healer {
+    fetches: BTreeMap<u64, Fetch>,
+    /// The numbers that callers wait for.
+    urgent: BTreeSet<u64>,
+    /// With which number the pass goes on, and not before when.
+    next: u64,
+    not_before: Instant,
+    /// For missing bodies, the replicas that are sure not to have them.
+    denials: BTreeMap<u64, ReplicaSet>,
+    /// The replica that is asked first: the last one that sent a body.
+    source: Option<ReplicaId>,
+    /// When each replica last sent a part of a body.
+    heard: [Instant; MAX_REPLICAS],
+}
+
+impl Healer {
+    pub(super) fn is_idle(&self) -> bool {
+        self.fetches.is_empty()
+    }
+
+    fn denials_of(&self, number: u64) -> usize {
+        self.denials.get(&number).map_or(0, |deniers| deniers.len())
+    }
+}
+
+impl Replica {
+    /// A caller needs a body that was not in the files. If it is missing, it is fetched before all others.
+    pub fn look_for_body(&mut self, stub: Stub) -> Whereabouts {
+        let bodies = self.queues.bodies();
+        if let Some(content) = bodies.loose(stub) {
+            return Whereabouts::Here(content.clone());
+        }
+        if !bodies.is_live(stub.number) {
+            return Whereabouts::Gone;
+        }
+        if self.keeper.stored.has(stub) {
+            return Whereabouts::Coming;
+        }
+        self.queues.bodies_mut().miss(stub);
+        if self.is_lost(stub.number) {
+            return Whereabouts::Lost;
+        }
+        self.keeper.healer.urgent.insert(stub.number);
+        Whereabouts::Coming
+    }
+
+    /// These bodies in the files are not what was written.
+    pub(in crate::replica) fn on_bodies_damaged(&mut self, stubs: &[Stub]) {
+        tracing::error!(replica = %self.me.id, bodies = stubs.len(), "bodies on disk are damaged, and are fetched from other replicas: check the disk");
+        self.counters.bodies_damaged += stubs.len() as u64;
+        for stub in stubs.iter().filter(|stub| !self.keeper.stored.has(**stub)) {
+            self.queues.bodies_mut().miss(*stub);
+        }
+    }
+
+    /// Goes on with the bodies that are on their way, and asks for more.
+    pub(in crate::replica) fn heal(&mut self, now: Instant) {
+        if self.queues.bodies().missing().is_empty() && self.keeper.healer.is_idle() {
+            self.keeper.healer.denials.clear();
+            return self.keeper.healer.urgent.clear();
+        }
+        self.end_useless_fetches(now);
+        let most = if self.status.is_member() { BYTES_AS_MEMBER } else { BYTES_OUTSIDE };
+        let fetches = self.keeper.healer.fetches.values();
+        let mut bytes: u64 = fetches.map(|fetch| u64::from(fetch.stub.length)).sum();
+        for _ in self.keeper.healer.fetches.len()..AT_ONCE {
+            let Some(stub) = (bytes < most).then(|| self.next_to_fetch(now)).flatten() else {
+                break;
+            };
+            if self.keeper.stored.has(stub) {
+                // It was stored while a copy was read.
+                self.queues.bodies_mut().found(stub.number);
+            } else if !self.keeper.healer.fetches.contains_key(&stub.number) {
+                bytes += u64::from(stub.length);
+                self.ask_next_holder(now, stub, ReplicaSet::EMPTY);
+            }
+        }
+    }
+
+    /// Ends the fetches of bodies whose items have left, and turns away from silent holders.
+    fn end_useless_fetches(&mut self, now: Instant) {
+        let Healer { fetches, heard, .. } = &self.keeper.healer;
+        let is_missing =
+            |stub: Stub| self.queues.bodies().missing().get(&stub.number) == Some(&stub);
+        let is_silent =
+            |fetch: &Fetch| now.since(fetch.since.max(heard[fetch.holder.index()])) > PATIENCE;
+        let useless = fetches.values().filter(|fetch| !is_missing(fetch.stub) || is_silent(fetch));
+        let useless: Vec<_> = useless.map(|fetch| (fetch.stub, is_missing(fetch.stub))).collect();
+        for (stub, is_missing) in useless {
+            if let Some(fetch) = self.end_fetch(stub).filter(|_| is_missing) {
+                self.ask_next_holder(now, stub, fetch.asked);
+            }
+        }
+    }
+
+    fn next_to_fetch(&mut self, now: Instant) -> Option<Stub> {
+        if self.has_too_much_loose() || self.connected(now).len() == 1 {
+            return None;
+        }
+        let (missing, is_short) = (self.queues.bodies().missing(), self.disk_is_short());
+        let healer = &mut self.keeper.healer;
+        while let Some(number) = healer.urgent.pop_first() {
+            if let Some(stub) = missing.get(&number) {
+                return Some(*stub);
+            }
+        }
+        if is_short || now < healer.not_before {
+            return None;
+        }
+        if let Some((number, stub)) = missing.range(healer.next..).next() {
+            healer.next = number + 1;
+            return Some(*stub);
+        }
+        healer.denials.retain(|number, _| missing.contains_key(number));
+        let are_lost = self.lost_bodies() == missing.len();
+        self.keeper.healer.next = 0;
+        self.keeper.healer.not_before = now + if are_lost { PAUSE_IF_LOST } else { PAUSE };
+        None
+    }
+
+    /// Asks a replica that was not `asked` yet. If there is none, the body waits for the next pass.
+    fn ask_next_holder(&mut self, now: Instant, stub: Stub, mut asked: ReplicaSet) {
+        let others = self.connected(now) - ReplicaSet::of(self.me.id) - asked;
+        let source = self.keeper.healer.source.filter(|source| others.contains(*source));
+        let Some(holder) = source.or_else(|| others.iter().next()) else { return };
+        asked.insert(holder);
+        let blocks = vec![None; (stub.length as usize).div_ceil(MAX_TRANSFER)];
+        let fetch = Fetch { stub, holder, since: now, asked, blocks };
+        self.keeper.healer.fetches.insert(stub.number, fetch);
+        self.begin_body_transfers(now, holder, stub);
+    }
+
+    fn end_fetch(&mut self, stub: Stub) -> Option<Fetch> {
+        self.end_body_transfers(stub);
+        self.keeper.healer.fetches.remove(&stub.number)
+    }
+
+    /// Whether that replica was asked for this body.
+    pub(in crate::replica) fn wants_body(&self, from: ReplicaId, stub: Stub) -> bool {
+        let fetch = self.keeper.healer.fetches.get(&stub.number);
+        fetch.is_some_and(|fetch| (fetch.stub, fetch.holder) == (stub, from))
+    }
+
+    /// So many new bytes of a body came.
+    pub(in crate::replica) fn note_body_progress(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        bytes: usize,
+    ) {
+        self.keeper.healer.heard[from.index()] = now;
+        self.brake.received(now, bytes);
+    }
+
+    /// A block of a wanted body is whole.
+    pub(in crate::replica) fn on_body_block(
+        &mut self,
+        now: Instant,
+        stub: Stub,
+        block: u8,
+        bytes: Bytes,
+    ) {
+        let Some(fetch) = self.keeper.healer.fetches.get_mut(&stub.number) else { return };
+        fetch.blocks[usize::from(block)] = Some(bytes);
+        let Some(blocks) = fetch.blocks.iter().cloned().collect::<Option<Vec<Bytes>>>() else {
+            return;
+        };
+        let body = if let [only] = &*blocks { only.clone() } else { blocks.concat().into() };
+        let Some(Fetch { holder, asked, .. }) = self.end_fetch(stub) else { return };
+        let content = Content::read(&body).ok().filter(|_| stub.matches(&body));
+        let Some(content) = content else { return self.ask_next_holder(now, stub, asked) };
+        self.keeper.healer.source = Some(holder);
+        self.keeper.healer.denials.remove(&stub.number);
+        if self.queues.bodies_mut().supply(stub, &content) {
+            self.counters.bodies_fetched += 1;
+            let through = &mut self.keeper.spill.healed_through;
+            *through = stub.number.max(*through);
+        }
+    }
+
+    /// A replica cannot send a body.
+    pub(in crate::replica) fn on_no_body(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        stub: Stub,
+        is_sure: bool,
+    ) {
+        let Some(fetch) = self.wants_body(from, stub).then(|| self.end_fetch(stub)).flatten()
+        else {
+            return;
+        };
+        self.counters.bodies_denied += 1;
+        if is_sure {
+            self.keeper.healer.denials.entry(stub.number).or_default().insert(from);
+        }
+        self.ask_next_holder(now, stub, fetch.asked);
+    }
+
+    /// Whether all other replicas are sure not to have a missing body.
+    fn is_lost(&self, number: u64) -> bool {
+        self.keeper.healer.denials_of(number) == self.config.replicas - 1
+    }
+
+    /// How many of the missing bodies no replica has.
+    pub(in crate::replica) fn lost_bodies(&self) -> usize {
+        let missing = self.queues.bodies().missing();
+        if self.config.replicas == 1 {
+            return missing.len();
+        }
+        let denied = self.keeper.healer.denials.keys();
+        denied.filter(|number| self.is_lost(**number) && missing.contains_key(number)).count()
+    }
+
+    /// Whether each live body is durable here, or so many others deny having it.
+    pub(in crate::replica) fn has_bodies_unless_denied_by(&self, others: usize) -> bool {
+        let (missing, healer) = (self.queues.bodies().missing(), &self.keeper.healer);
+        planted!(self, RecoveredWithoutBodies)
+            || !self.has_unstored_healed()
+                && healer.denials.len() >= missing.len()
+                && missing.keys().all(|number| healer.denials_of(*number) >= others)
+    }
+
+    /// How much of the live bodies this replica has, in percent; none if it misses nothing.
+    pub(in crate::replica) fn percent_of_bodies(&self) -> Option<u8> {
+        let bodies = self.queues.bodies();
+        let present = bodies.bytes().saturating_sub(bodies.missing_bytes());
+        (!bodies.missing().is_empty()).then(|| (present * 100 / bodies.bytes().max(1)) as u8)
+    }
+}

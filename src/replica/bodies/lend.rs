@@ -1,0 +1,48 @@
+//! Another replica misses a body. Any replica answers, even outside a view: the stub checks what comes.
+
+use bytes::Bytes;
+
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::types::{ReplicaId, Stub};
+use crate::wire::{Chunk, FragmentNack, Subject, block_of};
+
+impl Replica {
+    /// Answers from memory, or has the files read.
+    pub(in crate::replica) fn lend_body(
+        &mut self,
+        to: ReplicaId,
+        stub: Stub,
+        nack: FragmentNack,
+        effects: &mut Vec<Effect>,
+    ) {
+        if self.queues.bodies().loose(stub).is_none() && self.keeper.stored.has(stub) {
+            effects.push(Effect::LendBody { to, stub, nack });
+        } else {
+            self.on_body_read(to, nack, None);
+        }
+    }
+
+    /// Sends the fragments that were asked for, or says that there are none.
+    pub(in crate::replica) fn on_body_read(
+        &mut self,
+        to: ReplicaId,
+        nack: FragmentNack,
+        read: Option<Bytes>,
+    ) {
+        let Subject::Body { stub, block } = nack.transfer.subject else { return };
+        let bodies = self.queues.bodies();
+        match read.or_else(|| bodies.loose(stub).map(|content| content.shared())) {
+            Some(body) => {
+                let span = body.slice(block_of(stub, block)).slice(nack.span());
+                self.outbox.bulk_for_one(to, nack.answer(span).map(Chunk::from));
+            }
+            // It was healed since the read, and the asker asks again.
+            None if self.keeper.stored.has(stub) => {}
+            None => {
+                let is_sure = self.takes_part() && stub.number <= bodies.last();
+                self.outbox.for_one(to, Chunk::NoBody { stub, is_sure });
+            }
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Once the loose bodies take too much memory, the oldest move to a file. A job that is acked before that is written only to
+//! the log (docs/internals/backlog.md, B3).
+
+use std::time::Duration;
+
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::types::{Instant, Stub};
+
+/// How soon a file is tried again that found no room.
+const RETRY: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Spill {
+    /// The bodies that are being written; one file at a time.
+    writing: Vec<Stub>,
+    /// When to try again, if the last file found no room.
+    retry_at: Option<Instant>,
+    /// Loose bodies through this number can have come from other replicas. No log has those, so they need a file.
+    pub(super) healed_through: u64,
+    /// A sync that waits until the file is written.
+    held_sync: Option<u64>,
+}
+
+impl Replica {
+    /// Has a file written if one is due.
+    pub(in crate::replica) fn spill(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let spill = &self.keeper.spill;
+        if !spill.writing.is_empty() || spill.retry_at.is_some_and(|at| now < at) {
+            return;
+        }
+        let through = if self.queues.bodies().loose_bytes() > self.config.loose_bytes {
+            u64::MAX
+        } else if self.has_unstored_healed() && self.keeper.healer.is_idle() {
+            spill.healed_through
+        } else {
+            self.keeper.spill.retry_at = None;
+            return;
+        };
+        let bodies = self.queues.bodies().oldest_loose(through, self.config.body_file_bytes());
+        self.keeper.spill.writing = bodies.iter().map(|(stub, _)| *stub).collect();
+        effects.push(Effect::StoreBodies(bodies));
+    }
+
+    /// The file is durable, or found no room.
+    pub(in crate::replica) fn on_bodies_stored(
+        &mut self,
+        now: Instant,
+        had_room: bool,
+        effects: &mut Vec<Effect>,
+    ) {
+        let written = std::mem::take(&mut self.keeper.spill.writing);
+        self.keeper.spill.retry_at = (!had_room).then_some(now + RETRY);
+        if had_room || planted!(self, DropUnstoredBodies) {
+            self.counters.bodies_stored += written.len() as u64;
+            written.into_iter().for_each(|stub| self.queues.bodies_mut().drop_loose(stub));
+        }
+        self.spill(now, effects);
+        if let Some(writes) = self.keeper.spill.held_sync.take() {
+            self.on_synced_unless_spilling(now, writes, effects);
+        }
+    }
+
+    /// While bodies come faster than files are written, the log's syncs count only once the next file is durable. To the ring
+    /// this is a slow disk, which it knows how to wait for.
+    pub(in crate::replica) fn on_synced_unless_spilling(
+        &mut self,
+        now: Instant,
+        writes: u64,
+        effects: &mut Vec<Effect>,
+    ) {
+        let is_writing = !self.keeper.spill.writing.is_empty() && !self.cannot_spill();
+        if is_writing && self.has_too_much_loose() && !planted!(self, NoPushWait) {
+            self.counters.syncs_held_for_bodies += 1;
+            self.keeper.spill.held_sync = Some(writes);
+        } else {
+            self.keeper.spill.held_sync = None;
+            self.on_synced(now, writes, effects);
+        }
+    }
+
+    /// Whether the last file found no room.
+    pub(in crate::replica) fn cannot_spill(&self) -> bool {
+        self.keeper.spill.retry_at.is_some()
+    }
+
+    /// Whether no more bodies should come for now.
+    pub(in crate::replica) fn has_too_much_loose(&self) -> bool {
+        self.queues.bodies().loose_bytes() > 2 * self.config.loose_bytes
+    }
+
+    /// Whether a body that came from another replica may be in memory only.
+    pub(super) fn has_unstored_healed(&self) -> bool {
+        let oldest = self.queues.bodies().all_loose().next();
+        oldest.is_some_and(|(stub, _)| stub.number <= self.keeper.spill.healed_through)
+    }
+}

@@ -1,0 +1,173 @@
+//! One rule serves memory and disk. A replica that lacks room steps aside while a majority of the others has room. Otherwise
+//! it stays, and pushes are refused.
+
+use std::time::Duration;
+
+use crate::operation::Upkeep;
+use crate::planted::planted;
+use crate::queue::Queues;
+use crate::replica::Replica;
+use crate::replica::event::{Effect, Reason, Refusal, Space};
+use crate::replica::ids::ReplicaSet;
+use crate::types::{Instant, Level, ReplicaId};
+use crate::wire::Fill;
+
+/// How soon a limit is sent again: it can get lost with a view.
+const LIMIT_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a snapshot is made at most, only to give space back.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(5);
+
+impl Replica {
+    /// How full this replica is.
+    pub(in crate::replica) fn fill(&self) -> Fill {
+        Fill {
+            memory: self.config.memory,
+            state: self.queues.state_memory(),
+            bodies: self.queues.bodies().bytes(),
+            is_short: self.disk_is_short(),
+        }
+    }
+
+    pub(in crate::replica) fn note_fill(&mut self, from: ReplicaId, fill: Fill) {
+        self.fills.told[from.index()] = Some(fill);
+    }
+
+    /// Storage tells how much room there is.
+    pub(in crate::replica) fn on_space(&mut self, space: Space) {
+        self.fills.space = Some(space);
+        self.judge_disk();
+    }
+
+    fn judge_disk(&mut self) {
+        let Some(space) = self.fills.space else { return };
+        // A quarter more ends the shortage, so that it does not come and go with each write.
+        let needed = self.reserve() + if self.fills.is_short { self.reserve() / 4 } else { 0 };
+        let is_short = space.free < needed && !planted!(self, NoReserve);
+        if std::mem::replace(&mut self.fills.is_short, is_short) == is_short {
+            return;
+        }
+        let (replica, free) = (self.me.id, space.free);
+        match is_short {
+            true => {
+                tracing::warn!(%replica, free, "the disk is nearly full: add workers, purge queues, or free some space")
+            }
+            false => tracing::info!(%replica, free, "the disk is no longer nearly full"),
+        }
+    }
+
+    /// How much of the disk must stay free, in bytes: room for the next snapshot, and for the log until then.
+    pub(super) fn reserve(&self) -> u64 {
+        let Some(Space { size, .. }) = self.fills.space else { return 0 };
+        let snapshot = self.queues.state_memory() + self.queues.bodies().loose_bytes();
+        snapshot + self.config.log_bytes.min(size / 8)
+    }
+
+    /// Whether its disk is nearly full.
+    pub(in crate::replica) fn disk_is_short(&self) -> bool {
+        self.fills.is_short || self.cannot_spill()
+    }
+
+    /// Why this replica wants a view without it, if it lacks room.
+    pub(in crate::replica) fn lacks_room(&self) -> Option<Reason> {
+        if self.own_disk.is_full() { Some(Reason::StorageFull) } else { self.fills.aside }
+    }
+
+    /// Whether it has no room for the entries that it lacks.
+    pub(in crate::replica) fn cannot_learn(&self) -> bool {
+        let is_stuck =
+            self.status.new_view().is_none() && self.cannot_spill() && self.has_too_much_loose();
+        self.own_disk.is_full()
+            || self.fills.aside.is_some() && !self.fills.learns_to_free
+            || is_stuck
+    }
+
+    /// The refusal of a push, if disks are too full for one.
+    pub(in crate::replica) fn refusal_for_disks(&self, now: Instant) -> Option<Refusal> {
+        let short = self.connected(now).filter(|id| self.fill_of(id).is_some_and(|it| it.is_short));
+        (!short.is_empty() && (self.able(now) - short).len() < self.quorum.size())
+            .then(|| Refusal::DisksShort { replicas: short.iter().collect() })
+    }
+
+    /// With each heartbeat.
+    pub(in crate::replica) fn watch_room(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        self.judge_disk();
+        self.consider_stepping_aside(now);
+        self.send_limit(now);
+        self.ask_for_snapshot(now, effects);
+    }
+
+    fn consider_stepping_aside(&mut self, now: Instant) {
+        let own = self.fill();
+        let members = self.peers.members_heard(now, self.config.silence).into_iter();
+        let told = members.filter_map(|id| self.fill_of(id)).max_by_key(|fill| fill.state);
+        let cluster = told.filter(|_| !self.status.is_member()).unwrap_or(own);
+        let holds =
+            |memory: u64, slack: u64| cluster.state <= Queues::largest_state(memory) + slack;
+        let has_room = |fill: Fill| !fill.is_short && holds(fill.memory, 0);
+        let others = self.able(now) - ReplicaSet::of(self.me.id);
+        let others = others.filter(|id| self.fill_of(id).is_some_and(has_room));
+        // Machines of one size differ by some megabytes, and that is no reason to leave.
+        let slack = if self.fills.aside.is_some() { 0 } else { own.memory / 32 };
+        let lack = match holds(own.memory, slack) {
+            true => own.is_short.then_some(Reason::StorageFull),
+            false => Some(Reason::MemoryFull),
+        };
+        let aside =
+            lack.filter(|_| others.len() >= self.quorum.size() && !planted!(self, NeverStepAside));
+        let held = |fill: Fill| fill.state + fill.bodies;
+        self.fills.learns_to_free =
+            aside == Some(Reason::StorageFull) && held(cluster) < held(own) / 4 * 3;
+        self.view_attention |= std::mem::replace(&mut self.fills.aside, aside) != aside;
+    }
+
+    /// The first member keeps the state's limit at the memory that a majority of the connected replicas has.
+    fn send_limit(&mut self, now: Instant) {
+        let first = self.status.view().and_then(|view| view.members.first());
+        if first != Some(&self.me)
+            || self.queues.level() < Level::WIDE
+            || now < self.fills.next_limit
+        {
+            return;
+        }
+        let mut memories: Vec<u64> =
+            self.connected(now).iter().filter_map(|id| Some(self.fill_of(id)?.memory)).collect();
+        memories.sort_unstable_by(|one, other| other.cmp(one));
+        if let Some(&memory) = memories.get(self.quorum.size() - 1).filter(|memory| **memory > 0)
+            && self.queues.memory_limit() != Some(memory)
+        {
+            self.calls.unsent.add_upkeep(Upkeep::Limit { memory });
+            self.fills.next_limit = now + LIMIT_INTERVAL;
+        }
+    }
+
+    /// Files are swept after a snapshot. Acks hardly make the log grow, so draining alone would bring none.
+    fn ask_for_snapshot(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let Some(Space { stored, .. }) = self.fills.space else { return };
+        let bodies = self.queues.bodies();
+        let elsewhere = bodies.loose_bytes() + bodies.missing_bytes();
+        let garbage = stored.saturating_sub(bodies.bytes().saturating_sub(elsewhere));
+        let is_worth = self.disk_is_short()
+            || garbage >= self.config.log_bytes.max(self.queues.state_memory());
+        let at = (self.log.delivered_through(), stored);
+        if is_worth
+            && at != self.fills.snapshot_at
+            && now >= self.fills.next_snapshot
+            && !self.has_new_disk()
+            && !planted!(self, NoSnapshotOnDrain)
+        {
+            (self.fills.snapshot_at, self.fills.next_snapshot) = (at, now + SNAPSHOT_INTERVAL);
+            self.write_delivered(effects);
+            effects.push(Effect::Snapshot);
+        }
+    }
+
+    /// The replicas that could be members now.
+    fn able(&self, now: Instant) -> ReplicaSet {
+        (self.connected(now) & self.of_use()) - self.peers.leaving()
+    }
+
+    /// None for a replica that has told nothing, such as one of the release before.
+    fn fill_of(&self, id: ReplicaId) -> Option<Fill> {
+        if id == self.me.id { Some(self.fill()) } else { self.fills.told[id.index()] }
+    }
+}

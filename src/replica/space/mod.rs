@@ -1,0 +1,32 @@
+//! Memory and disk: the cluster refuses pushes before either runs out (docs/internals/backlog.md, B1 and B8).
+//!
+//! ```text
+//! fill   how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
+//! usage  the same for people
+//! ```
+
+mod fill;
+pub(super) mod usage;
+
+use super::event::{Reason, Space};
+use crate::types::{Instant, MAX_REPLICAS, Seq};
+use crate::wire::Fill;
+
+/// What this replica knows about its room, and that of the others.
+#[derive(Debug, Default)]
+pub(crate) struct Fills {
+    /// What each of the others told last.
+    told: [Option<Fill>; MAX_REPLICAS],
+    /// What storage told last.
+    space: Option<Space>,
+    is_short: bool,
+    /// Why it leaves the view to the others, if it does: [`Reason::StorageFull`] or [`Reason::MemoryFull`].
+    aside: Option<Reason>,
+    /// Whether it catches up all the same, because that frees its disk.
+    learns_to_free: bool,
+    /// When it can send a limit next.
+    next_limit: Instant,
+    /// When it can ask for a snapshot next, and what was delivered and stored when it last did.
+    next_snapshot: Instant,
+    snapshot_at: (Seq, u64),
+}

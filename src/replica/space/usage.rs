@@ -1,0 +1,65 @@
+//! How full a replica is, for `ftqueue status` and the metrics.
+
+use crate::replica::Replica;
+use crate::replica::catch_up::copying::Copying;
+
+/// How full a replica is, and how far its long tasks are. All amounts are in bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Usage {
+    /// The memory that it can use.
+    pub memory: u64,
+    /// What queues and items count for.
+    pub items_memory: u64,
+    /// Beyond this, pushes are refused.
+    pub items_memory_limit: u64,
+    /// The size of its file system; 0 until that is known.
+    pub disk_size: u64,
+    /// What is free of that.
+    pub disk_free: u64,
+    /// With less free, the disk is short.
+    pub disk_reserve: u64,
+    /// Whether it is.
+    pub disk_is_short: bool,
+    /// The long bodies of all items.
+    pub body_bytes: u64,
+    /// Those among them that are in memory.
+    pub loose_bytes: u64,
+    /// How many it has neither in memory nor in a file.
+    pub missing_bodies: u64,
+    /// Their bytes.
+    pub missing_bytes: u64,
+    /// How many of the missing ones no replica has.
+    pub lost_bodies: u64,
+    /// How far its copy of another replica's log is, or else the fetching of missing bodies: 0 to 100.
+    pub copy_percent: Option<u8>,
+    /// How far a snapshot is. The runtime fills this in.
+    pub snapshot_percent: Option<u8>,
+    /// How far a backup is. The runtime fills this in.
+    pub backup_percent: Option<u8>,
+}
+
+impl Replica {
+    pub(in crate::replica) fn usage(&self) -> Usage {
+        let (bodies, space) = (self.queues.bodies(), self.fills.space.unwrap_or_default());
+        let (items_memory, items_memory_limit) = self.queues.fill();
+        let lost = self.lost_bodies();
+        let fetching = self.percent_of_bodies().filter(|_| lost < bodies.missing().len());
+        Usage {
+            memory: self.config.memory,
+            items_memory,
+            items_memory_limit,
+            disk_size: space.size,
+            disk_free: space.free,
+            disk_reserve: self.reserve(),
+            disk_is_short: self.disk_is_short(),
+            body_bytes: bodies.bytes(),
+            loose_bytes: bodies.loose_bytes(),
+            missing_bodies: bodies.missing().len() as u64,
+            missing_bytes: bodies.missing_bytes(),
+            lost_bodies: lost as u64,
+            copy_percent: self.copies.in_progress().map(Copying::percent).or(fetching),
+            snapshot_percent: None,
+            backup_percent: None,
+        }
+    }
+}

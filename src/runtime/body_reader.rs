@@ -1,0 +1,69 @@
+//! Finds the bodies that an answer or a backup needs: in the files, in memory, or at other replicas.
+
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout_at};
+use tracing::warn;
+
+use super::handle::{Handle, Query};
+use crate::operation::work::Content;
+use crate::replica::Whereabouts;
+use crate::types::Stub;
+
+/// How many threads read for callers at a time.
+static READERS: Semaphore = Semaphore::const_new(4);
+/// How long to wait for bodies that other replicas send, at first and at most.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const LONGEST_PAUSE: Duration = Duration::from_millis(50);
+
+impl Handle {
+    /// The bodies of these stubs, as far as they come within `patience`. Each was checked against its stub.
+    pub(crate) async fn find_bodies(&self, stubs: &[Stub], patience: Duration) -> Vec<Whereabouts> {
+        let mut found = vec![Whereabouts::Coming; stubs.len()];
+        timeout_at(Instant::now() + patience, self.look_until_found(stubs, &mut found)).await.ok();
+        found
+    }
+
+    async fn look_until_found(&self, stubs: &[Stub], found: &mut [Whereabouts]) {
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let read = self.read_files(open(stubs, found)).await;
+            settle(found, read);
+            let missing = open(stubs, found);
+            if !missing.is_empty() {
+                let told = self.ask_in_turn(|answer| Query::Bodies(missing, answer)).await;
+                settle(found, told.unwrap_or_default());
+            }
+            if !found.contains(&Whereabouts::Coming) {
+                return;
+            }
+            sleep(pause).await;
+            pause = LONGEST_PAUSE.min(pause * 2);
+        }
+    }
+
+    async fn read_files(&self, stubs: Vec<Stub>) -> Vec<Whereabouts> {
+        let (permit, shared) = (READERS.acquire().await, self.shared.clone());
+        let read = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            let bodies = shared.files.read(&shared.bodies(), &stubs);
+            let bodies = bodies.inspect_err(|error| warn!(%error, "cannot read bodies"));
+            let contents = bodies.into_iter().flatten().map(|body| Content::read(&body?).ok());
+            contents.map(|content| content.map_or(Whereabouts::Coming, Whereabouts::Here)).collect()
+        });
+        read.await.unwrap_or_default()
+    }
+}
+
+/// The stubs that are still looked for.
+fn open(stubs: &[Stub], found: &[Whereabouts]) -> Vec<Stub> {
+    let both = stubs.iter().zip(found);
+    both.filter(|(_, found)| **found == Whereabouts::Coming).map(|(stub, _)| *stub).collect()
+}
+
+/// Notes what was learnt about those, in their order.
+fn settle(found: &mut [Whereabouts], learnt: Vec<Whereabouts>) {
+    let open = found.iter_mut().filter(|found| **found == Whereabouts::Coming);
+    open.zip(learnt).for_each(|(found, learnt)| *found = learnt);
+}

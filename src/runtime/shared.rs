@@ -1,0 +1,57 @@
+//! What the threads of one replica share: its body files, and the right to fold a log.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::progress::Percent;
+use crate::queue::Stored;
+use crate::replica::Snapshot;
+use crate::storage::{BODIES, BodyFiles, Error, Folder};
+
+/// Cheap to clone. The default has no files.
+#[derive(Clone, Default)]
+pub(super) struct Shared {
+    pub(super) files: BodyFiles,
+    pub(super) directory: PathBuf,
+    folding: Arc<Mutex<()>>,
+    /// How far a snapshot and a backup are.
+    pub(super) snapshot: Percent,
+    pub(super) backup: Percent,
+}
+
+impl Shared {
+    /// Opens the body files of a data directory.
+    ///
+    /// # Errors
+    /// [`Error::Failed`].
+    pub(super) fn open(directory: &Path) -> Result<Self, Error> {
+        let files = BodyFiles::open(&mut Folder::inside(directory, BODIES))?;
+        Ok(Self { files, directory: directory.to_owned(), ..Self::default() })
+    }
+
+    /// The folder of the log.
+    pub(super) fn log(&self) -> Folder {
+        Folder::new(&self.directory)
+    }
+
+    /// The folder of the body files.
+    pub(super) fn bodies(&self) -> Folder {
+        Folder::inside(&self.directory, BODIES)
+    }
+
+    /// Which bodies they have.
+    pub(super) fn stored(&self) -> Stored {
+        let files = self.files.clone();
+        Stored::by(move |stub| files.has(stub))
+    }
+
+    /// A state to fold a log into.
+    pub(super) fn empty_state(&self) -> Snapshot {
+        Snapshot::default().beside(self.stored())
+    }
+
+    /// Waits for the right to build a second state. Snapshots, copies and backups take turns: memory holds no third one.
+    pub(super) fn begin_fold(&self) -> MutexGuard<'_, ()> {
+        self.folding.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,105 @@
+//! Which body is where in which file. It is built from the files' indexes at each start, so there is no manifest.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use super::file::index_len;
+use crate::types::Stub;
+
+/// So many numbers share a list. A tree with a node for each body would take twice the memory.
+const BUCKET: u64 = 256;
+
+/// Where a body is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Place {
+    pub(super) stub: Stub,
+    pub(super) file: u32,
+    pub(super) offset: u32,
+}
+
+/// What is known of a file.
+#[derive(Clone, Debug)]
+pub(super) struct File {
+    /// The bytes of all its bodies, and of those that the catalog points to.
+    pub(super) bytes: u64,
+    pub(super) needed: u64,
+    pub(super) is_damaged: bool,
+    numbers: RangeInclusive<u64>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Catalog {
+    /// By number / [`BUCKET`], each list in the order of the stubs.
+    places: BTreeMap<u64, Vec<Place>>,
+    pub(super) files: BTreeMap<u32, File>,
+    /// The bytes of all bodies that it points to.
+    pub(super) bytes: u64,
+}
+
+impl Catalog {
+    /// Adds a file with these bodies. They replace their duplicates.
+    pub(super) fn add(&mut self, file: u32, stubs: &[Stub], is_damaged: bool) {
+        let numbers = || stubs.iter().map(|stub| stub.number);
+        let numbers = numbers().min().unwrap_or(0)..=numbers().max().unwrap_or(0);
+        let bytes = stubs.iter().map(|stub| u64::from(stub.length)).sum();
+        self.files.insert(file, File { bytes, needed: bytes, is_damaged, numbers });
+        self.bytes += bytes;
+        let mut offset = index_len(stubs.len());
+        for neighbours in stubs.chunk_by(|one, next| one.number / BUCKET == next.number / BUCKET) {
+            let bucket = neighbours.first().map_or(0, |first| first.number / BUCKET);
+            let mut places = self.places.remove(&bucket).unwrap_or_default();
+            places.reserve_exact(neighbours.len());
+            for &stub in neighbours {
+                let new = Place { stub, file, offset: u32::try_from(offset).unwrap_or(u32::MAX) };
+                offset += u64::from(stub.length);
+                let at = places.partition_point(|place| place.stub < stub);
+                match places.get_mut(at).filter(|place| place.stub == stub) {
+                    Some(place) => self.release(std::mem::replace(place, new)),
+                    None => places.insert(at, new),
+                }
+            }
+            places.shrink_to_fit();
+            self.places.insert(bucket, places);
+        }
+    }
+
+    pub(super) fn find(&self, stub: Stub) -> Option<Place> {
+        let places = self.places.get(&(stub.number / BUCKET))?;
+        places.get(places.binary_search_by_key(&stub, |place| place.stub).ok()?).copied()
+    }
+
+    /// The places that it has in a file.
+    pub(super) fn places_in(&self, file: u32) -> Vec<Place> {
+        let Some(File { numbers, .. }) = self.files.get(&file) else { return Vec::new() };
+        let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
+        near.flat_map(|(_, places)| places).filter(|place| place.file == file).copied().collect()
+    }
+
+    /// Forgets a place that cannot be read. False if the body has moved meanwhile, or was forgotten.
+    pub(super) fn forget_damaged(&mut self, damaged: Place) -> bool {
+        let is_known = self.find(damaged.stub) == Some(damaged);
+        if is_known {
+            self.forget_near(damaged.stub.number, |stub| stub == damaged.stub);
+            self.files.entry(damaged.file).and_modify(|file| file.is_damaged = true);
+        }
+        is_known
+    }
+
+    /// Forgets the places that pass a test in one list: the first with numbers from `from` on. Gives where the next begins.
+    pub(super) fn forget_near(&mut self, from: u64, goes: impl Fn(Stub) -> bool) -> Option<u64> {
+        let (&bucket, places) = self.places.range_mut(from / BUCKET..).next()?;
+        let gone: Vec<Place> = places.extract_if(.., |place| goes(place.stub)).collect();
+        places.shrink_to_fit();
+        if places.is_empty() {
+            self.places.remove(&bucket);
+        }
+        gone.into_iter().for_each(|place| self.release(place));
+        (bucket + 1).checked_mul(BUCKET)
+    }
+
+    fn release(&mut self, place: Place) {
+        let length = u64::from(place.stub.length);
+        self.bytes -= length;
+        self.files.entry(place.file).and_modify(|file| file.needed -= length);
+    }
+}

@@ -1,0 +1,212 @@
+//! The files that hold long bodies, so that a backlog can be as large as the disk (docs/internals/backlog.md).
+//!
+//! ```text
+//! file     the bytes of one file
+//! catalog  which body is where
+//! tidy     giving space back: forgetting garbage, deleting and merging files
+//! ```
+
+mod catalog;
+mod file;
+mod tidy;
+
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+
+use self::catalog::{Catalog, Place};
+use self::file::{MAX_BODIES, name_of, number_of};
+pub use self::tidy::{Hold, Tidying};
+use super::disk::{Disk, is_unreadable};
+use super::error::{Error, is_full};
+use super::log::Append;
+use super::names::UNFINISHED;
+use crate::types::Stub;
+
+/// The folder of these files in a data directory.
+pub(crate) const BODIES: &str = "bodies";
+/// Bodies that follow each other in a file are read together, up to so many bytes.
+const READ_AT_ONCE: u32 = 1 << 20;
+
+/// A replica's body files. Clones share them, so several threads can read and write, each with a [`Disk`] of its own.
+#[derive(Clone, Debug, Default)]
+pub struct BodyFiles(Arc<Mutex<Shared>>);
+
+/// Nobody waits for a disk while it holds this.
+#[derive(Debug, Default)]
+struct Shared {
+    catalog: Catalog,
+    last_file: u32,
+    /// A backup needs the bodies through this number; none without one.
+    held: Option<u64>,
+    /// The bodies that were found damaged since [`BodyFiles::take_damaged`].
+    damaged: Vec<Stub>,
+}
+
+impl BodyFiles {
+    /// Reads the indexes of the files, and removes unfinished ones. All that it then knows is durable.
+    ///
+    /// # Errors
+    /// [`Error::Failed`]. Damage is no error: it only makes bodies missing.
+    pub fn open(disk: &mut impl Disk) -> Result<Self, Error> {
+        let path = disk.path("");
+        let mut open = || {
+            let mut shared = Shared::default();
+            for name in disk.list()? {
+                let Some((number, is_finished)) = number_of(&name) else { continue };
+                shared.last_file = shared.last_file.max(number);
+                if is_finished {
+                    let (stubs, is_damaged) = file::read_index(disk, number)?;
+                    shared.catalog.add(number, &stubs, is_damaged);
+                } else {
+                    disk.remove(&name)?;
+                }
+            }
+            if shared.last_file > 0 {
+                // The process may have ended between a rename and its sync.
+                disk.sync_names()?;
+            }
+            Ok(Self(Arc::new(Mutex::new(shared))))
+        };
+        open().map_err(|source| Error::Failed { doing: "opening the bodies in", path, source })
+    }
+
+    /// Whether a body is in a file, as far as is known without reading it.
+    pub fn has(&self, stub: Stub) -> bool {
+        self.lock().catalog.find(stub).is_some()
+    }
+
+    /// The bytes of the bodies that were not found to be garbage yet; 0 while a backup keeps them anyway.
+    pub fn sweepable_bytes(&self) -> u64 {
+        let shared = self.lock();
+        if shared.held.is_some() { 0 } else { shared.catalog.bytes }
+    }
+
+    /// Writes bodies to a new file, durably. Together they must have less than 2 GiB.
+    ///
+    /// # Errors
+    /// [`Error::Failed`]. [`Append::Full`] if there is no room.
+    pub fn store(&self, disk: &mut impl Disk, bodies: &[(Stub, Bytes)]) -> Result<Append, Error> {
+        for bodies in bodies.chunks(MAX_BODIES) {
+            let number = self.next_file();
+            let path = disk.path(&name_of(number));
+            let failed = |source| Error::Failed { doing: "writing", path, source };
+            match file::write(disk, number, bodies) {
+                Ok(()) => {}
+                Err(error) if is_full(&error) => {
+                    let removed = disk.remove(&format!("{}{UNFINISHED}", name_of(number)));
+                    return unless_absent(removed).map(|()| Append::Full).map_err(failed);
+                }
+                Err(source) => return Err(failed(source)),
+            }
+            let stubs: Vec<Stub> = bodies.iter().map(|(stub, _)| *stub).collect();
+            self.lock().catalog.add(number, &stubs, false);
+        }
+        Ok(Append::Written)
+    }
+
+    /// Reads bodies, and checks each against its stub. None for one that no file has, or that is damaged: the catalog then
+    /// forgets it.
+    ///
+    /// # Errors
+    /// If the system fails for another reason than damage, such as too many open files.
+    pub fn read(&self, disk: &impl Disk, stubs: &[Stub]) -> io::Result<Vec<Option<Bytes>>> {
+        let places: Vec<Option<Place>> = {
+            let shared = self.lock();
+            stubs.iter().map(|stub| shared.catalog.find(*stub)).collect()
+        };
+        let mut bodies = Vec::with_capacity(stubs.len());
+        for run in places.chunk_by(|one, next| one.zip(*next).is_some_and(is_followed)) {
+            let run: Vec<Place> = run.iter().flatten().copied().collect();
+            if run.is_empty() {
+                bodies.push(None);
+            }
+            for (place, body) in run.iter().zip(read_run(disk, &run)?) {
+                bodies.push(if body.is_some() { body } else { self.read_again(disk, place.stub)? });
+            }
+        }
+        Ok(bodies)
+    }
+
+    /// A body was not where it was looked for. A merge may have moved it, or only its neighbour is unreadable.
+    fn read_again(&self, disk: &impl Disk, stub: Stub) -> io::Result<Option<Bytes>> {
+        loop {
+            let Some(place) = self.lock().catalog.find(stub) else { return Ok(None) };
+            if let Some(Some(body)) = read_run(disk, &[place])?.pop() {
+                return Ok(Some(body));
+            }
+            let mut shared = self.lock();
+            if shared.catalog.forget_damaged(place) {
+                shared.damaged.push(stub);
+            }
+        }
+    }
+
+    /// Checks the bodies of the file after `last`, or else of the first. Gives its number, and how many files there are.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn verify_next(&self, disk: &impl Disk, last: u32) -> io::Result<(u32, usize)> {
+        let (number, count, places) = {
+            let Shared { catalog, .. } = &*self.lock();
+            let mut later = catalog.files.keys().skip_while(|number| **number <= last);
+            let number = later.next().or_else(|| catalog.files.keys().next()).map_or(0, |it| *it);
+            (number, catalog.files.len(), catalog.places_in(number))
+        };
+        for run in places.chunk_by(|one, next| is_followed((*one, *next))) {
+            self.read(disk, &run.iter().map(|place| place.stub).collect::<Vec<_>>())?;
+        }
+        Ok((number, count))
+    }
+
+    /// The bodies that were found damaged since the last call.
+    pub fn take_damaged(&self) -> Vec<Stub> {
+        std::mem::take(&mut self.lock().damaged)
+    }
+
+    fn next_file(&self) -> u32 {
+        let mut shared = self.lock();
+        shared.last_file += 1;
+        shared.last_file
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Shared> {
+        // A panic ends the process anyway.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether two bodies are read together.
+fn is_followed((one, next): (Place, Place)) -> bool {
+    one.file == next.file
+        && one.offset.checked_add(one.stub.length) == Some(next.offset)
+        && one.offset / READ_AT_ONCE == next.offset / READ_AT_ONCE
+}
+
+/// The bodies at places that follow each other. None for each that is not there as its stub says.
+fn read_run(disk: &impl Disk, run: &[Place]) -> io::Result<Vec<Option<Bytes>>> {
+    let Some(first) = run.first() else { return Ok(Vec::new()) };
+    let length = run.iter().map(|place| place.stub.length as usize).sum();
+    let mut bytes = match disk.read_at(&name_of(first.file), first.offset.into(), length) {
+        Ok(bytes) => Bytes::from(bytes),
+        Err(error) if is_unreadable(&error) || error.kind() == io::ErrorKind::NotFound => {
+            Bytes::new()
+        }
+        Err(error) => return Err(error),
+    };
+    let body = |Place { stub, .. }: &Place| {
+        let body = bytes.split_to(bytes.len().min(stub.length as usize));
+        stub.matches(&body).then_some(body)
+    };
+    Ok(run.iter().map(body).collect())
+}
+
+/// A file that is not there counts as removed.
+fn unless_absent(removed: io::Result<()>) -> io::Result<()> {
+    removed
+        .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+#[cfg(test)]
+mod tests;

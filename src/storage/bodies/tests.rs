@@ -1,0 +1,141 @@
+use std::fs;
+use std::ops::RangeInclusive;
+
+use tempfile::TempDir;
+
+use super::*;
+use crate::storage::Folder;
+use crate::test_tools::Random;
+
+const TIDYING: Tidying = Tidying { file_length: 10_000, is_eager: false, keeps_damaged: false };
+
+fn body(number: u64) -> (Stub, Bytes) {
+    let bytes = number.to_le_bytes().repeat(40 + usize::try_from(number % 7).unwrap());
+    (Stub::of(number, &bytes), bytes.into())
+}
+
+struct Site {
+    data: TempDir,
+    disk: Folder,
+    files: BodyFiles,
+}
+
+impl Site {
+    fn new() -> Self {
+        let data = tempfile::tempdir().unwrap();
+        let mut disk = Folder::inside(data.path(), BODIES);
+        Self { files: BodyFiles::open(&mut disk).unwrap(), data, disk }
+    }
+
+    fn store(&mut self, numbers: RangeInclusive<u64>) {
+        let bodies: Vec<_> = numbers.map(body).collect();
+        assert_eq!(self.files.store(&mut self.disk, &bodies).unwrap(), Append::Written);
+    }
+
+    fn restart(&mut self) {
+        self.files = BodyFiles::open(&mut self.disk).unwrap();
+    }
+
+    /// Which of these can be read. None is ever wrong.
+    fn readable(&self, numbers: RangeInclusive<u64>) -> Vec<u64> {
+        let stubs: Vec<_> = numbers.clone().map(|number| body(number).0).collect();
+        let read = numbers.zip(self.files.read(&self.disk, &stubs).unwrap());
+        let read = read.filter_map(|(number, bytes)| Some((number, bytes?)));
+        read.inspect(|(number, bytes)| assert_eq!(*bytes, body(*number).1)).map(|it| it.0).collect()
+    }
+
+    fn tidy(&mut self, how: Tidying) {
+        while self.files.tidy(&mut self.disk, how).unwrap() {}
+    }
+
+    fn length(&self) -> u64 {
+        self.disk.list().unwrap().iter().map(|name| self.disk.length(name).unwrap()).sum()
+    }
+
+    fn change(&self, file: u32, change: impl FnOnce(&mut Vec<u8>)) {
+        let path = self.disk.path(&name_of(file));
+        let mut bytes = fs::read(&path).unwrap();
+        change(&mut bytes);
+        fs::write(path, bytes).unwrap();
+    }
+}
+
+#[test]
+fn the_folder_appears_with_the_first_body() {
+    let mut site = Site::new();
+    assert_eq!(fs::read_dir(site.data.path()).unwrap().count(), 0);
+    site.store(250..=600);
+    site.restart();
+    assert!(site.readable(1..=700).into_iter().eq(250..=600));
+    assert!(!site.files.has(Stub { check: 7, ..body(300).0 }), "another body with that number");
+}
+
+#[test]
+fn one_changed_byte_costs_at_most_one_body() {
+    let mut site = Site::new();
+    site.store(1..=3);
+    for at in 0..usize::try_from(site.length()).unwrap() {
+        site.change(1, |bytes| *bytes.get_mut(at).unwrap() ^= 1);
+        site.restart();
+        let readable = site.readable(1..=3).len();
+        assert!(readable >= 2 && readable + site.files.take_damaged().len() == 3, "byte {at}");
+        site.change(1, |bytes| *bytes.get_mut(at).unwrap() ^= 1);
+    }
+}
+
+#[test]
+fn junk_in_a_file_is_never_a_body() {
+    let (mut site, mut random) = (Site::new(), Random::new(1));
+    site.store(1..=3);
+    let good = site.disk.read(&name_of(1)).unwrap();
+    let mut damaged = 0;
+    for _ in 0..500 {
+        site.change(1, |bytes| *bytes = random.mutated(&good));
+        site.restart();
+        damaged += usize::from(site.readable(1..=3).len() < 3);
+    }
+    assert!(damaged > 100, "{damaged}");
+}
+
+#[test]
+fn a_few_old_bodies_do_not_pin_their_files() {
+    let mut site = Site::new();
+    (0..20).for_each(|file| site.store(file * 50 + 1..=file * 50 + 50));
+    let before = site.length();
+    site.files.sweep(|number| number % 50 != 7);
+    site.tidy(TIDYING);
+    site.restart();
+    assert!(site.readable(1..=1_000).into_iter().eq((7..1_000).step_by(50)));
+    assert!(site.length() < before / 40, "{} of {before}", site.length());
+}
+
+#[test]
+fn a_backup_keeps_what_it_holds_and_no_more() {
+    let mut site = Site::new();
+    site.store(1..=10);
+    site.store(11..=20);
+    let hold = site.files.hold();
+    hold.narrow(10);
+    site.files.sweep(|_| true);
+    site.tidy(TIDYING);
+    assert!(site.readable(1..=20).into_iter().eq(1..=10));
+    drop(hold);
+    site.files.sweep(|_| true);
+    site.tidy(TIDYING);
+    assert_eq!((site.length(), site.files.sweepable_bytes()), (0, 0));
+}
+
+#[test]
+fn a_damaged_file_stays_until_nothing_is_missing() {
+    let mut site = Site::new();
+    site.store(1..=3);
+    site.change(1, |bytes| *bytes.get_mut(100).unwrap() ^= 1);
+    assert_eq!(site.files.verify_next(&site.disk, 0).unwrap(), (1, 1));
+    assert_eq!(site.files.take_damaged(), [body(1).0]);
+    site.tidy(Tidying { keeps_damaged: true, ..TIDYING });
+    assert!(site.disk.list().unwrap().contains(&name_of(1)));
+    site.store(1..=1);
+    site.tidy(TIDYING);
+    assert!(!site.disk.list().unwrap().contains(&name_of(1)));
+    assert_eq!(site.readable(1..=3), [1, 2, 3]);
+}
