@@ -577,7 +577,8 @@ mod tests {
             (
                 rejected(Rejection::BytesFull { limit: 9 }),
                 (Code::ResourceExhausted, "ITEMS_FULL", "limit_bytes=9 sequence=12"),
-                "the items of all queues together have 9 bytes, the limit",
+                "the queues take their share of the memory, 9 bytes: add workers, purge queues, or give the replicas more \
+                 memory",
             ),
             (
                 rejected(Rejection::NotInteger { queue: 7 }),

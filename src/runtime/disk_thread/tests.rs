@@ -150,7 +150,7 @@ async fn a_full_disk_is_told_once_and_tried_until_there_is_room() {
     store.fill(true);
     let mut disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
     disk.write(records(2));
-    let full = until(&mut disk, |progress| progress.full).await;
+    let full = until(&mut disk, |progress| progress.full && progress.space.is_some()).await;
     assert_eq!(full.writes, 0);
     disk.write(records(1));
     let tried = async {

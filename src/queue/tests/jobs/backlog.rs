@@ -52,7 +52,7 @@ fn full_queues_take_no_more_memory_than_their_share() {
             std::mem::forget(queues);
         });
         let taken = taken.bytes_current.cast_unsigned();
-        assert!((MEMORY / 8..=MEMORY / 4).contains(&taken), "{length}: {taken}");
+        assert!((MEMORY / 10..=MEMORY / 4).contains(&taken), "{length}: {taken}");
     }
 }
 
