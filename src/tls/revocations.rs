@@ -1,14 +1,15 @@
 //! Revocation lists, and whose they are.
 //!
 //! webpki takes the first list with the issuer's name. That would miss a newer list further down the file, and confuse two
-//! CAs that have one name, as they do while a CA's key is replaced.
+//! CAs that have one name, as they do while a CA's key is replaced. It also compares names by their bytes, and the tool that
+//! makes a list can spell a name differently.
 
 use rustls::pki_types::CertificateRevocationListDer;
 use webpki::{CertRevocationList, OwnedCertRevocationList};
 use x509_parser::asn1_rs::{Any, BitString, Oid, Tag};
 use x509_parser::prelude::{
     AlgorithmIdentifier, CertificateRevocationList, FromDer as _, ParsedExtension, X509Certificate,
-    X509Extension,
+    X509Extension, X509Name,
 };
 use x509_parser::verify::verify_signature;
 
@@ -25,7 +26,8 @@ pub(super) struct Revocations(Vec<List>);
 
 struct List {
     serials: CertRevocationList<'static>,
-    issuer: Vec<u8>,
+    /// The name that it gives its issuer, and that of the CA in the file that signed it.
+    issuers: Vec<Name>,
     key_id: Option<Vec<u8>>,
     /// The key that signed it, if that is in the file. Otherwise callers send it.
     key: Option<Vec<u8>>,
@@ -33,6 +35,21 @@ struct List {
     algorithm: Oid<'static>,
     parameters: Option<(Tag, Vec<u8>)>,
     signature: Vec<u8>,
+}
+
+/// A name without what RFC 5280 lets differ between equal ones: the types of its strings, case, and runs of blanks.
+#[derive(PartialEq)]
+struct Name(Vec<(Oid<'static>, Vec<u8>)>);
+
+impl Name {
+    fn of(name: &X509Name<'_>) -> Self {
+        let parts = name.iter_attributes().map(|part| {
+            let words = part.as_slice().split(u8::is_ascii_whitespace);
+            let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+            (part.attr_type().to_owned(), words.join(&b' ').to_ascii_lowercase())
+        });
+        Self(parts.collect())
+    }
 }
 
 impl Revocations {
@@ -55,7 +72,8 @@ impl Revocations {
         certificate: &X509Certificate<'_>,
         issuer: Option<&X509Certificate<'_>>,
     ) -> Result<bool, &'static str> {
-        for list in self.0.iter().filter(|list| list.issuer == certificate.issuer().as_raw()) {
+        let name = Name::of(certificate.issuer());
+        for list in self.0.iter().filter(|list| list.issuers.contains(&name)) {
             if !list.covers(certificate, issuer)? {
                 continue;
             }
@@ -79,7 +97,7 @@ impl List {
         let parameters = parameters.as_ref().map(|it| (it.tag(), it.data.to_vec()));
         let mut list = Self {
             serials,
-            issuer: fields.issuer().as_raw().to_vec(),
+            issuers: vec![Name::of(fields.issuer())],
             key_id: issuer_key_id(fields.extensions()).map(<[u8]>::to_vec),
             key: None,
             signed: fields.tbs_cert_list.as_ref().to_vec(),
@@ -87,8 +105,11 @@ impl List {
             parameters,
             signature: fields.signature_value.data.to_vec(),
         };
-        let signer =
-            cas.iter().find(|ca| ca.subject().as_raw() == list.issuer && list.is_signed_by(ca));
+        // Some tools leave out or reorder parts of the name. Such a list must not be passed over in silence.
+        let (named, others): (Vec<_>, Vec<_>) =
+            cas.iter().partition(|ca| list.issuers.contains(&Name::of(ca.subject())));
+        let signer = named.into_iter().chain(others).find(|ca| list.is_signed_by(ca));
+        list.issuers.extend(signer.map(|ca| Name::of(ca.subject())));
         list.key = signer.map(|ca| ca.public_key().raw.to_vec());
         Some(list)
     }

@@ -1,8 +1,8 @@
 //! Files of CAs and revocation lists. The replica and `openssl verify` judge each caller, and must agree.
 
 use rcgen::{
-    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, KeyUsagePurpose,
-    date_time_ymd,
+    BasicConstraints, CertificateParams, DnType, DnValue, ExtendedKeyUsagePurpose, IsCa,
+    KeyUsagePurpose, date_time_ymd,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -153,6 +153,35 @@ async fn two_cas_with_one_name_have_a_list_each() {
     }
     judges.trust(&[&root.pem, &root.damaged_list()]).await;
     judges.say(&root, "-crl_check", "but not its signature").await;
+}
+
+#[tokio::test]
+async fn a_list_applies_however_it_spells_the_name_of_its_ca() {
+    let (judges, root) = (Judges::start().await, Authority::root(ca_named("the root")));
+    let team = root.below(changed("the team", |ca| ca.serial_number = Some(200.into())));
+    // The certificates have their names as UTF8String.
+    let printable = |name: &str| {
+        let (mut fields, name) = (ca_named(""), name.try_into().unwrap());
+        fields.distinguished_name.push(DnType::CommonName, DnValue::PrintableString(name));
+        fields
+    };
+    for cas in [root.pem.clone(), root.pem.clone() + &team.pem] {
+        for (by_root, by_team, expected) in
+            [(9, 9, GOOD), (9, 1, "it is revoked"), (200, 9, "a CA above it is revoked")]
+        {
+            let of_root = root.fresh_list_as(printable("the root"), by_root);
+            let of_team = team.fresh_list_as(printable(" The  Team"), by_team);
+            judges.trust(&[&cas, &of_root, &of_team]).await;
+            judges.say(&team, "-crl_check_all", expected).await;
+        }
+    }
+    // Some tools leave out parts of the name. openssl then finds no list, and refuses all callers.
+    judges.trust(&[&root.pem, &root.fresh_list_as(ca_named("root"), 1)]).await;
+    judges.say(&root, "-crl_check", "it is revoked").await;
+    // If a CA of the file has the list's name, the list is that CA's alone.
+    let twin = root.renewed(&ca_named("root"));
+    judges.trust(&[&root.pem, &twin, &root.fresh_list_as(ca_named("root"), 1)]).await;
+    judges.say(&root, "", GOOD).await;
 }
 
 #[tokio::test]

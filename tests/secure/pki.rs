@@ -99,6 +99,12 @@ impl Authority {
         pem("X509 CRL", &self.list(serial, 3000))
     }
 
+    /// The same, from a tool that writes this CA's name as `fields` has it.
+    pub(crate) fn fresh_list_as(&self, fields: CertificateParams, serial: u64) -> String {
+        let key = KeyPair::try_from(self.issuer.key().serialize_der()).unwrap();
+        Self::of(Pair(self.der.clone(), key), fields).fresh_list(serial)
+    }
+
     /// A list with a wrong signature.
     pub(crate) fn damaged_list(&self) -> String {
         let mut list = self.list(99, 3000);
