@@ -59,6 +59,15 @@ async fn a_worker_with_few_descriptors_does_all_jobs() {
     assert_eq!(worker.end(Signal::TERM), Some(0));
 }
 
+#[tokio::test]
+async fn a_limit_of_file_sizes_is_named_and_costs_no_attempt() {
+    let cluster = with_items(0).await;
+    ok(&cluster, &["send", "q", &"x".repeat(2_000)]);
+    let mut worker = Running::start(shell(&cluster, r#"ulimit -f 1; exec "$0" work q -- true"#));
+    worker.complains("ulimit -f");
+    assert_eq!((worker.exit_code(), attempts(&cluster)), (Some(3), 0));
+}
+
 /// Linux does not run a file that is being written.
 #[cfg(linux_calls)]
 #[tokio::test]

@@ -45,6 +45,22 @@ async fn a_stopped_job_takes_its_descendants_along() {
 }
 
 #[tokio::test]
+async fn the_descendants_of_a_killed_job_end_before_its_retry() {
+    let cluster = with_items(1).await;
+    // Only Linux finds an orphan that has left the process group.
+    let leaver = if cfg!(linux_calls) { "setsid" } else { "" };
+    let script = format!(
+        "[ $FTQUEUE_ITEM_ATTEMPT = 1 ] || exec echo retry
+        trap '' TERM; {leaver} sleep 100 & echo $!; sleep 100 & echo $!; kill -9 $$"
+    );
+    let worker = Running::work(&cluster, &["q", "--grace-period", "100ms"], &script);
+    let children = [(); 2].map(|()| worker.line());
+    worker.says("retry");
+    assert!(!children.iter().any(|process| runs(process)));
+    worker.complains("killed by signal 9");
+}
+
+#[tokio::test]
 async fn a_job_that_hangs_fails_at_the_time_limit_and_others_go_on() {
     let cluster = with_items(2).await;
     ok(&cluster, &["set", "q", "--max-attempts", "1"]);

@@ -95,7 +95,8 @@ impl Guard {
         self.worker.tell(&Report::Started(process.as_raw_nonzero().get())).await;
         let event = errors.pass_on_during(self.wait(job, process)).await;
         let grace = match event {
-            Event::Exited(_) => None,
+            // A job that crashed or was killed, as for lack of memory, could not end its children. They would overlap its retry.
+            Event::Exited(status) => status.signaled().then_some(job.grace),
             Event::Order(None) => Some(job.short_grace),
             Event::Order(Some(Order::Kill)) => Some(Duration::ZERO),
             Event::Order(_) | Event::TimeLimit(_) => Some(job.grace),

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rustix::io::Errno;
-use rustix::process::Pid;
+use rustix::process::{Pid, Resource, getrlimit};
 use tokio::net::unix::pipe;
 
 use super::messages::{End, Job};
@@ -24,6 +24,14 @@ const CRLF: &str = "it has Windows line ends (CRLF); convert it, for example wit
 /// Says whether the item, the moment or the command is to blame.
 pub(super) fn start(job: &Job, body: Vec<u8>) -> Result<(Pid, pipe::Receiver), End> {
     let program = &job.words[0];
+    // The body goes into a file. Writing past this limit would kill the guard.
+    if getrlimit(Resource::Fsize).current.is_some_and(|limit| limit < body.len() as u64) {
+        let why = format!(
+            "a body of {} bytes exceeds the limit of a file's size; raise it with ulimit -f",
+            body.len()
+        );
+        return Err(End::Broken(cannot_start(program, &why)));
+    }
     let mut command = Command::new(program);
     command.args(&job.words[1..]).envs(job.variables.iter().cloned()).process_group(0);
     let errors = connect(&mut command, &body).map_err(|error| End::NotNow(error.to_string()))?;
