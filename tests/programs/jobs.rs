@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use ftqueue::{
-    Client, ClientOptions, Item, NewJob, QueueSettings, QueueUpdate, Receive, ReceiveOptions,
-    RequestName,
+    Client, ClientOptions, Item, Job, NewJob, QueueSettings, QueueUpdate, Receive, ReceiveOptions,
+    RequestName, Worker,
 };
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use crate::cluster::{Cluster, LIMIT};
 
@@ -39,6 +41,20 @@ async fn jobs_and_items_are_the_same_things() {
     let items = client.receive(&["q"], options).await.unwrap().answer;
     assert_eq!(items[0].body, b"c");
     assert!(jobs[0].time_left.min(items[0].time_left) > HOUR / 2);
+}
+
+#[tokio::test]
+async fn a_worker_hands_out_jobs_and_acks_them() {
+    let ((_cluster, client), begun) = (start().await, Notify::new());
+    client.send_jobs("q", [NewJob::new("a").header("k", "v")]).await.unwrap();
+    let job = |job: Job| {
+        assert_eq!((&*job.body, &*job.headers["k"]), (&b"a"[..], "v"));
+        begun.notify_one();
+        async { Ok(()) }
+    };
+    let worker = Worker::new(client.clone(), ["q"]);
+    timeout(LIMIT, worker.run_jobs(job, begun.notified())).await.unwrap().unwrap();
+    assert_eq!(client.list_jobs("q", None, 1, None).await.unwrap().answer.entries, []);
 }
 
 #[tokio::test]

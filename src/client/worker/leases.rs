@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{PAUSE, Trouble, Worker};
-use crate::client::{CallError, Item, Outcome, Release};
+use crate::client::{CallError, Item, Job, Outcome, Release};
 
 /// The shortest lease that there can be.
 const SHORTEST_LEASE: Duration = Duration::from_secs(1);
@@ -50,7 +50,7 @@ impl Worker {
     /// process may have been paused while it waited.
     pub(super) async fn confirm(
         &self,
-        items: &mut Vec<Item>,
+        items: &mut Vec<Job>,
         received: Asked,
     ) -> Result<Asked, CallError> {
         if items.iter().all(|item| received.longest_age() < item.time_left / 3) {
@@ -78,7 +78,7 @@ impl Worker {
     }
 
     /// Gives back items whose jobs have not started. If that fails, their leases end by themselves.
-    pub(super) async fn give_back(&self, items: &[Item]) {
+    pub(super) async fn give_back(&self, items: &[Job]) {
         if !items.is_empty()
             && let Err(error) = self.client.release(&leases(items), Release::untried()).await
         {
@@ -149,6 +149,6 @@ impl Worker {
     }
 }
 
-fn leases(items: &[Item]) -> Vec<u64> {
+fn leases(items: &[Job]) -> Vec<u64> {
     items.iter().map(|item| item.lease).collect()
 }

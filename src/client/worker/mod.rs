@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use self::leases::{Asked, Unkept};
 use self::pace::Pace;
-use super::{CallError, Client, Item, Receive, Release};
+use super::{CallError, Client, Item, Job, Receive, Release};
 
 /// The most items of one receive.
 const MOST: usize = 100;
@@ -140,13 +140,29 @@ impl Worker {
     /// # Errors
     /// When the replicas refuse to hand out anything, as for a queue's name that is too long. Also when the first calls cannot
     /// connect because of the client's token or TLS settings. Once a replica has answered, the worker waits for these to be corrected.
-    pub async fn run<Job, Running>(
+    pub async fn run<Start, Running>(
         &self,
-        job: Job,
+        job: Start,
         stop: impl Future<Output = ()>,
     ) -> Result<(), CallError>
     where
-        Job: Fn(Item) -> Running,
+        Start: Fn(Item) -> Running,
+        Running: Future<Output = Result<(), Release>> + Send + 'static,
+    {
+        self.run_jobs(move |received| job(received.into()), stop).await
+    }
+
+    /// As [`Self::run`], with [`Job`]s. Unlike [`Item`], that type can gain fields in later releases.
+    ///
+    /// # Errors
+    /// As [`Self::run`].
+    pub async fn run_jobs<Start, Running>(
+        &self,
+        job: Start,
+        stop: impl Future<Output = ()>,
+    ) -> Result<(), CallError>
+    where
+        Start: Fn(Job) -> Running,
         Running: Future<Output = Result<(), Release>> + Send + 'static,
     {
         let mut stop = pin!(stop);
@@ -175,6 +191,7 @@ impl Worker {
                     for item in items.drain(..) {
                         pace.started();
                         let running = job(item.clone());
+                        let item = Item::from(item);
                         jobs.spawn(self.clone().see_through(item, since, running, pace.clone()));
                     }
                 }
@@ -187,7 +204,7 @@ impl Worker {
     }
 
     /// The next items; none after a failure that may pass.
-    async fn receive(&self, free: usize, was_answered: &mut bool) -> Result<Vec<Item>, CallError> {
+    async fn receive(&self, free: usize, was_answered: &mut bool) -> Result<Vec<Job>, CallError> {
         let queues: Vec<_> = self.queues.iter().map(String::as_str).collect();
         let max_items = u32::try_from(free.min(MOST)).unwrap_or(1);
         let mut options = Receive { max_items, lease: self.lease, ..Receive::default() };
@@ -195,10 +212,10 @@ impl Worker {
             // A call that waits for items also tries to connect for that long, and a wrong setting would show late.
             options.wait = Duration::ZERO;
         }
-        match self.client.receive(&queues, options).await {
+        match self.client.receive_jobs(&queues, options.into()).await {
             Ok(received) => {
                 *was_answered = true;
-                Ok(received.answer)
+                Ok(received.answer.jobs)
             }
             // Later, it is more likely a file that is being replaced.
             Err(error) if error.failure().is_misconfigured && !*was_answered => Err(error),
