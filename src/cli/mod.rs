@@ -179,7 +179,12 @@ pub fn run() -> ExitCode {
 /// Runs a command's future on this thread: a client has nothing to do on a second one. It is boxed, so that
 /// the runtime is compiled once.
 fn block_on(command: Pin<Box<dyn Future<Output = io::Result<Exit>>>>) -> io::Result<Exit> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    // The thread that looks up names and reads credentials stays. Tokio panics if it needs one and the system gives none, as
+    // when a worker's jobs have used up all processes.
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .thread_keep_alive(std::time::Duration::MAX)
+        .enable_all()
+        .build()?;
     let result = runtime.block_on(command);
     // Else a name that is still being resolved, which nothing can stop, would hold up the end.
     runtime.shutdown_background();

@@ -75,3 +75,29 @@ async fn a_worker_that_cannot_renew_says_so_and_can_stop_the_job() {
     until("the job is stopped", || !runs(&stopped));
     assert!(runs(&kept));
 }
+
+/// `setpriv` and `prlimit` are Linux's.
+#[cfg(linux_calls)]
+#[tokio::test]
+async fn a_worker_that_can_start_no_thread_still_reconnects() {
+    let mut cluster = with_items(1).await;
+    // Root has no limit of processes. Another user may not be able to search the folders above the program.
+    let is_root = rustix::process::geteuid().is_root();
+    let user = if is_root { "setpriv --reuid 65534 --regid 65534 --clear-groups" } else { "" };
+    let script = format!(
+        r#"cd "${{0%/*}}"; exec {user} "./${{0##*/}}" work q --parallel 2 --endpoints localhost:{} \
+            -- sh -c 'echo begun; exec sleep 100'"#,
+        cluster.replicas[0].grpc.port()
+    );
+    let worker = Running::start(shell(&cluster, &script));
+    worker.says("begun");
+    // By default, tokio ends a thread that has been idle for 10 s.
+    thread::sleep(Duration::from_secs(11));
+    let limit = format!("{user} prlimit --nproc=1 --pid {}", worker.child.id());
+    assert!(shell(&cluster, &limit).status().unwrap().success());
+    cluster.kill_all().await;
+    cluster.start_all();
+    assert!(cluster.all_serve().await);
+    ok(&cluster, &["send", "q", "second"]);
+    worker.complains("a job cannot start now");
+}
