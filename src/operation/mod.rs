@@ -301,11 +301,11 @@ impl Operation {
         Some(1 + fields + name)
     }
 
-    fn decode(reader: &mut Reader<'_>, keep: &impl Fn(&[u8]) -> Bytes) -> Result<Self, Malformed> {
+    fn decode(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Self, Malformed> {
         let tag = reader.u8()?;
         let command = match tag & !NAMED {
-            work if work::is_work(work) => Work::decode(work, reader)?.into(),
-            upkeep if Upkeep::has_tag(upkeep) => Upkeep::decode(upkeep, reader, keep)?.into(),
+            work if work::is_work(work) => Work::decode(work, reader, message)?.into(),
+            upkeep if Upkeep::has_tag(upkeep) => Upkeep::decode(upkeep, reader, message)?.into(),
             action => Action::decode(action, reader)?.into(),
         };
         if tag & NAMED == 0 {
@@ -320,19 +320,19 @@ impl Operation {
 ///
 /// The result takes a bounded number of bytes for each byte of `payload`: an operation has two at least.
 pub fn decode_operations(payload: &[u8]) -> Result<Vec<Operation>, Malformed> {
-    decode_with(payload, Bytes::copy_from_slice)
+    decode_with(payload, None)
 }
 
-/// As [`decode_operations`], but pieces share the payload's memory.
+/// As [`decode_operations`], but pieces and long contents share the payload's memory.
 pub(crate) fn decode_message(payload: &Bytes) -> Result<Vec<Operation>, Malformed> {
-    decode_with(payload, |piece| payload.slice_ref(piece))
+    decode_with(payload, Some(payload))
 }
 
-fn decode_with(payload: &[u8], keep: impl Fn(&[u8]) -> Bytes) -> Result<Vec<Operation>, Malformed> {
+fn decode_with(payload: &[u8], message: Option<&Bytes>) -> Result<Vec<Operation>, Malformed> {
     let mut reader = Reader::new(payload);
     let mut operations = Vec::new();
     while operations.is_empty() || !reader.is_empty() {
-        operations.push(Operation::decode(&mut reader, &keep)?);
+        operations.push(Operation::decode(&mut reader, message)?);
     }
     Ok(operations)
 }

@@ -111,11 +111,11 @@ impl Upkeep {
         }
     }
 
-    /// Reads what [`Self::encode`] wrote after this tag. `keep` copies or shares the bytes of a piece.
+    /// Reads what [`Self::encode`] wrote after this tag. A piece shares the memory of the `message`, if that is given.
     pub(super) fn decode(
         tag: u8,
         reader: &mut Reader<'_>,
-        keep: &impl Fn(&[u8]) -> Bytes,
+        message: Option<&Bytes>,
     ) -> Result<Self, Malformed> {
         Ok(match tag {
             TICK => Self::Tick { from: reader.varint()? },
@@ -127,7 +127,10 @@ impl Upkeep {
                 if length == 0 {
                     return Err(Malformed("a piece has no bytes"));
                 }
-                Self::Piece { upload, bytes: keep(reader.take(length)?) }
+                let bytes = reader.take(length)?;
+                let bytes =
+                    message.map_or_else(|| Bytes::copy_from_slice(bytes), |it| it.slice_ref(bytes));
+                Self::Piece { upload, bytes }
             }
             WHOLE => Self::Whole {
                 upload: reader.varint()?,

@@ -49,7 +49,7 @@ impl Handle {
             let _permit = permit;
             let bodies = shared.files.read(&shared.bodies(), &stubs);
             let bodies = bodies.inspect_err(|error| warn!(%error, "cannot read bodies"));
-            let contents = bodies.into_iter().flatten().map(|body| Content::read(&body?).ok());
+            let contents = bodies.into_iter().flatten().map(|body| Content::share(body?).ok());
             contents.map(|content| content.map_or(Whereabouts::Coming, Whereabouts::Here)).collect()
         });
         read.await.unwrap_or_default()

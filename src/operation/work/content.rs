@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use super::limits::{MAX_BODY, MAX_HEADER_BYTES, MAX_HEADERS};
@@ -19,8 +20,19 @@ use crate::types::Stub;
 /// ```
 ///
 /// The second form is what the state keeps of a long content. No operation has it.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Content(Arc<[u8]>);
+#[derive(Clone)]
+pub struct Content(Memory);
+
+/// Both take 16 bytes in a line.
+#[derive(Clone)]
+enum Memory {
+    Own(Arc<[u8]>),
+    /// A long content stays in the buffer in which it came: that saves a copy.
+    Shared(Arc<Bytes>),
+}
+
+/// From this length on, in bytes, a copy costs more than sharing.
+const WORTH_SHARING: usize = 8 << 10;
 
 /// The longest content, in bytes.
 pub(crate) const MAX_CONTENT: usize =
@@ -54,7 +66,10 @@ impl Content {
         body: &[u8],
     ) -> Self {
         headers.sort_unstable();
-        let mut bytes = Vec::with_capacity(16 + body.len());
+        let mut bytes = Vec::with_capacity(
+            16 + headers.iter().map(|(key, value)| key.len() + value.len() + 4).sum::<usize>()
+                + body.len(),
+        );
         let mut writer = Writer::new(&mut bytes);
         write_head(push_time, headers.len(), options, &mut writer);
         for text in headers.iter().flat_map(|(key, value)| [key, value]) {
@@ -62,7 +77,7 @@ impl Content {
             writer.bytes(text.as_bytes());
         }
         writer.bytes(body);
-        Self::read(&bytes).expect("an item's content is within its limits")
+        Self::share(bytes.into()).expect("an item's content is within its limits")
     }
 
     /// The content that has these bytes.
@@ -70,6 +85,22 @@ impl Content {
     /// # Errors
     /// When they are none, or more than an item may have.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, Malformed> {
+        Self::check(bytes).map(|()| Self::own(bytes))
+    }
+
+    /// As [`Self::read`], but a long content keeps the whole buffer of `bytes` alive instead of copying them.
+    pub(crate) fn share(bytes: Bytes) -> Result<Self, Malformed> {
+        if bytes.len() < WORTH_SHARING {
+            return Self::read(&bytes);
+        }
+        Self::check(&bytes).map(|()| Self(Memory::Shared(Arc::new(bytes))))
+    }
+
+    fn own(bytes: &[u8]) -> Self {
+        Self(Memory::Own(bytes.into()))
+    }
+
+    fn check(bytes: &[u8]) -> Result<(), Malformed> {
         let mut reader = Reader::new(bytes);
         let (_, count, _) = head(&mut reader)?;
         if count > MAX_HEADERS {
@@ -87,7 +118,7 @@ impl Content {
         if total > MAX_HEADER_BYTES || reader.remaining() > MAX_BODY {
             return Err(Malformed("an item is too long"));
         }
-        Ok(Self(bytes.into()))
+        Ok(())
     }
 
     /// As [`Self::read`], but it can also be a stub.
@@ -97,11 +128,7 @@ impl Content {
             return Self::read(bytes);
         }
         Stub::decode(&mut reader)?;
-        if reader.is_empty() {
-            Ok(Self(bytes.into()))
-        } else {
-            Err(Malformed("bytes follow a stub"))
-        }
+        if reader.is_empty() { Ok(Self::own(bytes)) } else { Err(Malformed("bytes follow a stub")) }
     }
 
     /// Its push time and options, with `stub` in the place of headers and body.
@@ -110,40 +137,46 @@ impl Content {
         let mut writer = Writer::new(&mut bytes);
         write_head(self.push_time(), STUB, &self.options(), &mut writer);
         stub.encode(&mut writer);
-        Self(bytes.into())
+        Self::own(&bytes)
     }
 
     /// Its stub, if it has that in the place of headers and body.
     pub fn stub(&self) -> Option<Stub> {
-        let mut reader = Reader::new(&self.0);
+        let mut reader = Reader::new(self.bytes());
         head(&mut reader).ok().filter(|(_, count, _)| *count == STUB)?;
         Stub::decode(&mut reader).ok()
     }
 
     /// How many bytes it had when it was pushed.
     pub(crate) fn full_len(&self) -> usize {
-        self.stub().map_or(self.0.len(), |stub| stub.length as usize)
+        self.stub().map_or(self.bytes().len(), |stub| stub.length as usize)
     }
 
     /// All of it, without a copy.
     pub fn shared(&self) -> Bytes {
-        Bytes::from_owner(Arc::clone(&self.0))
+        match &self.0 {
+            Memory::Own(bytes) => Bytes::from_owner(Arc::clone(bytes)),
+            Memory::Shared(bytes) => Bytes::clone(bytes),
+        }
     }
 
     /// All of it.
     pub(crate) fn bytes(&self) -> &[u8] {
-        &self.0
+        match &self.0 {
+            Memory::Own(bytes) => bytes,
+            Memory::Shared(bytes) => bytes,
+        }
     }
 
     /// How many bytes it has.
     pub(crate) fn len(&self) -> usize {
-        self.0.len()
+        self.bytes().len()
     }
 
     /// When it was pushed, in milliseconds since 1970, by the clock of the replica that was called; 0 where that is not
     /// known.
     pub fn push_time(&self) -> u64 {
-        Reader::new(&self.0).varint().expect("a content was read before")
+        Reader::new(self.bytes()).varint().expect("a content was read before")
     }
 
     /// The options that it was pushed with.
@@ -168,13 +201,13 @@ impl Content {
 
     /// What follows the push time: two pushes of the same items differ in nothing else.
     pub(crate) fn without_time(&self) -> &[u8] {
-        let mut reader = Reader::new(&self.0);
+        let mut reader = Reader::new(self.bytes());
         let length = reader.varint().map_or(0, |_| reader.remaining());
-        self.0.split_at(self.0.len() - length).1
+        self.bytes().split_at(self.bytes().len() - length).1
     }
 
     fn parts(&self) -> (u64, Vec<(&str, &str)>, &[u8]) {
-        let mut reader = Reader::new(&self.0);
+        let mut reader = Reader::new(self.bytes());
         let parts = (|| {
             let (push_time, count, _) = head(&mut reader)?;
             if count == STUB {
@@ -190,6 +223,22 @@ impl Content {
         parts.expect("a content was read before")
     }
 }
+
+impl PartialEq for Content {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes() == other.bytes()
+    }
+}
+
+impl Eq for Content {}
+
+impl Hash for Content {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.bytes().hash(state);
+    }
+}
+
+const _: () = assert!(size_of::<Content>() <= 16);
 
 impl fmt::Debug for Content {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,5 +1,7 @@
 //! The bytes of what the calls of `Queues` ask. They are in logs on disks and in messages between replicas.
 
+use bytes::Bytes;
+
 use super::limits::{
     LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
@@ -135,15 +137,23 @@ impl Work {
         }
     }
 
-    /// Reads what [`Self::encode`] wrote after this tag.
-    pub(crate) fn decode(tag: u8, reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+    /// Reads what [`Self::encode`] wrote after this tag. A content that is most of the `message` shares its memory.
+    pub(crate) fn decode(
+        tag: u8,
+        reader: &mut Reader<'_>,
+        message: Option<&Bytes>,
+    ) -> Result<Self, Malformed> {
         Ok(match tag {
             PUSH => {
                 let queue = name(reader)?;
                 let mut items = Vec::new();
                 for _ in 0..at_least_one(reader.count(MAX_ITEMS)?)? {
                     let length = reader.count(MAX_CONTENT)?;
-                    items.push(Content::read(reader.take(length)?)?);
+                    let bytes = reader.take(length)?;
+                    items.push(match message.filter(|message| length >= message.len() / 4 * 3) {
+                        Some(message) => Content::share(message.slice_ref(bytes))?,
+                        None => Content::read(bytes)?,
+                    });
                 }
                 Self::Push { queue, items }
             }

@@ -205,7 +205,7 @@ impl Replica {
         };
         let body = if let [only] = &*blocks { only.clone() } else { blocks.concat().into() };
         let Some(Fetch { holder, asked, .. }) = self.end_fetch(stub) else { return };
-        let content = Content::read(&body).ok().filter(|_| stub.matches(&body));
+        let content = stub.matches(&body).then(|| Content::share(body).ok()).flatten();
         let Some(content) = content else { return self.ask_next_holder(now, stub, asked) };
         self.keeper.healer.source = Some(holder);
         self.keeper.healer.denials.remove(&stub.number);
