@@ -29,6 +29,7 @@ pub(crate) fn kind(chunk: &Chunk) -> &'static str {
         Chunk::Fragment(_) => "FRAGMENT",
         Chunk::FragmentNack(_) => "FRAGMENTNACK",
         Chunk::Capacity(_) => "CAPACITY",
+        Chunk::NoBody { .. } => "NOBODY",
     }
 }
 
@@ -42,6 +43,7 @@ fn subject(subject: Subject) -> String {
         Subject::Message(name) => message(name),
         Subject::Entry { seq, view, .. } => format!("{seq} of {view}"),
         Subject::File(at) => format!("{}/{} at {}", at.snapshot, at.segment, at.offset),
+        Subject::Body { stub, block } => format!("block {block} of body {}", stub.number),
     }
 }
 
@@ -71,6 +73,9 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
         }
         Chunk::FragmentNack(nack) => {
             format!("{:?} of {}", Vec::from_iter(nack.indexes()), subject(nack.transfer.subject))
+        }
+        Chunk::NoBody { stub, is_sure } => {
+            format!("{}{}", stub.number, if *is_sure { "" } else { " so far" })
         }
         Chunk::Known { lives } => {
             let known = lives.iter().map(|known| format!("{} {}", known.life.id, known.view));

@@ -3,7 +3,7 @@
 
 use arbitrary::Unstructured;
 use ftqueue::testing::{
-    Action, Body, Boundary, Capacity, Cause, Chunk, CopyPlace, DiskId, Entry, Fragment,
+    Action, Body, Boundary, Capacity, Cause, Chunk, CopyPlace, DiskId, Entry, Fill, Fragment,
     FragmentNack, Header, Heard, Incarnation, Known, Level, LocalSeq, LogEnd, MAX_ASKED,
     MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_RANGES, MAX_TRANSFER, MIN_FRAGMENT, Member,
     MessageName, MessageRange, Operation, ReplicaId, Seq, SeqRange, Subject, Transfer, ViewNumber,
@@ -122,12 +122,13 @@ impl Plausible {
                     wanted,
                 }))
             }
-            26 => Chunk::Capacity(Capacity {
+            26 => Chunk::Capacity(Box::new(Capacity {
                 level: Level(byte(input)),
                 windows: self.some_replicas(input).map(|_| number32(input)).collect(),
                 unasked: number32(input),
                 brake: number32(input),
-            }),
+                fill: Fill::default(),
+            })),
             _ => Chunk::Entry(self.entry(input)),
         }
     }

@@ -9,9 +9,10 @@ use bytes::Bytes;
 use ftqueue::testing::{
     CallId, Config, CopyPlace, Dropped, Effect, Event, Incarnation, Instant, MAX_NUMBER, Notice,
     Opener, Operation, Readiness, Replica, ReplicaId, Sealer, Seq, Snapshot, ViewNumber, is_notice,
-    open, read_copy, seal_notice,
+    keep_piece, open, read_copy, seal_notice,
 };
 
+use super::files::Files;
 use super::plausible::Plausible;
 use super::{HERE, Reached, key};
 
@@ -35,6 +36,8 @@ struct Node {
     late_wakes: u32,
     calls: BTreeSet<CallId>,
     writes: u64,
+    /// The files of a copy.
+    copied: Files,
 }
 
 /// All of them.
@@ -67,6 +70,7 @@ impl Town {
                 late_wakes: 0,
                 calls: BTreeSet::new(),
                 writes: 0,
+                copied: Files::default(),
             }
         };
         let nodes: Vec<_> = (0_u8..).take(replicas).map(start).collect();
@@ -285,10 +289,19 @@ fn carry_out(
                 let pieces = loan.answer(at, (at.offset + 7, 1), Bytes::from_static(b"a piece"));
                 node.inbox.push(Event::Lent { to, pieces });
             }
+            Effect::KeepCopied { at, bytes } => {
+                keep_piece(&mut node.copied, at.snapshot, (at.segment, at.offset), &bytes)
+                    .expect("a file is begun before it goes on");
+                node.inbox.push(Event::CopyKept(bytes.len()));
+            }
+            Effect::StoreBodies(_) | Effect::LendBody { .. } | Effect::Snapshot => {
+                panic!("a replica without long bodies asks for {effect:?}")
+            }
             Effect::ReadCopy(copied) => {
                 // A liar's files are never a log: a checksum covers all of it.
                 let mut state = Snapshot::default();
-                let read = read_copy(copied.snapshot, copied.files.clone(), &mut state);
+                let read =
+                    read_copy(&mut node.copied, copied.snapshot, &copied.segments, &mut state);
                 assert!(read.is_err() || state.delivered_through() == Seq(0), "lies are read");
                 reached.insert("copies read");
                 node.inbox.push(Event::CopyUnreadable);

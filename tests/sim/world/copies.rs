@@ -32,7 +32,12 @@ impl World {
         let mut state = self.empty_state()();
         let life = self.nodes[index].incarnation.0;
         let later = self.now + self.random.below(50 * MILLISECOND);
-        let happening = match read_copy(copied.snapshot, copied.files.clone(), &mut state) {
+        let happening = match read_copy(
+            &mut self.nodes[index].copied,
+            copied.snapshot,
+            &copied.segments,
+            &mut state,
+        ) {
             Ok(()) => {
                 state.encode_ahead();
                 Happening::TakeOver { node: index, life, state: Box::new(state) }

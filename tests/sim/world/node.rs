@@ -30,6 +30,8 @@ pub(super) struct Node {
     clock_offset: u64,
     drift: i64,
     pub(super) disk: SimDisk,
+    /// The files of a copy from another replica.
+    pub(super) copied: SimDisk,
     pub(super) storage: Option<Storage<SimDisk>>,
     /// What it has written, in all its lives.
     pub(super) log: DiskLog,
@@ -169,6 +171,7 @@ impl Node {
             clock_offset: random.below(1_000 * SECOND),
             drift: options.drift[index],
             disk,
+            copied: SimDisk::default(),
             storage: None,
             log: DiskLog::default(),
             snapshots: BTreeMap::from([(0, 0)]),

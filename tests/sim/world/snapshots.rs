@@ -4,7 +4,7 @@ use std::io;
 
 use ftqueue::testing::{
     Event, Fold, Made, Malformed, PlantedBug, Record, Recovery, Replay, Replica, Snapshot,
-    StorageError, make_snapshot,
+    StorageError, Stored, make_snapshot,
 };
 
 use super::node::Node;
@@ -36,7 +36,9 @@ impl Replay for Held {
 impl Held {
     /// A replica takes it in.
     pub(super) fn replay(self, replica: &mut Replica) {
-        self.replay_into(&mut Recovery::new(replica));
+        let mut recovery = Recovery::new(replica, Stored::default());
+        self.replay_into(&mut recovery);
+        recovery.finish();
     }
 
     pub(super) fn replay_into(self, state: &mut impl Replay) {

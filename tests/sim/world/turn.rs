@@ -1,7 +1,7 @@
 //! A replica's turn: it takes in what waits for it, and what it wants done is carried out and checked.
 
 use bytes::Bytes;
-use ftqueue::testing::{Chunk, Datagram, Effect, Entry, Event, Instant, Record};
+use ftqueue::testing::{Chunk, Datagram, Effect, Entry, Event, Instant, Record, keep_piece};
 
 use super::node::Node;
 use super::{Happening, World};
@@ -203,6 +203,15 @@ impl World {
             Effect::Replace(replacement) => self.replaced(index, replacement),
             Effect::Rewrite(replacement) => self.rewritten(index, replacement),
             Effect::Lend { to, loan } => self.lend(index, to, loan),
+            Effect::KeepCopied { at, bytes } => {
+                let node = &mut self.nodes[index];
+                keep_piece(&mut node.copied, at.snapshot, (at.segment, at.offset), &bytes)
+                    .expect("there is room");
+                node.inbox.push(Event::CopyKept(bytes.len()));
+            }
+            Effect::StoreBodies(_) | Effect::LendBody { .. } | Effect::Snapshot => {
+                panic!("r{index} has room and few bodies, and asks for {effect:?}")
+            }
             Effect::ReadCopy(copied) => self.read_copy(index, &copied),
             Effect::Waits { .. } => {}
             Effect::Answer { call, result, sent } => {

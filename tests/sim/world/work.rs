@@ -88,9 +88,12 @@ impl World {
 
         let outcome = match result {
             Ok(executed) => Outcome::Executed(executed),
-            Err(Refusal::Overloaded { .. } | Refusal::Backlogged { .. } | Refusal::StorageFull) => {
-                Outcome::NotExecuted
-            }
+            Err(
+                Refusal::Overloaded { .. }
+                | Refusal::Backlogged { .. }
+                | Refusal::StorageFull
+                | Refusal::DisksShort { .. },
+            ) => Outcome::NotExecuted,
             Err(Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. }) => {
                 if sent {
                     Outcome::Unknown
