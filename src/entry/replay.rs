@@ -66,7 +66,7 @@ pub trait Fold: Replay {
 }
 
 /// What is made of the records of a disk, as far as they can be read.
-pub trait Salvage: Replay + Default {
+pub trait Salvage: Replay {
     /// The last entry's view and number.
     fn end(&self) -> (ViewNumber, Seq);
 

@@ -4,7 +4,7 @@
 //! `Upkeep::Limit`, the fixed limit of the release before holds, so that its logs keep their effects.
 
 use super::Queues;
-use super::size::{QUEUE, RECORD, Size};
+use super::size::{QUEUE, Size};
 use crate::operation::Rejection;
 
 /// Pushes are refused beyond this part of the memory.
@@ -20,6 +20,11 @@ impl Queues {
     /// The most that a state takes whose limits follow from this memory, in bytes.
     pub(crate) fn largest_state(memory: u64) -> u64 {
         memory / FOR_WORKERS + memory / FOR_ANSWERS
+    }
+
+    /// Whether the limits of this memory would take pushes.
+    pub(crate) fn fits(&self, memory: u64) -> bool {
+        self.items_memory() <= memory / FOR_PUSHES
     }
 
     /// The memory from which the limits follow, in bytes; none until the replicas have told it.
@@ -70,7 +75,7 @@ impl Queues {
     /// How many more bytes hand-outs can take.
     pub(super) fn room_for_records(&self) -> u64 {
         let least = self.memory.map_or(0, |memory| memory / FOR_RECORDS);
-        self.room().max(least.saturating_sub(self.records * RECORD))
+        self.room().max(least.saturating_sub(self.records))
     }
 
     fn items_memory(&self) -> u64 {

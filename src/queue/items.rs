@@ -10,7 +10,7 @@ use super::digest::Digest;
 use super::fresh::Value;
 use super::line::{Line, NO_PLACE};
 use super::records::{Error, Record, Records, Stand, Wait, end_of, short};
-use super::size::{FIRST_RECORD, Size};
+use super::size::{FIRST_RECORD, RECORD, Size};
 use crate::codec::{Malformed, Writer};
 use crate::operation::options::Options as _;
 use crate::operation::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
@@ -58,8 +58,12 @@ impl StoredQueue {
         self.size + Size { prepaid: 0, memory }
     }
 
-    /// How many of its items were handed out.
-    pub(super) fn record_count(&self) -> u64 {
+    /// What its records take of that memory, without their items.
+    pub(super) fn records_memory(&self) -> u64 {
+        self.record_count() * RECORD + self.size().memory - self.size.memory
+    }
+
+    fn record_count(&self) -> u64 {
         self.records().map_or(0, |work| work.records.len() as u64)
     }
 

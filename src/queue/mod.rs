@@ -82,7 +82,7 @@ pub struct Queues {
     sequence: u64,
     /// The id of the queue made last; 0 before the first. Ids rise and are never used again.
     last_id: QueueId,
-    /// How many items there are in all queues together, how many of them have records, and what they count for.
+    /// How many items there are in all queues together, the memory of their records, and what they count for.
     items: u64,
     records: u64,
     size: Size,

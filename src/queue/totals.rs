@@ -22,7 +22,7 @@ impl Tally {
     pub(super) fn of(queue: &StoredQueue) -> Self {
         let counts @ [.., dead] = queue.counts();
         let (size, due, available) = (queue.size(), queue.next_due(), queue.available());
-        let records = queue.record_count();
+        let records = queue.records_memory();
         Self { items: counts.iter().sum(), dead, records, size, due, available }
     }
 }

@@ -31,7 +31,7 @@ impl Replica {
                 self.assess_readiness(now);
             }
             Event::LogUnreadable => self.rewrite_log(effects),
-            Event::Lent { to, pieces } => self.on_lent(to, pieces),
+            Event::Lent { to, pieces } => self.on_lent(now, to, pieces),
             Event::CopyKept(bytes) => self.copies.note_kept(bytes),
             Event::CopyUnreadable => self.give_copy_up(),
             Event::BodiesStored(had_room) => self.on_bodies_stored(now, had_room, effects),

@@ -253,6 +253,7 @@ impl Replica {
                 self.deliver_through(through, &mut Vec::new());
                 self.writes.knows_delivered(through);
                 self.queues.bodies_mut().drop_stored(&self.keeper.stored);
+                self.note_replayed_state();
                 self.trim();
             }
             Record::Fence(life) => drop(self.log.raise_fence(life)),

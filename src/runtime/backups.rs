@@ -4,6 +4,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -28,6 +29,8 @@ const PIECE: usize = 64 << 10;
 const WAITING: usize = 32;
 /// How long the caller may take for the next piece. The state stays in memory until it has all.
 const STALLED: Duration = Duration::from_secs(60);
+/// How long it may take for a byte of the state, on average. Snapshots wait until it has all of that.
+const SLOWEST_BYTE: Duration = Duration::from_micros(10);
 /// How often is looked whether the caller has made room.
 const LOOK: Duration = Duration::from_millis(2);
 /// How long the log may take to say that what was answered is delivered, and how many readings of it: far more than it
@@ -159,6 +162,12 @@ struct Replica {
 
 fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Result<(), Ended> {
     let (began, shared) = (Instant::now(), &replica.handle.shared);
+    if shared.is_oversized.load(Relaxed) {
+        return Err(Ended::Failed(
+            "the queues do not fit its memory twice: let workers drain them, or raise --memory"
+                .to_owned(),
+        ));
+    }
     let folding = shared.begin_fold();
     let hold = shared.files.hold();
     let reading = shared.backup.begin(0);
@@ -177,8 +186,17 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
     })?;
     let out = PieceWriter { to, piece: Vec::new(), total, task: shared.backup.begin(total) };
     let mut backup = BackupWriter::begin(out, &header)?;
-    queues.encode(&mut |part| backup.part(part))?;
-    queues.encode_loose(&mut |part| backup.part(part))?;
+    let mut deadline = Instant::now() + STALLED;
+    let mut write = |part: &[u8]| {
+        deadline += SLOWEST_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
+        backup.part(part)?;
+        match Instant::now() <= deadline {
+            true => Ok(()),
+            false => Err(Ended::Failed("its caller takes less than 100 kB a second".to_owned())),
+        }
+    };
+    queues.encode(&mut write)?;
+    queues.encode_loose(&mut write)?;
     // The bodies take far longer, and snapshots must go on meanwhile.
     drop((state, folding));
     let lost = write_bodies(replica, &stored, &mut backup)?;

@@ -1,6 +1,7 @@
 //! What a replica begins its life with: what its storage holds, or that what it held was lost.
 
 use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
 
 use tracing::{debug, error, info, warn};
 
@@ -57,6 +58,12 @@ pub(super) fn begin(
             if matches!(recovered.disk, DiskState::Sound | DiskState::Accepted) {
                 let removed = remove_set_aside(&mut Folder::new(directory));
                 removed.unwrap_or_else(|error| warn!(%error, "cannot remove data that was set aside: remove it by hand"));
+            }
+            if replica.is_oversized() {
+                shared.is_oversized.store(true, Relaxed);
+                warn!(
+                    "the queues do not fit the memory twice, so snapshots and backups wait: let workers drain them, or raise --memory"
+                );
             }
             debug!(
                 records = recovered.records,

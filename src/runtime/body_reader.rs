@@ -1,5 +1,6 @@
 //! Finds the bodies that an answer or a backup needs: in the files, in memory, or at other replicas.
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
@@ -17,7 +18,22 @@ static READERS: Semaphore = Semaphore::const_new(4);
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const LONGEST_PAUSE: Duration = Duration::from_millis(50);
 
+/// Counts as an answer that waits for room, until it is dropped.
+pub(crate) struct WaitingAnswer<'a>(&'a AtomicUsize);
+
+impl Drop for WaitingAnswer<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
+}
+
 impl Handle {
+    /// Tells the replica that an answer may have to wait for room.
+    pub(crate) fn waiting_answer(&self) -> WaitingAnswer<'_> {
+        self.shared.waiting_answers.fetch_add(1, Relaxed);
+        WaitingAnswer(&self.shared.waiting_answers)
+    }
+
     /// The bodies of these stubs, as far as they come within `patience`. Each was checked against its stub.
     pub(crate) async fn find_bodies(&self, stubs: &[Stub], patience: Duration) -> Vec<Whereabouts> {
         let mut found = vec![Whereabouts::Coming; stubs.len()];

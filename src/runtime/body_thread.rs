@@ -1,5 +1,6 @@
 //! The thread that writes files of bodies. When it has nothing to write, it checks the old files, each at least once a day.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::sync::mpsc::{self as std_mpsc, Receiver, RecvTimeoutError, Sender};
 use std::thread;
@@ -55,7 +56,9 @@ impl BodyThread {
 
 fn run(shared: &Shared, given: &Receiver<Bodies>, tell: &mpsc::Sender<Result<Append, Error>>) {
     let mut disk = shared.bodies();
-    let (mut checked, mut check_at) = (0, Instant::now() + LONGEST_PAUSE);
+    // Otherwise a replica that restarts every day would never reach its last files.
+    let first = shared.files.any_file(RandomState::new().hash_one(0) as usize);
+    let (mut checked, mut check_at) = (first, Instant::now() + LONGEST_PAUSE);
     loop {
         match given.recv_timeout(check_at.saturating_duration_since(Instant::now())) {
             Ok(bodies) => {

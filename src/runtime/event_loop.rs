@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -38,6 +39,8 @@ const DATAGRAMS_PER_TURN: usize = 256;
 const CALLS_PER_TURN: usize = 1_024;
 /// How many results of the thread for copies are taken in one turn at most.
 const LOANS_PER_TURN: usize = 16;
+/// So many answers can wait for room with their bodies, each up to 1 MiB.
+const WAITING_ANSWERS: usize = 8;
 /// How long records wait for those that follow. Each sync costs every replica wake-ups and acks, which slow the ring down.
 const GATHER_TIME: Duration = Duration::from_millis(3);
 
@@ -228,6 +231,7 @@ impl EventLoop {
         self.counters.turns += 1;
         let now = self.clock.now();
         self.take_progress(now)?;
+        self.replica.set_answers_wait(self.shared.waiting_answers.load(Relaxed) >= WAITING_ANSWERS);
         let now = self.take_copies().unwrap_or(now);
         let datagrams = self.take_datagrams(now);
         let mut calls = 0;

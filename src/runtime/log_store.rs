@@ -1,16 +1,16 @@
 //! The log as the disk's thread uses it.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use tracing::error;
 
 use super::disk_thread::{NotWritten, Store};
+use super::shared::Shared;
 use super::snapshots::{SnapshotThread, Wanted};
 use crate::entry::{DiskState, Record, Replacement};
 use crate::replica::Space;
-use crate::storage::{
-    Append, BodyFiles, Disk as _, Error, Folder, Made, Storage, remove_set_aside,
-};
+use crate::storage::{Append, Disk as _, Error, Folder, Made, Storage, remove_set_aside};
 
 /// How soon a snapshot is tried again that found no room.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -22,7 +22,7 @@ const SHORT: u64 = 6;
 pub(super) struct Log {
     storage: Storage<Folder>,
     snapshots: SnapshotThread,
-    files: BodyFiles,
+    shared: Shared,
     /// Whether the replica has asked for a snapshot that is not begun yet.
     is_asked: bool,
     /// Before which segment the last snapshot was wanted.
@@ -38,15 +38,11 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub(super) fn new(
-        storage: Storage<Folder>,
-        snapshots: SnapshotThread,
-        files: BodyFiles,
-    ) -> Self {
+    pub(super) fn new(storage: Storage<Folder>, snapshots: SnapshotThread, shared: Shared) -> Self {
         Self {
             storage,
             snapshots,
-            files,
+            shared,
             is_asked: false,
             wanted: 0,
             again_at: None,
@@ -70,7 +66,7 @@ impl Log {
             }
             Some(Err(failure)) => return Err(failure.to_string()),
         }
-        if self.snapshots.is_busy() || self.damaged {
+        if self.snapshots.is_busy() || self.damaged || self.shared.is_oversized.load(Relaxed) {
             return Ok(());
         }
         // One that failed is wanted again when there is more to gain, or may be room.
@@ -148,6 +144,7 @@ impl Store for Log {
         }
         written(self.storage.replace(replacement))?;
         self.damaged = false;
+        self.shared.is_oversized.store(false, Relaxed);
         if replacement.disk == DiskState::Sound {
             // The record that says that the disk is recovered may have waited to be written, and gone with all the others.
             let removed = remove_set_aside(self.storage.disk_mut());
@@ -160,7 +157,7 @@ impl Store for Log {
         self.is_asked |= snapshot;
         self.watch_snapshots()?;
         let (size, free) = self.room();
-        Ok(Space { size, free, stored: self.files.sweepable_bytes() })
+        Ok(Space { size, free, stored: self.shared.files.sweepable_bytes() })
     }
 
     fn mark_async(&mut self, runs_ahead: bool) -> Result<(), NotWritten> {

@@ -181,7 +181,7 @@ pub(crate) async fn start(
     if durability == Durability::Async {
         warn!("--durability async: a power failure can undo calls that were answered");
     }
-    let disk = DiskThread::start(Log::new(storage, snapshots, shared.files.clone()), durability)
+    let disk = DiskThread::start(Log::new(storage, snapshots, shared.clone()), durability)
         .map_err(|error| format!("no thread for the disk: {error}"))?;
     let (readiness, watched) =
         watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));

@@ -1,6 +1,7 @@
 //! What the threads of one replica share: its body files, and the right to fold a log.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::progress::Percent;
@@ -14,6 +15,10 @@ pub(super) struct Shared {
     pub(super) files: BodyFiles,
     pub(super) directory: PathBuf,
     folding: Arc<Mutex<()>>,
+    /// Whether a fold of the log would not fit the memory, so that snapshots and backups must wait.
+    pub(super) is_oversized: Arc<AtomicBool>,
+    /// How many answers wait for room.
+    pub(super) waiting_answers: Arc<AtomicUsize>,
     /// How far a snapshot and a backup are.
     pub(super) snapshot: Percent,
     pub(super) backup: Percent,

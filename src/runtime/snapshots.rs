@@ -109,7 +109,7 @@ fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> 
     let made = make_snapshot(&mut disk, owner, below, &mut fold)?;
     let state = fold.state;
     // Also without room for the snapshot: the acks are in the log, and this may make room.
-    shared.files.sweep(|number| state.queues().bodies().is_garbage(number));
+    shared.files.sweep(|number| state.can_sweep(number, made != Made::Full));
     match made {
         Made::Snapshot { segment, bytes } => debug!(
             segment,

@@ -1,17 +1,16 @@
 //! What can be read of a disk that is not sound, made a sound one on an operator's word: where nobody is left who could say
 //! what it held, or too few.
 
-use std::collections::BTreeMap;
 use std::io;
 
 use super::directory::DataDirectory;
 use super::disk::{Disk, Folder};
 use super::error::Error;
 use super::foreign::refuse_foreign;
-use super::in_memory::InMemory;
 use super::log::{Append, SEGMENT_LENGTH, Storage, state_of};
 use super::lost::{SetAside, name_before, remove_set_aside};
 use super::names::is_of_log;
+use super::remains::Remains;
 use super::scan::scan;
 use crate::codec::Malformed;
 use crate::entry::{DiskState, Record, Replay, Salvage};
@@ -41,18 +40,22 @@ impl DataDirectory {
     ///
     /// # Errors
     /// [`Error::Foreign`], [`Error::Failed`].
-    pub(crate) fn find_loss<S: Salvage>(&self, owner: u64) -> Result<Found<Folder, S>, Error> {
+    pub(crate) fn find_loss<S: Salvage>(
+        &self,
+        owner: u64,
+        empty: impl Fn() -> S,
+    ) -> Result<Found<Folder, S>, Error> {
         let headless = match self.refuse_without_beginning() {
             Ok(()) => false,
             Err(Error::Damaged { .. }) => true,
             Err(error) => return Err(error),
         };
-        find_loss(self.folder(), owner, headless)
+        find_loss(self.folder(), owner, headless, empty)
     }
 }
 
 /// Reads what there is of a disk, where it is lost: of what was set aside, or learnt of others since, what reaches further.
-/// One that is `headless` is: its log's beginning is gone.
+/// One that is `headless` is: its log's beginning is gone. `empty` makes the states that logs are read into.
 ///
 /// # Errors
 /// [`Error::Foreign`], [`Error::Failed`].
@@ -60,6 +63,7 @@ pub fn find_loss<D: Disk, S: Salvage>(
     disk: D,
     owner: u64,
     headless: bool,
+    empty: impl Fn() -> S,
 ) -> Result<Found<D, S>, Error> {
     refuse_foreign(&disk, owner)?;
     let noted = match state_of(&disk, owner) {
@@ -72,14 +76,19 @@ pub fn find_loss<D: Disk, S: Salvage>(
     let path = disk.path("");
     let names = disk.list().map_err(|source| Error::Failed { doing: "listing", path, source })?;
     let progress = SetAside::of(&names);
-    let mut present = files(&disk, |name| is_of_log(name).then_some(name))?;
+    let files = |name_in_log: fn(&str) -> Option<&str>| {
+        let names =
+            names.iter().filter_map(|name| Some((name_in_log(name)?.to_owned(), name.clone())));
+        Remains { disk: &disk, names: names.collect() }
+    };
+    let mut present = files(|name| is_of_log(name).then_some(name));
     if progress == SetAside::Partly {
-        present.0.extend(files(&disk, name_before)?.0);
+        present.names.extend(files(name_before).names);
     }
-    let mut held: S = salvage(&present, owner)?;
+    let mut held = salvage(&present, owner, &empty)?;
     let mut less_is_set_aside = false;
     if progress == SetAside::Wholly {
-        let mut set_aside: S = salvage(&files(&disk, name_before)?, owner)?;
+        let mut set_aside = salvage(&files(name_before), owner, &empty)?;
         less_is_set_aside = held.end() >= set_aside.end();
         if !less_is_set_aside {
             std::mem::swap(&mut held, &mut set_aside);
@@ -124,24 +133,11 @@ impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
     }
 }
 
-/// What can be read of some files, by the names that they have in a log.
-fn files(disk: &impl Disk, name_in_log: impl Fn(&str) -> Option<&str>) -> Result<InMemory, Error> {
-    let failed = |path| move |source| Error::Failed { doing: "reading", path, source };
-    let mut files = BTreeMap::new();
-    for name in disk.list().map_err(failed(disk.path("")))? {
-        if let Some(in_log) = name_in_log(&name) {
-            let bytes = disk.read_what_can_be(&name).map_err(failed(disk.path(&name)))?;
-            files.insert(in_log.to_owned(), bytes);
-        }
-    }
-    Ok(InMemory(files))
-}
-
 /// What can be read from the beginning on. A snapshot that cannot be read to its end says nothing.
-fn salvage<S: Salvage>(disk: &impl Disk, owner: u64) -> Result<S, Error> {
-    let mut whole = Whole { state: S::default(), in_snapshot: false };
+fn salvage<S: Salvage>(disk: &impl Disk, owner: u64, empty: impl Fn() -> S) -> Result<S, Error> {
+    let mut whole = Whole { state: empty(), in_snapshot: false };
     match scan(disk, Some(owner), &mut whole) {
-        Ok(_) | Err(Error::Damaged { .. }) if whole.in_snapshot => Ok(S::default()),
+        Ok(_) | Err(Error::Damaged { .. }) if whole.in_snapshot => Ok(empty()),
         Ok(_) | Err(Error::Damaged { .. }) => Ok(whole.state),
         Err(error) => Err(error),
     }

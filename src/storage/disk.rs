@@ -20,12 +20,6 @@ pub trait Disk {
     /// A whole file.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
 
-    /// A whole file, with zeros for what cannot be read of it. That is no more than a last resort: nothing tells those
-    /// zeros from others but the checks of what is read.
-    fn read_what_can_be(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.read(name)
-    }
-
     /// At most `length` bytes of a file from `offset` on: fewer where it ends.
     fn read_at(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>>;
 
@@ -60,8 +54,6 @@ pub trait Disk {
 /// How often what could not be read is read again, and after how long: the way to a disk may be lost for a moment.
 const READ_AGAIN: usize = 3;
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// What can be read or cannot, as a whole, in bytes.
-const BLOCK: usize = 4_096;
 
 /// A folder of the operating system's.
 #[derive(Debug)]
@@ -145,17 +137,6 @@ impl Disk for Folder {
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
         patiently(|| self.read_once(name))
-    }
-
-    fn read_what_can_be(&self, name: &str) -> io::Result<Vec<u8>> {
-        match self.read(name) {
-            Err(error) if is_unreadable(&error) => {
-                let file = File::open(self.path.join(name))?;
-                let length = file.metadata()?.len();
-                read_blocks(length, |offset, most| read_once_at(&file, offset, most))
-            }
-            read => read,
-        }
     }
 
     fn read_at(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>> {
@@ -251,25 +232,6 @@ fn read_once_at(file: &File, offset: u64, length: usize) -> io::Result<Vec<u8>> 
     Ok(bytes)
 }
 
-/// `length` bytes, block by block, with zeros for those that cannot be read.
-fn read_blocks(
-    length: u64,
-    mut read: impl FnMut(u64, usize) -> io::Result<Vec<u8>>,
-) -> io::Result<Vec<u8>> {
-    let mut bytes: Vec<u8> = Vec::new();
-    while (bytes.len() as u64) < length {
-        let left = length - bytes.len() as u64;
-        let most = usize::try_from(left).unwrap_or(usize::MAX).min(BLOCK);
-        match read(bytes.len() as u64, most) {
-            Ok(block) if block.is_empty() => break,
-            Ok(block) => bytes.extend(block),
-            Err(error) if is_unreadable(&error) => bytes.resize(bytes.len() + most, 0),
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(bytes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -292,17 +254,5 @@ mod tests {
             Err(io::ErrorKind::NotFound.into())
         });
         assert_eq!((absent.unwrap_err().kind(), tries), (io::ErrorKind::NotFound, 1));
-    }
-
-    #[test]
-    fn what_cannot_be_read_is_zero_and_the_rest_is_there() {
-        let whole: Vec<u8> = (1..=250).cycle().take(3 * BLOCK + 10).collect();
-        let read = read_blocks(whole.len() as u64, |offset, most| {
-            let from = usize::try_from(offset).unwrap();
-            if from == BLOCK { Err(unreadable()) } else { Ok(whole[from..from + most].to_vec()) }
-        });
-        let mut expected = whole.clone();
-        expected[BLOCK..2 * BLOCK].fill(0);
-        assert_eq!(read.unwrap(), expected);
     }
 }

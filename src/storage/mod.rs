@@ -11,7 +11,7 @@
 //! log          appending to them                     buffered     reading a long file
 //! snapshot     what they come to, in their place     compact      making one
 //! lost         a disk that cannot be trusted        accept_loss  what is left of it, on an operator's word
-//! copy         what another replica's storage holds      in_memory  files that were read whole
+//! copy         what another replica's storage holds      remains    reading what is left of a damaged log
 //! bodies       long bodies, in files of their own
 //! backup       a state in a file of its own            restore  a directory that begins with one
 //! ```
@@ -27,11 +27,11 @@ mod directory;
 mod disk;
 mod error;
 mod foreign;
-mod in_memory;
 mod incarnation;
 mod log;
 mod lost;
 mod names;
+mod remains;
 mod restore;
 mod rules;
 mod scan;

@@ -100,9 +100,8 @@ impl<'a> Reservation<'a> {
         self.take(longest, false).await.map(|()| self.left())
     }
 
-    /// Waits for room for items that were handed out: a receive cannot hold room while it waits for them. Meanwhile they
-    /// share their contents with the queue. Then reads the bodies that are on disk. The items are given back if the call ends,
-    /// or half of a lease has passed.
+    /// Waits for room for items that were handed out: a receive cannot hold room while it waits for them. Then
+    /// reads the bodies that they lack. The items are given back if the call ends, or half of a lease has passed.
     pub(super) async fn for_received(
         &mut self,
         items: &mut Vec<Item>,
@@ -115,7 +114,9 @@ impl<'a> Reservation<'a> {
         // A lease of 1 s that took long to commit must still leave time to read.
         self.patience = self.patience.min(begun - self.begun + (shortest / 2).max(LEAST_WAIT));
         let unheard = Unheard { items, executor };
+        let waiting = executor.replica().waiting_answer();
         self.take(bytes, true).await?;
+        drop(waiting);
         let lost = bodies::complete(executor.replica(), unheard.items, self.left()).await;
         std::mem::forget(unheard);
         bodies::release_incomplete(executor.replica(), items, lost)?;

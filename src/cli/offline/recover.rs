@@ -10,8 +10,9 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::OutputArguments;
 use crate::cli::serve::{cluster_name, unix_milliseconds};
 use crate::entry::{DiskState, Salvage as _};
+use crate::queue::Stored;
 use crate::replica::Snapshot;
-use crate::storage::{self, DataDirectory, Found, Owner};
+use crate::storage::{self, BODIES, BodyFiles, DataDirectory, Folder, Found, Owner};
 use crate::types::{Incarnation, MAX_REPLICAS, ReplicaId};
 
 /// The arguments of `recover`.
@@ -208,11 +209,15 @@ fn recover(arguments: &RecoverArguments) -> Result<(Owner, Recovered), Failure> 
         }
         (Err(error), _) => return Err(error.into()),
     };
-    let loss = match directory.find_loss::<Snapshot>(owner.hash())? {
-        Found::Lost(loss) => Some(loss),
-        Found::NotLost(DiskState::Sound | DiskState::Accepted) if !found => None,
-        Found::NotLost(state) => return Ok((owner, Recovered::NotLost(state))),
-    };
+    // The bodies that have a file would not fit the memory beside the rest.
+    let files = BodyFiles::open(&mut Folder::inside(directory.path(), BODIES))?;
+    let stored = Stored::by(move |stub| files.has(stub));
+    let loss =
+        match directory.find_loss(owner.hash(), || Snapshot::default().beside(stored.clone()))? {
+            Found::Lost(loss) => Some(loss),
+            Found::NotLost(DiskState::Sound | DiskState::Accepted) if !found => None,
+            Found::NotLost(state) => return Ok((owner, Recovered::NotLost(state))),
+        };
     if *dry_run {
         let readable = loss.map(|loss| Recovered::Readable { held: Box::new(loss.into_held()) });
         return Ok((owner, readable.unwrap_or(Recovered::OwnerUnwritten)));

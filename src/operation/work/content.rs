@@ -149,7 +149,7 @@ impl Content {
 
     /// How many bytes it had when it was pushed.
     pub(crate) fn full_len(&self) -> usize {
-        self.stub().map_or(self.bytes().len(), |stub| stub.length as usize)
+        self.stub().map_or_else(|| self.bytes().len(), |stub| stub.length as usize)
     }
 
     /// All of it, without a copy.

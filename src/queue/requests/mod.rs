@@ -28,7 +28,8 @@ use crate::codec::Malformed;
 use crate::operation::{Executed, Rejection, RequestName};
 use crate::planted::{PlantedBug, planted};
 
-/// The memory of a client besides its answers, in bytes.
+/// What an answer and a client count for, in bytes. Like the limits, these decide what is executed.
+const ANSWER_BYTES: u64 = 40;
 const CLIENT_BYTES: u64 = 280;
 /// How many clients a request pushes out at most after the budget has shrunk: no call waits for all of them.
 const FORGOTTEN_AT_ONCE: usize = 100;
@@ -128,7 +129,7 @@ impl Requests {
 
     /// About how much memory it takes, in bytes.
     pub(super) fn memory(&self) -> u64 {
-        self.clients.len() as u64 * CLIENT_BYTES + self.answers * size_of::<Kept>() as u64
+        self.clients.len() as u64 * CLIENT_BYTES + self.answers * ANSWER_BYTES
     }
 
     /// Plants a bug, if it is one of this table's.

@@ -12,7 +12,7 @@ use super::learner::Fetch;
 
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::{Copied, Effect, Refusal, Unavailable};
+use crate::replica::event::{Copied, Effect, Reason, Refusal, Unavailable};
 use crate::replica::log::snapshot::Snapshot;
 use crate::replica::status::Status;
 use crate::types::{Instant, ReplicaId, Seq};
@@ -46,7 +46,8 @@ impl Replica {
     pub(in crate::replica) fn ask_for_copy(&mut self, now: Instant) {
         let longest = self.config.longest_repair_wait;
         let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_))
-            && self.copies.unkept <= MAX_UNKEPT;
+            && self.copies.unkept <= MAX_UNKEPT
+            && self.lacks_room() != Some(Reason::MemoryFull);
         let patience = self.copies.copying.as_ref().map(|copying| self.patience_with(copying, now));
         let Some((copying, patience)) = self.copies.copying.as_mut().zip(patience) else {
             return;

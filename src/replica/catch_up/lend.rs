@@ -4,7 +4,7 @@ use super::copying::PIECES;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::loan::Loan;
-use crate::types::{Level, ReplicaId};
+use crate::types::{Instant, Level, ReplicaId};
 use crate::wire::{Chunk, CopyPlace, max_payload};
 
 impl Replica {
@@ -27,7 +27,8 @@ impl Replica {
     }
 
     /// What was read is sent.
-    pub(in crate::replica) fn on_lent(&mut self, to: ReplicaId, pieces: Vec<Chunk>) {
+    pub(in crate::replica) fn on_lent(&mut self, now: Instant, to: ReplicaId, pieces: Vec<Chunk>) {
+        self.note_lent(now);
         self.counters.copy_pieces_sent += pieces.len() as u64;
         self.outbox.bulk_for_one(to, pieces.into_iter());
     }

@@ -155,7 +155,7 @@ impl Replica {
             Chunk::Announce(transfer) => self.on_announce(now, from, *transfer, 0),
             Chunk::Fragment(fragment) => self.on_fragment(now, from, &fragment, effects),
             Chunk::FragmentNack(nack) => self.on_fragment_nack(from, *nack, effects),
-            Chunk::Capacity(capacity) => self.on_capacity(sender, &capacity),
+            Chunk::Capacity(capacity) => self.on_capacity(now, sender, &capacity),
             Chunk::NoBody { stub, is_sure } => self.on_no_body(now, from, stub, is_sure),
             Chunk::Known { lives } => self.on_known(now, from, &lives, effects),
             Chunk::NewDisks { disks } => self.on_new_disks(now, from, disks),

@@ -16,6 +16,13 @@ impl Replica {
             // There is nothing yet, but an id that a snapshot does not have.
             return;
         }
+        tracing::warn!(replica = %self.me.id, through = %self.log.ordered_through(), "the log on disk cannot be read back, and is rewritten from memory: check the disk");
+        self.counters.logs_rewritten += 1;
+        self.write_log_again(effects);
+    }
+
+    /// Puts a snapshot of the running replica in the log's place. Calls wait until it is encoded.
+    pub(in crate::replica) fn write_log_again(&mut self, effects: &mut Vec<Effect>) {
         let delivered = self.log.delivered_through();
         let mut last = self.log.ordered_through();
         if planted!(self, RewriteDeliveredOnly) {
@@ -37,8 +44,6 @@ impl Replica {
             drops_loose: planted!(self, RewriteDropsLoose),
         };
         let replacement = Arc::new(contents.to_replacement(Vec::new()));
-        tracing::warn!(replica = %self.me.id, through = %replacement.last, "the log on disk cannot be read back, and is rewritten from memory: check the disk");
-        self.counters.logs_rewritten += 1;
         self.note_rewritten();
         effects.push(Effect::Rewrite(replacement));
     }

@@ -52,6 +52,8 @@ pub struct Snapshot {
     /// Which bodies need no memory, and how many bytes of the others are kept.
     stored: Stored,
     most_loose: u64,
+    /// The last body of the snapshot that was read, before the records after it.
+    last_body_read: u64,
 }
 
 impl Default for Snapshot {
@@ -80,6 +82,7 @@ impl Snapshot {
             encoded: Vec::new(),
             stored: Stored::default(),
             most_loose: u64::MAX,
+            last_body_read: 0,
         }
     }
 
@@ -118,6 +121,12 @@ impl Snapshot {
     /// The queues as of that entry.
     pub fn queues(&self) -> &Queues {
         &self.queues
+    }
+
+    /// Whether the files can forget a body, now that this state `is_written` as a snapshot or found no room. While a body's
+    /// push is in the log, its file keeps it out of the memory of each start and fold.
+    pub fn can_sweep(&self, number: u64, is_written: bool) -> bool {
+        self.queues.bodies().is_garbage(number) && (is_written || number <= self.last_body_read)
     }
 
     /// The highest promise.
@@ -319,6 +328,7 @@ impl Replay for Snapshot {
         if self.part != STATE {
             return Err(Malformed("it has no state"));
         }
+        self.last_body_read = self.queues.bodies().last();
         self.queues.go_on_in(self.last_view().unwrap_or(ViewNumber::NONE));
         self.queues.parts_end()
     }
@@ -407,6 +417,7 @@ impl Replay for Recovery<'_> {
         self.snapshot().parts_end()?;
         if let Some(snapshot) = self.snapshot.take() {
             self.replica.begin_with(snapshot);
+            self.replica.note_replayed_state();
         }
         Ok(())
     }

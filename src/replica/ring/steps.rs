@@ -134,7 +134,7 @@ impl Replica {
     fn answer(&mut self, call: CallId, mut executed: Executed, effects: &mut Vec<Effect>) {
         let sent = self.calls.start_of_leases(call, &executed);
         if self.calls.end(call) {
-            self.queues.bodies().complete(&mut executed);
+            self.add_loose_bodies(&mut executed);
             effects.push(Effect::Answer { call, result: Ok(executed), sent });
         } else {
             self.give_back_unheard(&executed);

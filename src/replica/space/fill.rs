@@ -14,8 +14,6 @@ use crate::wire::Fill;
 
 /// How soon a limit is sent again: it can get lost with a view.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a snapshot is made at most, only to give space back.
-const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Replica {
     /// How full this replica is.
@@ -28,8 +26,10 @@ impl Replica {
         }
     }
 
-    pub(in crate::replica) fn note_fill(&mut self, from: ReplicaId, fill: Fill) {
+    pub(in crate::replica) fn note_fill(&mut self, now: Instant, from: ReplicaId, fill: Fill) {
         self.fills.told[from.index()] = Some(fill);
+        // Before it asks for a copy that it cannot hold.
+        self.consider_stepping_aside(now);
     }
 
     /// Storage tells how much room there is.
@@ -94,12 +94,15 @@ impl Replica {
         self.consider_stepping_aside(now);
         self.send_limit(now);
         self.ask_for_snapshot(now, effects);
+        self.rewrite_if_shrunk(effects);
     }
 
     fn consider_stepping_aside(&mut self, now: Instant) {
         let own = self.fill();
-        let members = self.peers.members_heard(now, self.config.silence).into_iter();
-        let told = members.filter_map(|id| self.fill_of(id)).max_by_key(|fill| fill.state);
+        let members: ReplicaSet =
+            self.peers.members_heard(now, self.config.silence).into_iter().collect();
+        let sources = if members.is_empty() { self.connected(now) } else { members };
+        let told = sources.iter().filter_map(|id| self.fill_of(id)).max_by_key(|fill| fill.state);
         let cluster = told.filter(|_| !self.status.is_member()).unwrap_or(own);
         let holds =
             |memory: u64, slack: u64| cluster.state <= Queues::largest_state(memory) + slack;
@@ -112,8 +115,11 @@ impl Replica {
             true => own.is_short.then_some(Reason::StorageFull),
             false => Some(Reason::MemoryFull),
         };
-        let aside =
-            lack.filter(|_| others.len() >= self.quorum.size() && !planted!(self, NeverStepAside));
+        // Even if it is needed, it cannot help by dying of a state that is far larger than its own.
+        let is_outgrown =
+            lack == Some(Reason::MemoryFull) && cluster.state > own.state + own.memory / 16;
+        let is_spare = others.len() >= self.quorum.size() && !planted!(self, NeverStepAside);
+        let aside = lack.filter(|_| is_spare || is_outgrown);
         let held = |fill: Fill| fill.state + fill.bodies;
         self.fills.learns_to_free =
             aside == Some(Reason::StorageFull) && held(cluster) < held(own) / 4 * 3;
@@ -137,27 +143,6 @@ impl Replica {
         {
             self.calls.unsent.add_upkeep(Upkeep::Limit { memory });
             self.fills.next_limit = now + LIMIT_INTERVAL;
-        }
-    }
-
-    /// Files are swept after a snapshot. Acks hardly make the log grow, so draining alone would bring none.
-    fn ask_for_snapshot(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let Some(Space { stored, .. }) = self.fills.space else { return };
-        let bodies = self.queues.bodies();
-        let elsewhere = bodies.loose_bytes() + bodies.missing_bytes();
-        let garbage = stored.saturating_sub(bodies.bytes().saturating_sub(elsewhere));
-        let is_worth = self.disk_is_short()
-            || garbage >= self.config.log_bytes.max(self.queues.state_memory());
-        let at = (self.log.delivered_through(), stored);
-        if is_worth
-            && at != self.fills.snapshot_at
-            && now >= self.fills.next_snapshot
-            && !self.has_new_disk()
-            && !planted!(self, NoSnapshotOnDrain)
-        {
-            (self.fills.snapshot_at, self.fills.next_snapshot) = (at, now + SNAPSHOT_INTERVAL);
-            self.write_delivered(effects);
-            effects.push(Effect::Snapshot);
         }
     }
 

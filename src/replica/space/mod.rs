@@ -1,15 +1,18 @@
 //! Memory and disk: the cluster refuses pushes before either runs out (docs/internals/backlog.md, B1 and B8).
 //!
 //! ```text
-//! fill   how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
-//! usage  the same for people
+//! fill       how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
+//! snapshots  when room calls for a snapshot, or forbids one
+//! usage      how full this replica is, for people
 //! ```
 
 mod fill;
+mod snapshots;
 pub(super) mod usage;
 
+use self::snapshots::Snapshots;
 use super::event::{Reason, Space};
-use crate::types::{Instant, MAX_REPLICAS, Seq};
+use crate::types::{Instant, MAX_REPLICAS};
 use crate::wire::Fill;
 
 /// What this replica knows about its room, and that of the others.
@@ -26,7 +29,5 @@ pub(crate) struct Fills {
     learns_to_free: bool,
     /// When it can send a limit next.
     next_limit: Instant,
-    /// When it can ask for a snapshot next, and what was delivered and stored when it last did.
-    next_snapshot: Instant,
-    snapshot_at: (Seq, u64),
+    snapshots: Snapshots,
 }

@@ -44,7 +44,12 @@ impl Replica {
         self.outbox.for_all(Chunk::Capacity(Box::new(capacity)));
     }
 
-    pub(in crate::replica) fn on_capacity(&mut self, from: Member, capacity: &Capacity) {
+    pub(in crate::replica) fn on_capacity(
+        &mut self,
+        now: Instant,
+        from: Member,
+        capacity: &Capacity,
+    ) {
         let within = |told: Option<&u32>| {
             told.map_or(0, |told| *told as usize).clamp(window::LEAST, window::MOST)
         };
@@ -55,7 +60,7 @@ impl Replica {
         };
         self.incoming.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
-        self.note_fill(from.id, capacity.fill);
+        self.note_fill(now, from.id, capacity.fill);
         self.note_level(from, capacity.level);
         self.note_brake(from.id, capacity.brake);
     }

@@ -160,6 +160,12 @@ impl BodyFiles {
         Ok((number, count))
     }
 
+    /// The number of some file, chosen by `random`; 0 if there is none.
+    pub fn any_file(&self, random: usize) -> u32 {
+        let files = &self.lock().catalog.files;
+        files.keys().nth(random % files.len().max(1)).map_or(0, |number| *number)
+    }
+
     /// The bodies that were found damaged since the last call.
     pub fn take_damaged(&self) -> Vec<Stub> {
         std::mem::take(&mut self.lock().damaged)

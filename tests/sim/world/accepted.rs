@@ -25,7 +25,7 @@ const MOST_TRIES: u32 = 10;
 impl Node {
     /// What can be read of a disk that its replica knows to be lost.
     fn find_loss(&self, index: usize) -> Option<Loss<SimDisk, Snapshot>> {
-        match find_loss(self.disk.clone(), index as u64, false) {
+        match find_loss(self.disk.clone(), index as u64, false, Snapshot::default) {
             Ok(Found::Lost(loss)) => Some(loss),
             Ok(Found::NotLost(state)) => {
                 assert_ne!(state, DiskState::Sound, "r{index} has a disk that is lost");

@@ -1,0 +1,74 @@
+//! Snapshots for the sake of room: one that gives a drained backlog's files back, and none that would not fit the memory.
+
+use std::time::Duration;
+
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::{Effect, Space};
+use crate::types::{Instant, Seq};
+
+/// How often a snapshot is made at most, only to give space back.
+const INTERVAL: Duration = Duration::from_secs(5);
+/// The same while another replica copies: each snapshot makes its copy start again.
+const INTERVAL_WHILE_LENDING: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Default)]
+pub(super) struct Snapshots {
+    /// When it last asked for one, and what was delivered and stored then.
+    asked_at: Option<Instant>,
+    asked_with: (Seq, u64),
+    /// When another replica last asked for a part of the log's files.
+    lent_at: Option<Instant>,
+    /// Whether the log, as it was read at the start, passes through a state that does not fit the memory twice.
+    is_oversized: bool,
+}
+
+impl Replica {
+    /// Whether a snapshot or backup of its log would not fit the memory. That can be so after an upgrade, or with less memory
+    /// than before. It ends when the log is next replaced.
+    pub fn is_oversized(&self) -> bool {
+        self.fills.snapshots.is_oversized
+    }
+
+    /// The start has read some more of the log.
+    pub(in crate::replica) fn note_replayed_state(&mut self) {
+        self.fills.snapshots.is_oversized |=
+            self.queues.state_memory() > self.config.memory / 5 * 2;
+    }
+
+    pub(in crate::replica) fn note_lent(&mut self, now: Instant) {
+        self.fills.snapshots.lent_at = Some(now);
+    }
+
+    /// Once workers have shrunk an oversized state, it replaces the log. A fold would pass through its old size again.
+    pub(super) fn rewrite_if_shrunk(&mut self, effects: &mut Vec<Effect>) {
+        if self.is_oversized() && self.queues.fits(self.config.memory) {
+            self.fills.snapshots.is_oversized = false;
+            tracing::info!(replica = %self.me.id, "the queues fit the memory now: snapshots and backups go on");
+            self.write_log_again(effects);
+        }
+    }
+
+    /// Files are swept after a snapshot. Acks hardly make the log grow, so draining alone would bring none.
+    pub(super) fn ask_for_snapshot(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let Some(Space { stored, .. }) = self.fills.space else { return };
+        let (bodies, last) = (self.queues.bodies(), &self.fills.snapshots);
+        let elsewhere = bodies.loose_bytes() + bodies.missing_bytes();
+        let garbage = stored.saturating_sub(bodies.bytes().saturating_sub(elsewhere));
+        let is_worth = self.disk_is_short()
+            || garbage >= self.config.log_bytes.max(self.queues.state_memory());
+        let lends = last.lent_at.is_some_and(|at| now.since(at) < self.config.view_timeout);
+        let interval = if lends { INTERVAL_WHILE_LENDING } else { INTERVAL };
+        let with = (self.log.delivered_through(), stored);
+        if is_worth
+            && with != last.asked_with
+            && last.asked_at.is_none_or(|at| now.since(at) >= interval)
+            && !self.has_new_disk()
+            && !planted!(self, NoSnapshotOnDrain)
+        {
+            (self.fills.snapshots.asked_with, self.fills.snapshots.asked_at) = (with, Some(now));
+            self.write_delivered(effects);
+            effects.push(Effect::Snapshot);
+        }
+    }
+}
