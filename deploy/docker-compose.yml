@@ -12,6 +12,7 @@
 #   FTQUEUE_METRICS_PORT_0 … _2    the ports for metrics on this machine; without them the engine chooses free ones:
 #                                  docker compose -f deploy/docker-compose.yml port replica-0 7200
 #   FTQUEUE_CLUSTER_KEY            the cluster's key (openssl rand -hex 32); without one anybody can forge datagrams
+#   FTQUEUE_MEMORY                 the memory of each replica; 512MiB hold a backlog of about a million jobs
 #   the others below               `ftqueue serve --help` says what they mean
 #
 # Other containers call the replicas as replica-0:7000 … replica-2:7000 over the network `default`. To use a network
@@ -39,6 +40,8 @@ x-replica: &replica
   environment:
     FTQUEUE_CLUSTER: 0=ring-0:7100,1=ring-1:7100,2=ring-2:7100
     FTQUEUE_CLUSTER_NAME: ${FTQUEUE_CLUSTER_NAME:-ftqueue}
+    # The three replicas share one machine. By default, each would plan with half of its memory.
+    FTQUEUE_MEMORY: ${FTQUEUE_MEMORY:-512MiB}
     FTQUEUE_METRICS: ${FTQUEUE_METRICS-0.0.0.0:7200}
     # A setting without a value here is passed on if it is set.
     FTQUEUE_CLUSTER_KEY:

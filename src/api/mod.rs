@@ -30,6 +30,7 @@ use tower::util::{BoxCloneService, MapRequestLayer, MapResponseLayer};
 
 use self::access::identify;
 use self::bounds::admission;
+use self::bounds::capacity::Capacity;
 use self::services::{admin, health, integers, reflection};
 use self::transport::{compression, connections, refusals};
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
@@ -44,28 +45,24 @@ pub(crate) use transport::origin::Origin;
 
 /// The largest request, in bytes. The largest that makes sense has less than 200.
 const MAX_REQUEST: usize = 4 << 10;
-/// Calls in progress at a time on all connections. One that was begun and not finished takes some 12 KiB.
-const MAX_CALLS: usize = 16_384;
-/// How many of them may receive items at a time.
-const MAX_RECEIVES: usize = MAX_CALLS / 4 * 3;
-/// Streams of answers that are open at a time on all connections: health and reflection. One for each connection, as a
-/// client that checks health by itself has it.
-const MAX_OPEN_STREAMS: usize = 4_096;
-/// Calls at a time on one connection; a load generator may have many clients on one.
-const MAX_STREAMS: u32 = 1_024;
-/// The bytes that a caller may have under way: on one call, and on all of a connection. All its calls fit: each small frame that
-/// waits counts as 256 bytes of half of the second, past which h2 takes the caller for an attacker, and closes the connection.
-const WINDOWS: (u32, u32) = (256 << 10, 2 * 256 * MAX_STREAMS);
 /// The headers of a request, in bytes.
 const MAX_HEADERS: u32 = 16 << 10;
 /// The resets after which a connection is closed: those that the server made for its caller's errors (RUSTSEC-2024-0003), and
 /// those that the caller made before the server had come to the streams (CVE-2023-44487). tonic would set no limit.
 ///
-/// A stream that the caller reset takes memory until the server comes to it, but no longer counts among [`MAX_STREAMS`]. Callers
+/// A stream that the caller reset takes memory until the server comes to it, but no longer counts among its calls. Callers
 /// who cancel calls never reach the second limit: a connection reads fewer in a turn (`connections::TURN`).
 const MAX_RESETS: (usize, usize) = (1_024, 1_024);
 /// After so much silence a caller is asked whether it is there, and has so long to say so.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(20));
+
+/// What the edge must know of how the replica was started.
+#[derive(Clone, Copy)]
+pub(crate) struct Settings {
+    pub(crate) durability: Durability,
+    /// The replica's memory, in bytes.
+    pub(crate) memory: u64,
+}
 
 /// Serves the replica's callers, whom it counts in `calls`, until `stop` ends, and then until their connections are closed. Those that have no
 /// call under way are closed at once; nobody is cut off: the caller of this function bounds the wait.
@@ -77,16 +74,17 @@ pub(crate) async fn serve(
     calls: CallStats,
     replica: Handle,
     backups: Backups,
-    durability: Durability,
+    settings: Settings,
     security: Security,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let capacity = Capacity::of(settings.memory);
     let health = HealthServer::new(health::Health::new(replica.readiness()));
     let gate = security.gate.clone();
-    let admin = admin::Admin::new(replica.clone(), backups, durability, security);
+    let admin = admin::Admin::new(replica.clone(), backups, settings.durability, security);
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
-    let queues = queues::bounded(queues::QueuesService::new(executor()));
+    let queues = queues::bounded(queues::QueuesService::new(executor(), &capacity), &capacity);
     let queue = FtQueueServer::new(integers::Service::new(executor()));
     let routes = Routes::default()
         .add_service(queue.max_decoding_message_size(MAX_REQUEST))
@@ -97,13 +95,13 @@ pub(crate) async fn serve(
     let service = ServiceBuilder::new()
         .layer(calls)
         .layer(identify::Identify(gate.clone()))
-        .layer(admission::Admission::new(MAX_CALLS, MAX_OPEN_STREAMS))
+        .layer(admission::Admission::new(capacity.calls, capacity.streams, capacity.reflections))
         .layer(MapRequestLayer::new(deadline::begin))
         .layer(MapRequestLayer::new(compression::look_at_messages))
         .layer(MapRequestLayer::new(reflection::in_one_version))
         .layer(MapResponseLayer::new(refusals::explain))
         .service(routes.prepare());
-    Ok(run(listener, gate, BoxCloneService::new(service), Box::pin(stop)).await?)
+    Ok(run(listener, gate, capacity, BoxCloneService::new(service), Box::pin(stop)).await?)
 }
 
 /// Serves these routes and nothing else, for ever: what gRPC alone costs.
@@ -111,25 +109,29 @@ pub(crate) async fn serve(
 /// # Errors
 /// When the server fails as a whole.
 pub(crate) async fn serve_bare(listener: TcpListener, routes: Routes) -> Result<(), Error> {
-    run(listener, Arc::default(), BoxCloneService::new(routes.prepare()), Box::pin(pending())).await
+    let service = BoxCloneService::new(routes.prepare());
+    run(listener, Arc::default(), Capacity::of(u64::MAX), service, Box::pin(pending())).await
 }
 
 /// The HTTP/2 server. It is not generic, so it is compiled once.
 async fn run(
     listener: TcpListener,
     gate: Arc<Gate>,
+    capacity: Capacity,
     service: BoxCloneService<Request<Body>, Response<Body>, Infallible>,
     stop: Pin<Box<dyn Future<Output = ()> + Send + '_>>,
 ) -> Result<(), Error> {
+    let windows = capacity.windows();
+    let incoming = connections::accept(listener, gate, capacity.connections);
     Server::builder()
-        .max_concurrent_streams(MAX_STREAMS)
-        .initial_stream_window_size(WINDOWS.0)
-        .initial_connection_window_size(WINDOWS.1)
+        .max_concurrent_streams(capacity.calls_of_connection())
+        .initial_stream_window_size(windows.0)
+        .initial_connection_window_size(windows.1)
         .http2_max_header_list_size(MAX_HEADERS)
         .http2_max_local_error_reset_streams(Some(MAX_RESETS.0))
         .http2_max_pending_accept_reset_streams(Some(MAX_RESETS.1))
         .http2_keepalive_interval(Some(KEEPALIVE.0))
         .http2_keepalive_timeout(Some(KEEPALIVE.1))
-        .serve_with_incoming_shutdown(service, connections::accept(listener, gate), stop)
+        .serve_with_incoming_shutdown(service, incoming, stop)
         .await
 }

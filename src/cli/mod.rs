@@ -9,6 +9,7 @@ mod exit;
 mod flags;
 mod health;
 mod help;
+mod memory;
 mod offline;
 mod output;
 mod queues;

@@ -38,6 +38,8 @@ const KEPT_FOR_LOOKS: usize = 64;
 pub(in crate::api) struct Admission {
     calls: Places,
     streams: Places,
+    /// A stream of reflection needs one of these too.
+    reflections: Places,
     looks: Places,
 }
 
@@ -48,10 +50,15 @@ struct Places {
 }
 
 impl Admission {
-    /// With so many places for calls, and so many for streams.
-    pub(in crate::api) fn new(calls: usize, streams: usize) -> Self {
+    /// With so many places for calls, and so many for streams, of which only some can be of reflection.
+    pub(in crate::api) fn new(calls: usize, streams: usize, reflections: usize) -> Self {
         let places = |limit| Places { free: Arc::new(Semaphore::new(limit)), limit };
-        Self { calls: places(calls), streams: places(streams), looks: places(KEPT_FOR_LOOKS) }
+        Self {
+            calls: places(calls),
+            streams: places(streams),
+            reflections: places(reflections),
+            looks: places(KEPT_FOR_LOOKS),
+        }
     }
 }
 
@@ -84,12 +91,18 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let Admission { calls, streams, looks } = &self.admission;
+        let Admission { calls, streams, reflections, looks } = &self.admission;
         let path = request.uri().path();
         let is_stream = STREAMS.contains(&path);
         let unread = match request.extensions().get::<Arc<Origin>>() {
             Some(origin) if !is_stream && path != BACKUP => Some(Arc::clone(&origin.unread)),
             _ => None,
+        };
+        let is_reflection = is_stream && path != STREAMS[0];
+        let reflection = is_reflection.then(|| Arc::clone(&reflections.free).try_acquire_owned());
+        let Ok(reflection) = reflection.transpose() else {
+            let failure = Failure::TooManyStreams { limit: reflections.limit };
+            return Box::pin(async { Ok(Status::from(failure).into_http()) });
         };
         let Places { free, limit } = if is_stream { streams } else { calls };
         let place = Arc::clone(free).try_acquire_owned();
@@ -109,7 +122,7 @@ where
         Box::pin(async move {
             // The place goes with the body: an answer that its caller does not read stays in memory.
             Ok(answer.await?.map(|body| {
-                let held = (place, unread.map(|unread| unread.add()));
+                let held = (place, reflection, unread.map(|unread| unread.add()));
                 Body::new(body.map_frame(move |frame| {
                     let _held = &held;
                     frame
@@ -138,7 +151,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_stream_has_a_place_of_its_own_until_it_ends() {
-        let mut service = Admission::new(1, 1).layer(service_fn(|_| async {
+        let mut service = Admission::new(1, 1, 1).layer(service_fn(|_| async {
             let nothing_yet = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(nothing_yet))))
         }));
@@ -158,8 +171,22 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn only_some_streams_can_be_of_reflection() {
+        let mut service = Admission::new(0, 3, 1).layer(service_fn(|_| async {
+            let nothing_yet = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
+            Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(nothing_yet))))
+        }));
+        let mut held = Vec::new();
+        for (stream, admitted) in [(1, true), (2, false), (0, true), (0, true), (0, false)] {
+            let answer = service.call(request(STREAMS[stream])).await.unwrap();
+            assert_eq!(Status::from_header_map(answer.headers()).is_none(), admitted);
+            held.push(answer);
+        }
+    }
+
+    #[tokio::test]
     async fn who_looks_is_answered_when_all_places_are_taken() {
-        let mut service = Admission::new(1, 0).layer(service_fn(|_| async {
+        let mut service = Admission::new(1, 0, 0).layer(service_fn(|_| async {
             let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
         }));
@@ -180,7 +207,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_that_is_not_read_keeps_its_place() {
-        let mut service = Admission::new(1, 0).layer(service_fn(|_| async {
+        let mut service = Admission::new(1, 0, 0).layer(service_fn(|_| async {
             let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
         }));
@@ -200,7 +227,7 @@ mod tests {
         let (unread, share) = (Arc::default(), crate::api::bounds::long_answers::Share::new());
         let origin = Arc::new(Origin { address, is_tls: false, chain: None, unread, share });
         let unread = &origin.unread;
-        let mut service = Admission::new(9, 9).layer(service_fn(|_| async {
+        let mut service = Admission::new(9, 9, 9).layer(service_fn(|_| async {
             let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
         }));
@@ -221,7 +248,7 @@ mod tests {
     async fn one_too_many_is_refused_until_there_is_room() {
         let go_on = Arc::new(Notify::new());
         let waiting = Arc::clone(&go_on);
-        let mut service = Admission::new(1, 0).layer(service_fn(move |_| {
+        let mut service = Admission::new(1, 0, 0).layer(service_fn(move |_| {
             let waiting = Arc::clone(&waiting);
             async move {
                 waiting.notified().await;

@@ -3,7 +3,7 @@
 //! An answer waits for room before it is encoded. Each connection can take only a share, so a caller that reads nothing
 //! holds up only itself.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
@@ -11,20 +11,21 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::body::Body;
 use tonic::codegen::http::Response;
 
+use super::capacity::Capacity;
 use super::unread::{Answer, Unread};
 
 /// An answer of up to so many bytes needs no room.
 pub(in crate::api) const SHORT: usize = 4 << 10;
-/// The room for all connections, in bytes.
-const ROOM: usize = 64 << 20;
-/// What one connection can take of it: more than the longest answer.
-const SHARE: usize = 8 << 20;
 
 /// The room for the long answers of all connections.
-pub(in crate::api) struct LongAnswers(Arc<Semaphore>);
+pub(in crate::api) struct LongAnswers {
+    free: Arc<Semaphore>,
+    /// What one connection can take of it, in bytes.
+    share: usize,
+}
 
-/// What is left of a connection's share.
-pub(in crate::api) struct Share(Arc<Semaphore>);
+/// What is left of a connection's share. Its first long answer sets the size.
+pub(in crate::api) struct Share(OnceLock<Arc<Semaphore>>);
 
 /// The room that one answer has taken. It goes into the extensions of the response, for [`hold`].
 #[derive(Clone)]
@@ -35,13 +36,14 @@ pub(in crate::api) struct Room {
 
 impl Share {
     pub(in crate::api) fn new() -> Self {
-        Self(Arc::new(Semaphore::new(SHARE)))
+        Self(OnceLock::new())
     }
 }
 
 impl LongAnswers {
-    pub(in crate::api) fn new() -> Self {
-        Self(Arc::new(Semaphore::new(ROOM)))
+    pub(in crate::api) fn new(capacity: &Capacity) -> Self {
+        let free = Arc::new(Semaphore::new(capacity.answers));
+        Self { free, share: capacity.answers_of_connection() }
     }
 
     /// Waits for room for so many bytes, on the connection that has this share and these unread answers.
@@ -51,9 +53,10 @@ impl LongAnswers {
         share: &Share,
         unread: &Arc<Unread>,
     ) -> Room {
-        let bytes = u32::try_from(bytes.min(SHARE)).expect("a share is small");
-        let of_share = Arc::clone(&share.0).acquire_many_owned(bytes).await;
-        let of_all = Arc::clone(&self.0).acquire_many_owned(bytes).await;
+        let bytes = u32::try_from(bytes.min(self.share)).expect("a share is small");
+        let share = share.0.get_or_init(|| Arc::new(Semaphore::new(self.share)));
+        let of_share = Arc::clone(share).acquire_many_owned(bytes).await;
+        let of_all = Arc::clone(&self.free).acquire_many_owned(bytes).await;
         let taken = [of_share, of_all].map(|taken| taken.expect("a room is never closed"));
         Room { _taken: Arc::new(taken), unread: Arc::clone(unread) }
     }

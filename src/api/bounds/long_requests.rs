@@ -12,6 +12,7 @@ use tokio_stream::StreamExt as _;
 use tonic::Status;
 use tonic::body::Body;
 
+use super::capacity::Capacity;
 use super::push_fields::PushFields;
 use crate::api::errors::{Failure, Unread};
 
@@ -19,24 +20,30 @@ use crate::api::errors::{Failure, Unread};
 const SHORT: usize = 4 << 10;
 /// Requests of up to so many bytes have a room of their own, which longer ones cannot fill.
 const MEDIUM: usize = 64 << 10;
-/// The size of each of the two rooms, in bytes.
-const ROOM: usize = 32 << 20;
 /// What gRPC puts before a message: a flag, and four bytes for its length.
 const PREFIX: usize = 5;
 
 /// The room for the long requests of all connections.
 #[derive(Clone)]
 pub(in crate::api) struct LongRequests {
-    medium: Arc<Semaphore>,
-    long: Arc<Semaphore>,
+    medium: Room,
+    long: Room,
+}
+
+#[derive(Clone)]
+struct Room {
+    free: Arc<Semaphore>,
+    /// Its size, in bytes.
+    limit: usize,
 }
 
 /// The room that one request has taken, if any. Dropping it gives the room back.
 pub(in crate::api) type Taken = Arc<OnceLock<OwnedSemaphorePermit>>;
 
 impl LongRequests {
-    pub(in crate::api) fn new() -> Self {
-        Self { medium: Arc::new(Semaphore::new(ROOM)), long: Arc::new(Semaphore::new(ROOM)) }
+    pub(in crate::api) fn new(capacity: &Capacity) -> Self {
+        let room = |limit| Room { free: Arc::new(Semaphore::new(limit)), limit };
+        Self { medium: room(capacity.medium_requests), long: room(capacity.long_requests) }
     }
 
     /// Makes a body fail unless it is one message of at most `limit` bytes for which there is room.
@@ -93,8 +100,8 @@ impl Reading {
         }
         if length > SHORT && self.taken.get().is_none() {
             let room = if length <= MEDIUM { &self.rooms.medium } else { &self.rooms.long };
-            let taken = Arc::clone(room).try_acquire_many_owned(announced);
-            let taken = taken.map_err(|_| Failure::TooManyBytes { limit: ROOM })?;
+            let taken = Arc::clone(&room.free).try_acquire_many_owned(announced);
+            let taken = taken.map_err(|_| Failure::TooManyBytes { limit: room.limit })?;
             self.taken.get_or_init(|| taken);
         }
         // Only a push can be so long.
@@ -109,6 +116,10 @@ mod tests {
 
     const LIMIT: usize = 1 << 20;
 
+    fn rooms() -> LongRequests {
+        LongRequests::new(&Capacity::of(u64::MAX))
+    }
+
     fn prefix(length: usize) -> Vec<u8> {
         [&[0][..], &u32::try_from(length).unwrap().to_be_bytes()].concat()
     }
@@ -116,13 +127,13 @@ mod tests {
     #[test]
     fn a_long_push_of_empty_items_is_refused_before_it_is_whole() {
         let begun = [prefix(LIMIT), [0x12, 0].repeat(SHORT)].concat();
-        let read = LongRequests::new().reading(LIMIT).read(&begun);
+        let read = rooms().reading(LIMIT).read(&begun);
         assert!(matches!(read, Err(Failure::Invalid(_))));
     }
 
     #[test]
     fn the_longest_requests_keep_out_only_each_other() {
-        let rooms = LongRequests::new();
+        let rooms = rooms();
         let begin = |length| {
             let mut reading = rooms.reading(LIMIT);
             reading.read(&prefix(length)).map(|()| reading)
@@ -137,14 +148,14 @@ mod tests {
 
     #[test]
     fn one_message_takes_its_room_once_however_it_is_cut() {
-        let (rooms, mut random) = (LongRequests::new(), Random::new(1));
+        let (rooms, mut random) = (rooms(), Random::new(1));
         for _ in 0..200 {
             let length = random.index(2 * SHORT);
             let bytes = [prefix(length), random.bytes(length)].concat();
             let mut reading = rooms.reading(LIMIT);
             assert!(bytes.chunks(1 + random.index(9)).all(|frame| reading.read(frame).is_ok()));
             let taken = if length > SHORT { length } else { 0 };
-            assert_eq!(rooms.medium.available_permits(), ROOM - taken);
+            assert_eq!(rooms.medium.free.available_permits(), rooms.medium.limit - taken);
             assert!(reading.read(&[0]).is_err(), "a second message would have no room");
         }
     }

@@ -13,6 +13,7 @@ use tonic::{Request, Response};
 use tower::Service;
 
 use super::{QueuesService, bodies};
+use crate::api::bounds::capacity::Capacity;
 use crate::api::bounds::long_answers::{self, LongAnswers, Room};
 use crate::api::bounds::long_requests::LongRequests;
 use crate::api::errors::Failure;
@@ -32,9 +33,9 @@ const PER_ROW: usize = MAX_NAME + 200;
 const LEAST_WAIT: Duration = Duration::from_millis(200);
 
 /// Serves `Queues` within the room for long requests and answers.
-pub(in crate::api) fn bounded(service: QueuesService) -> Bounded {
+pub(in crate::api) fn bounded(service: QueuesService, capacity: &Capacity) -> Bounded {
     let server = QueuesServer::new(service).max_decoding_message_size(MAX_PUSH);
-    Bounded { server, requests: Arc::new(LongRequests::new()) }
+    Bounded { server, requests: Arc::new(LongRequests::new(capacity)) }
 }
 
 /// The service that [`bounded`] makes. Its clones share the room.

@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status};
 use self::memory::Reservation;
 pub(super) use self::memory::bounded;
 use self::request::{Check, wait_of};
-use super::MAX_RECEIVES;
+use super::bounds::capacity::Capacity;
 use super::bounds::long_answers::LongAnswers;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
@@ -32,6 +32,7 @@ pub(super) struct QueuesService {
     executor: Executor,
     /// Places of those who wait for items: however many there are, `Push` and `Ack` have room.
     receives: Semaphore,
+    max_receives: usize,
     answers: LongAnswers,
 }
 
@@ -44,8 +45,9 @@ struct Answered {
 
 impl QueuesService {
     /// A service that has its operations executed by `executor`.
-    pub(super) fn new(executor: Executor) -> Self {
-        Self { executor, receives: Semaphore::new(MAX_RECEIVES), answers: LongAnswers::new() }
+    pub(super) fn new(executor: Executor, capacity: &Capacity) -> Self {
+        let (max_receives, answers) = (capacity.receives(), LongAnswers::new(capacity));
+        Self { executor, receives: Semaphore::new(max_receives), max_receives, answers }
     }
 
     async fn execute(&self, call: Call, check: Check, work: Work) -> Result<Answered, Status> {
@@ -83,7 +85,7 @@ impl Queues for QueuesService {
         request: Request<ReceiveRequest>,
     ) -> Result<Response<ReceiveResponse>, Status> {
         let Ok(_place) = self.receives.try_acquire() else {
-            return Err(Failure::Refused(Refusal::Overloaded { limit: MAX_RECEIVES }).into());
+            return Err(Failure::Refused(Refusal::Overloaded { limit: self.max_receives }).into());
         };
         let mut check = Check::default();
         let wait = check.wait(request.get_ref().wait.as_ref());

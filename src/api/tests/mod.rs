@@ -69,7 +69,7 @@ impl Edge {
                 calls,
                 handle,
                 backups,
-                Durability::Fsync,
+                super::Settings { durability: Durability::Fsync, memory: u64::MAX },
                 Default::default(),
                 stop,
             )

@@ -21,8 +21,6 @@ use super::origin::Origin;
 use crate::api::access::gate::Gate;
 use crate::tls::{HANDSHAKE, Protocol, Stream};
 
-/// The most connections at a time.
-const MAX_CONNECTIONS: usize = 4_096;
 /// Descriptors that are not for connections: log, sockets, files, name look-ups.
 const OTHER_DESCRIPTORS: u64 = 64;
 /// How long a connection has to begin: the TLS handshake, HTTP/2's preface and its first frame.
@@ -69,9 +67,9 @@ type Incoming = UnboundedReceiverStream<io::Result<Connection>>;
 
 /// The connections that arrive, as far as there is room: one too many is closed at once, so that its caller can try
 /// another replica instead of waiting.
-pub(in crate::api) fn accept(listener: TcpListener, gate: Arc<Gate>) -> Incoming {
+pub(in crate::api) fn accept(listener: TcpListener, gate: Arc<Gate>, most: usize) -> Incoming {
     let limits =
-        Limits { connections: room(), begin_within: BEGIN_WITHIN, read_within: READ_WITHIN };
+        Limits { connections: room(most), begin_within: BEGIN_WITHIN, read_within: READ_WITHIN };
     accept_within(limits, listener, gate)
 }
 
@@ -147,10 +145,10 @@ fn hint_at_tls(peer: SocketAddr) {
     }
 }
 
-/// How many connections there is room for: raises the limit on descriptors as far as it may be.
-fn room() -> usize {
+/// How many connections there is room for, up to `most`: raises the limit on descriptors as far as it may be.
+fn room(most: usize) -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let wanted = MAX_CONNECTIONS as u64 + OTHER_DESCRIPTORS;
+    let wanted = most as u64 + OTHER_DESCRIPTORS;
     // None is no limit.
     let possible = maximum.map_or(wanted, |maximum| maximum.min(wanted));
     let mut have = current.unwrap_or(u64::MAX);
@@ -161,14 +159,14 @@ fn room() -> usize {
         }
     }
     let room = usize::try_from(have.saturating_sub(OTHER_DESCRIPTORS)).unwrap_or(usize::MAX);
-    if room < MAX_CONNECTIONS {
+    if room < most {
         warn!(
             open_files = have,
             connections = room.max(1),
             "few connections are possible: raise the limit on open files (ulimit -n)"
         );
     }
-    room.clamp(1, MAX_CONNECTIONS)
+    room.clamp(1, most)
 }
 
 impl Connected for Connection {

@@ -28,6 +28,7 @@ use self::process::{Process, Starter};
 use super::complain;
 use super::exit::Exit;
 use super::health::serving;
+use super::memory::{self, SystemLimits};
 use super::secure::folder::Folder;
 use super::serve::logs;
 use super::serve::secret::new_key;
@@ -66,6 +67,10 @@ pub(crate) struct ClusterArguments {
     #[arg(long, env = "FTQUEUE_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
 
+    /// The memory of each replica, such as 512MiB [default: that of `ftqueue serve`, divided among the replicas]
+    #[arg(long, env = "FTQUEUE_MEMORY", value_name = "SIZE", value_parser = memory::size)]
+    memory: Option<u64>,
+
     /// Require TLS and a token. The files are in DIR/certs; missing ones are written as by `ftqueue certs`
     #[arg(long, env = "FTQUEUE_SECURE")]
     secure: bool,
@@ -101,7 +106,7 @@ const DID_NOT_START: &str = "the cluster did not start";
 /// # Errors
 /// When the operating system refuses something that a cluster needs.
 pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
-    let ClusterArguments { replicas, base_port, data, secure, metrics, log } = arguments;
+    let ClusterArguments { replicas, base_port, data, memory, secure, metrics, log } = arguments;
     let layout = match Layout::new(replicas, base_port, metrics.as_ref()) {
         Ok(layout) => layout,
         Err(why) => return Ok(refuse(Exit::Usage, &why)),
@@ -111,7 +116,8 @@ pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
     }
     let directory = Directory::prepare(data)?;
     let mut signals = StopSignals::new()?;
-    let mut cluster = Cluster::start(layout, log, directory.path(), secure)?;
+    let memory = memory.unwrap_or_else(|| SystemLimits::read().share(replicas.into()).bytes);
+    let mut cluster = Cluster::start(layout, memory, log, directory.path(), secure)?;
     let served = cluster.serve(&mut signals, &directory).await;
     let stopped = cluster.stop(&mut signals).await?;
     if !stopped || cluster.starter.log.is_some() {
@@ -201,6 +207,7 @@ struct Cluster {
 impl Cluster {
     fn start(
         layout: Layout,
+        memory: u64,
         log: Option<String>,
         directory: &Path,
         secure: bool,
@@ -208,8 +215,15 @@ impl Cluster {
         let ended = signal(SignalKind::child())?;
         let program = std::env::current_exe()?;
         let certs = secure.then(|| Folder::complete(&directory.join("certs"), &[])).transpose()?;
-        let starter =
-            Starter { layout, program, key: new_key()?, certs, directory: directory.into(), log };
+        let starter = Starter {
+            layout,
+            program,
+            key: new_key()?,
+            certs,
+            directory: directory.into(),
+            memory,
+            log,
+        };
         let (mut processes, mut logs, mut returns) = (Vec::new(), Vec::new(), Vec::new());
         for id in starter.layout.ids() {
             logs.push(Log::follow(&starter.log(id))?);

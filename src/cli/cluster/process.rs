@@ -24,6 +24,8 @@ pub(super) struct Starter {
     pub certs: Option<Folder>,
     /// Where the replicas' directories and logs are made.
     pub directory: PathBuf,
+    /// The memory of each, in bytes.
+    pub memory: u64,
     /// What they log, where that is not the default.
     pub log: Option<String>,
 }
@@ -72,6 +74,7 @@ impl Starter {
             .args(["--listen", &self.layout.grpc(id).to_string()])
             .arg("--data")
             .arg(&data)
+            .args(["--memory", &self.memory.to_string()])
             .arg("--stop-with-stdin")
             .args(metrics.iter().flat_map(|address| ["--metrics", address]))
             .args(self.log.iter().flat_map(|filter| ["--log", filter]))

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use bytesize::ByteSize;
 use clap::Args;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -20,6 +21,7 @@ use tracing::{debug, info, warn};
 use self::members::Members;
 use self::security::{Keys, SecurityArguments};
 use super::exit::Exit;
+use super::memory::{self, Memory, SystemLimits};
 use super::stop::signals::Signals;
 use super::stop::stdin;
 use crate::api::{self, Security};
@@ -103,6 +105,14 @@ pub(crate) struct ServeArguments {
     /// The replica's data directory; created if it is missing
     #[arg(long, env = "FTQUEUE_DATA", value_name = "DIR")]
     data: PathBuf,
+
+    /// The memory that this replica may use, such as 512MiB or 2GB; at least 64MiB [default: what the system allows]
+    ///
+    /// The replica refuses pushes before it needs more. The default is the smallest of: the cgroup's limit, `ulimit -d`,
+    /// `ulimit -v`, and half of the machine's memory. Set it if several replicas share a machine. docs/limits.md says how
+    /// much a backlog needs.
+    #[arg(long, env = "FTQUEUE_MEMORY", value_name = "SIZE", value_parser = memory::size)]
+    memory: Option<u64>,
 
     /// The UDP address at which this replica listens for the others, if it differs from its address in --cluster
     ///
@@ -203,6 +213,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     config.max_datagram = arguments.max_datagram;
     logs::begin(&arguments.log).map_err(Failure::Start)?;
     warnings.iter().for_each(|warning| warn!("{warning}"));
+    let limits = SystemLimits::read();
+    let memory = limits.choose(arguments.memory);
+    limits.warning(&memory).iter().for_each(|warning| warn!("{warning}"));
+    config.set_memory(memory.bytes);
     let cluster = ClusterId::from_name(&arguments.cluster_name);
     let (security, key) = secure(&arguments.security, cluster)?;
 
@@ -254,8 +268,9 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             seed: seed()?,
         };
         let backups = Backups::new(&arguments.data, owner.cluster.clone(), owner.replica);
+        let stop_with_stdin = arguments.stop_with_stdin;
         let ended =
-            run_until_told(start, sockets, backups, security, key, arguments.stop_with_stdin).await;
+            run_until_told(start, sockets, backups, security, key, memory, stop_with_stdin).await;
         if let Err(Failure::Outlived(life)) = &ended {
             // The next start is after that one.
             directory.begin_life(&owner, *life, unix_milliseconds())?;
@@ -330,16 +345,19 @@ async fn run_until_told(
     backups: Backups,
     mut security: Security,
     key: watch::Receiver<ClusterKey>,
+    memory: Memory,
     stop_with_stdin: bool,
 ) -> Result<(), Failure> {
     let mut signals = Signals::new().map_err(no_signals)?;
     info!(
         replica = %start.config.id, version = %env!("FTQUEUE_VERSION"), incarnation = %start.incarnation,
         grpc = %sockets.grpc.local(), metrics = sockets.metrics.as_ref().map(|metrics| display(metrics.local())),
-        data = %start.directory.display(), "replica starting"
+        data = %start.directory.display(), memory = ByteSize(memory.bytes).to_string(), memory_from = memory.source,
+        "replica starting"
     );
     let (stop, stopping) = watch::channel(false);
     let durability = start.durability;
+    let settings = api::Settings { durability, memory: memory.bytes };
     let started = tokio::select! {
         started = runtime::start(start, stopping.clone()) => started,
         signal = signals.next() => {
@@ -371,8 +389,7 @@ async fn run_until_told(
             security.clone(),
         ));
     }
-    let api =
-        api::serve(grpc, calls, handle, backups, durability, security, told_to_stop(stopping));
+    let api = api::serve(grpc, calls, handle, backups, settings, security, told_to_stop(stopping));
     let mut api = tokio::spawn(api);
 
     tokio::select! {
