@@ -1,6 +1,7 @@
 //! `ftqueue status`: with all replicas, without one, and without a majority.
 
-use ftqueue::testing::proto::QSizeRequest;
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{NewItem, PushRequest, QSizeRequest};
 use serde_json::Value;
 use tonic_health::pb::health_check_response::ServingStatus;
 
@@ -77,12 +78,10 @@ async fn all_replicas_are_shown() {
         assert_eq!(cell(&ran.out, row, "behind"), "0");
         assert!(cell(&ran.out, row, "serves since").ends_with(" ago"), "{}", ran.out);
     }
-    assert_eq!(
-        ran.out.trim_end().lines().count(),
-        2 + 1 + SIZE,
-        "nothing is to be remarked: {}",
-        ran.out
-    );
+    // The disk of this machine may be nearly full.
+    let paragraphs = ran.out.split("\n\n").filter(|it| !it.starts_with("The disks of replicas"));
+    let lines: Vec<_> = paragraphs.map(|paragraph| paragraph.lines().count()).collect();
+    assert_eq!(lines, [1, 1 + SIZE], "nothing is to be remarked: {}", ran.out);
 
     // And all the rest when asked for.
     let ran = run(&["status", "--verbose", "--endpoints", &endpoints(&cluster)]);
@@ -191,6 +190,33 @@ async fn a_disk_is_lost_while_another_replica_is_down() {
     cluster.replicas[1].start();
     until_status(&cluster, "a view of all", all_level);
     assert_eq!(call(&cluster, 2, &["size", "1"]).0, 0);
+}
+
+#[tokio::test]
+async fn a_person_is_warned_before_pushes_are_refused() {
+    let cluster = Cluster::start_with(1, &[("FTQUEUE_MEMORY", "64MiB")]).await;
+    let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
+    // Bodies as short as these stay in memory.
+    let items = vec![NewItem { body: vec![7; 250].into(), ..NewItem::default() }; 100];
+    let push = PushRequest { queue: "mail".to_owned(), items, request: None };
+    let endpoint = endpoints(&cluster);
+    let told = || run(&["status", "--endpoints", &endpoint]).out;
+    let percent = || status(&cluster).1["replicas"][0]["usage"]["memory_full_percent"].as_u64();
+    assert!(!told().contains("The queues are"));
+    while percent().unwrap() < 80 {
+        for _ in 0..25 {
+            client.push(push.clone()).await.unwrap();
+        }
+    }
+    let (warned, percent) = (told(), percent().unwrap());
+    assert!(warned.contains(&format!("\nThe queues are {percent}% full: ")), "{warned}");
+    assert_eq!(cell(&warned, &endpoint, "memory full"), format!("{percent}%"));
+    assert!(cell(&warned, &endpoint, "disk full").ends_with('%'), "{warned}");
+
+    while client.push(push.clone()).await.is_ok() {}
+    assert!(told().contains("\nThe queues are full: "), "{}", told());
+    assert_eq!(run(&["purge", "mail", "--yes", "--endpoints", &endpoint]).exit, 0);
+    until_status(&cluster, "room", |all| all[0]["usage"]["memory_full_percent"] == 0);
 }
 
 /// Where nobody at all is reached nothing is known, and that is no success.

@@ -9,7 +9,7 @@ use crate::api::errors::Failure;
 use crate::proto;
 use crate::proto::ft_queue_admin_server::FtQueueAdmin;
 use crate::proto::{BackupRequest, StatusRequest, StatusResponse};
-use crate::runtime::{Backups, Durability, Handle, PeerReport, Readiness, Report, View};
+use crate::runtime::{Backups, Durability, Handle, PeerReport, Readiness, Report, Usage, View};
 use crate::types::{ReplicaId, ViewNumber};
 
 /// The service beside the calls.
@@ -79,6 +79,27 @@ fn response(report: &Report, durability: Durability, security: &Security) -> Sta
         reason: reason.to_owned(),
         security: Some(security.report()),
         rejects: report.rejects.unwrap_or_default().to_owned(),
+        usage: Some(usage(&report.usage)),
+    }
+}
+
+fn usage(usage: &Usage) -> proto::Usage {
+    proto::Usage {
+        memory_bytes: usage.memory,
+        items_memory_bytes: usage.items_memory,
+        items_memory_limit_bytes: usage.items_memory_limit,
+        disk_size_bytes: usage.disk_size,
+        disk_free_bytes: usage.disk_free,
+        disk_reserve_bytes: usage.disk_reserve,
+        disk_is_short: usage.disk_is_short,
+        body_bytes: usage.body_bytes,
+        loose_bytes: usage.loose_bytes,
+        missing_bodies: usage.missing_bodies,
+        missing_bytes: usage.missing_bytes,
+        lost_bodies: usage.lost_bodies,
+        copy_percent: usage.copy_percent.map(u32::from),
+        snapshot_percent: usage.snapshot_percent.map(u32::from),
+        backup_percent: usage.backup_percent.map(u32::from),
     }
 }
 

@@ -122,6 +122,7 @@ impl<'a> Cluster<'a> {
                 Some(settings.next().map_or(Trouble::CutOff, Trouble::Settings))
             }
             ("STORAGE_FULL", _) => Some(Trouble::DiskFull),
+            ("MEMORY_FULL", _) => Some(Trouble::MemoryFull),
             ("DISK_STALLED", _) => Some(Trouble::DiskHangs),
             ("DIVERGED", _) => Some(Trouble::Diverged),
             (_, "recovering") => Some(Trouble::DiskLost),

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::Answer;
+use super::{Answer, room};
+use crate::proto::Usage;
 
 /// A replica as `--json` has it. Keys are added, never renamed.
 pub(super) fn object((endpoint, answer): &Answer) -> Value {
@@ -59,6 +60,29 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
         "durability": status.durability,
         "rejects": status.rejects,
         "security": security,
+        "usage": status.usage.as_ref().map(usage),
         "peers": status.peers.iter().map(peer).collect::<Vec<_>>(),
+    })
+}
+
+fn usage(usage: &Usage) -> Value {
+    json!({
+        "memory_full_percent": room::memory_percent(usage),
+        "disk_full_percent": room::disk_percent(usage),
+        "memory_bytes": usage.memory_bytes,
+        "items_memory_bytes": usage.items_memory_bytes,
+        "items_memory_limit_bytes": usage.items_memory_limit_bytes,
+        "disk_size_bytes": usage.disk_size_bytes,
+        "disk_free_bytes": usage.disk_free_bytes,
+        "disk_reserve_bytes": usage.disk_reserve_bytes,
+        "disk_is_short": usage.disk_is_short,
+        "body_bytes": usage.body_bytes,
+        "loose_bytes": usage.loose_bytes,
+        "missing_bodies": usage.missing_bodies,
+        "missing_bytes": usage.missing_bytes,
+        "lost_bodies": usage.lost_bodies,
+        "copy_percent": usage.copy_percent,
+        "snapshot_percent": usage.snapshot_percent,
+        "backup_percent": usage.backup_percent,
     })
 }

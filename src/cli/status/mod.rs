@@ -2,6 +2,7 @@
 
 mod diagnosis;
 mod json;
+mod room;
 mod security;
 mod table;
 mod trouble;
@@ -36,7 +37,10 @@ Asks every replica, and shows what is wrong, whether calls are answered, and wha
 operations that a replica still has to execute. Under load it can be above 0 for a healthy replica, because the replicas \
 answer at slightly different moments.
 
---verbose adds views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
+`memory full` and `disk full` say how near a replica is to refusing pushes, which it does at 100%. A warning appears from \
+80%. Copies, snapshots and backups in progress are shown below the table.
+
+--verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.
 
 Exits with 0 if a majority of the replicas that were asked serves, with 1 otherwise.
@@ -56,7 +60,7 @@ pub(crate) struct StatusArguments {
     )]
     endpoints: Vec<Endpoint>,
 
-    /// Add views, log positions and suspicions, in wide columns
+    /// Add sizes, views, log positions and suspicions, in wide columns
     #[arg(long, short)]
     verbose: bool,
 
@@ -90,9 +94,11 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     } else {
         let diagnosis = if is_refused { REFUSED.to_owned() } else { diagnose(&answers) };
         writeln!(out, "{}\n", wrapped(&diagnosis))?;
+        room::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         writeln!(out, "{table}")?;
         let mut remarks = table::remarks(&answers, arguments.verbose);
+        remarks.extend(room::remarks(&answers, arguments.verbose));
         remarks.extend(security::remarks(&answers, arguments.verbose));
         if !remarks.is_empty() {
             writeln!(out)?;

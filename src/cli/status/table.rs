@@ -2,14 +2,18 @@
 
 use comfy_table::{ContentArrangement, Table, presets};
 
-use super::Answer;
+use super::{Answer, room};
 use crate::cli::output::screen::WIDTH;
 use crate::proto::StatusResponse;
 
 /// What an operator needs first, in a width that every terminal has.
 pub(super) fn narrow(answers: &[Answer]) -> String {
     let furthest = told(answers).map(|status| status.sequence).max().unwrap_or(0);
-    let mut table = table(&["replica", "address", "serves since", "behind"]);
+    let mut header = vec!["replica", "address", "serves since", "behind"];
+    if told(answers).any(|status| status.usage.is_some()) {
+        header.extend(["memory full", "disk full"]);
+    }
+    let mut table = table(&header);
     table.set_content_arrangement(ContentArrangement::Dynamic).set_width(WIDTH);
     for (place, (endpoint, answer)) in answers.iter().enumerate() {
         let (serves, behind) = match answer {
@@ -24,7 +28,12 @@ pub(super) fn narrow(answers: &[Answer]) -> String {
             }
             Err(_) => ("no answer".to_owned(), "?".to_owned()),
         };
-        table.add_row([id(answers, place), endpoint.to_string(), serves, behind]);
+        let mut row = vec![id(answers, place), endpoint.to_string(), serves, behind];
+        if let Ok(StatusResponse { usage: Some(usage), .. }) = answer {
+            let percents = [room::memory_percent(usage), room::disk_percent(usage)];
+            row.extend(percents.map(|it| it.map_or_else(|| "?".to_owned(), |it| format!("{it}%"))));
+        }
+        table.add_row(row);
     }
     table.trim_fmt()
 }

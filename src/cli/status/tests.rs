@@ -2,14 +2,14 @@
 
 use super::diagnosis::diagnose;
 use super::{Answer, table};
-use crate::proto::{Member, Peer, StatusResponse, View};
+use crate::proto::{Member, Peer, StatusResponse, Usage, View};
 
 /// What the replicas of a cluster answer, by a word for each:
 ///
 /// - `ok`: it takes part; so it serves where a majority does
 /// - `down`: nobody hears it
 /// - `far`: it takes part, and does not answer here; `unasked`: the same, and nobody asked
-/// - `full`, `hangs`, `lost`, `diverged`, `behind`, `stopping`: that is the matter with it
+/// - `full`, `small`, `hangs`, `lost`, `diverged`, `behind`, `stopping`: that is the matter with it
 /// - `new`: its disk is; `twice`: another process has its id
 /// - `key`, `name`: another one than the others have; `cut`: neither hears the other
 fn cluster(words: &str) -> Vec<Answer> {
@@ -24,6 +24,7 @@ fn cluster(words: &str) -> Vec<Answer> {
             "ok" if works => ("member", ""),
             "ok" => ("member", "NO_MAJORITY"),
             "full" => ("outside", "STORAGE_FULL"),
+            "small" => ("outside", "MEMORY_FULL"),
             "hangs" => ("member", "DISK_STALLED"),
             "lost" => ("recovering", "RECOVERING"),
             "diverged" => ("outside", "DIVERGED"),
@@ -127,6 +128,11 @@ fn each_situation_is_told_with_what_works_and_what_to_do() {
             "Replica 1 is catching up; calls go on. Wait until all serve before you stop another one.",
         ),
         ("ok behind ok ok ok", "Replica 1 is catching up; calls go on. Nothing needs to be done."),
+        (
+            "ok ok small",
+            "Replica 2 has too little memory for the queues; calls go on. Restart it with more --memory before another one \
+             fails.",
+        ),
         // Disks.
         (
             "ok ok full",
@@ -247,6 +253,7 @@ fn the_table_fits_every_terminal() {
             .unwrap();
         if let Ok(status) = answer {
             (status.serving_ms, status.sequence) = (123 * 60_000, u64::MAX - id as u64);
+            status.usage = Some(Usage { disk_is_short: true, ..Usage::default() });
         }
     }
     let text = table::narrow(&answers);
@@ -255,6 +262,18 @@ fn the_table_fits_every_terminal() {
         text.contains("2 h ago") && text.contains("no, for 2 h") && text.contains("no answer"),
         "{text}"
     );
+}
+
+#[test]
+fn only_replicas_that_say_how_full_they_are_have_percentages() {
+    let mut answers = cluster("ok ok ok");
+    assert!(!table::narrow(&answers).contains("full"));
+    let usage = Usage { items_memory_bytes: 1, items_memory_limit_bytes: 4, ..Usage::default() };
+    answers[1].1.as_mut().unwrap().usage = Some(usage);
+    let text = table::narrow(&answers);
+    let last_words = |line: &str| line.split_whitespace().skip(5).collect::<Vec<_>>().join(" ");
+    let ends: Vec<_> = text.lines().map(last_words).collect();
+    assert_eq!(ends, ["memory full disk full", "0", "0 25% ?", "0"], "{text}");
 }
 
 /// For a moment the others still hear one that is gone, and suspect it already.

@@ -19,6 +19,8 @@ pub(super) enum Trouble {
     Stopping,
     /// Its disk is full.
     DiskFull,
+    /// The queues need more memory than it has.
+    MemoryFull,
     /// Its disk does not finish a write.
     DiskHangs,
     /// Its disk was lost.
@@ -46,6 +48,7 @@ impl Trouble {
             Self::Stopping => format!("{who} {is} stopping"),
             Self::DiskFull if one => format!("the disk of {who} is full"),
             Self::DiskFull => format!("the disks of {who} are full"),
+            Self::MemoryFull => format!("{who} {has} too little memory for the queues"),
             Self::DiskHangs if one => format!("the disk of {who} hangs"),
             Self::DiskHangs => format!("the disks of {who} hang"),
             Self::DiskLost if one => format!("{who} lost its disk"),
@@ -78,6 +81,7 @@ impl Trouble {
             Self::DiskFull => {
                 Some(format!("free space on the disk of {who} (outside the data directory)"))
             }
+            Self::MemoryFull => Some(format!("restart {who} with more --memory")),
             Self::DiskHangs if clear => Some(format!("check {who}")),
             Self::DiskHangs => Some(format!("check the disk of {who}")),
             Self::Diverged => Some("see 'ftqueue recover --help'".to_owned()),
