@@ -55,6 +55,28 @@ groups:
         expr: max(ftqueue_item_bytes / ftqueue_item_bytes_limit) > 0.8
         annotations:
           summary: "the queues are {{ $value | humanizePercentage }} full"
+      # The reserve does not count as room: at 100 % the disk is short.
+      - alert: FTQueueDiskNearlyFull
+        expr: >
+          (ftqueue_disk_size_bytes - ftqueue_disk_free_bytes) / (ftqueue_disk_size_bytes - ftqueue_disk_reserve_bytes) > 0.8
+          unless ftqueue_disk_short == 1
+        for: 1m
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
+      - alert: FTQueueDiskFull
+        expr: ftqueue_disk_short == 1
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is full: it takes no more pushes"
+      # Bodies are missing after each copy. That is a problem only if they do not arrive.
+      - alert: FTQueueBodiesMissing
+        expr: ftqueue_missing_bodies - ftqueue_lost_bodies > 0 and ftqueue_missing_bodies >= ftqueue_missing_bodies offset 5m
+        for: 10m
+        annotations:
+          summary: "{{ $labels.instance }} lacks {{ $value }} bodies, and does not get them from the others"
+      - alert: FTQueueBodiesLost
+        expr: max(ftqueue_lost_bodies) > 0
+        annotations:
+          summary: "no replica has the bodies of {{ $value }} items"
       - alert: FTQueueCallsFail
         expr: sum by (reason) (rate(ftqueue_calls_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 0.1
         for: 5m

@@ -10,6 +10,7 @@ use prometheus_client::registry::Registry;
 use super::format::Format;
 use super::queues::{of_events, of_queues, whole};
 use super::security::of_security;
+use super::usage::of_usage;
 use super::writer::{Families, Histogram};
 use crate::api::{CallStats, Security};
 use crate::runtime::{
@@ -50,6 +51,7 @@ impl Collector for Scrape {
         let mut families = Families(encoder);
         self.of_replica(&mut families)?;
         of_queues(&self.queues, self.now, &mut families)?;
+        of_usage(&self.report.usage, &mut families)?;
         of_events(&self.report.item_events, &mut families)?;
         self.of_calls(&mut families)?;
         of_security(&self.security, &mut families)?;
@@ -108,7 +110,8 @@ impl Scrape {
         families.gauge("promised_round", "The round of the highest promise", whole(round))?;
         families.gauge(
             "open_calls",
-            "Calls that wait for an answer, with workers that wait for items. At 16384, others are refused as OVERLOADED",
+            "Calls that wait for an answer, with workers that wait for items. At a limit that follows --memory, 16384 at most, \
+             others are refused as OVERLOADED",
             whole(report.open_calls as u64),
         )
     }

@@ -5,6 +5,7 @@ mod format;
 mod queues;
 mod security;
 mod server;
+mod usage;
 mod writer;
 
 pub(crate) use server::serve;

@@ -27,11 +27,11 @@ pub(super) fn of_queues(
     )?;
     families.gauge(
         "item_bytes",
-        "How many bytes the items of all queues have. At ftqueue_item_bytes_limit, Push is refused as ITEMS_FULL: have more \
-         done, or purge",
+        "The memory that all queues and their items take, without long bodies. At ftqueue_item_bytes_limit, pushes are refused \
+         as ITEMS_FULL: start more workers, purge items, or raise --memory",
         whole(stats.bytes),
     )?;
-    let help = "The most that ftqueue_item_bytes can be";
+    let help = "How far pushes can raise ftqueue_item_bytes: a fifth of the memory that most replicas have";
     families.gauge("item_bytes_limit", help, whole(stats.most_bytes))?;
     families.seconds(
         "oldest_item_age",

@@ -52,6 +52,16 @@ impl Families<'_> {
         self.labelled((name, help, Some(&Unit::Seconds)), samples)
     }
 
+    /// The same for parts of a whole.
+    pub(super) fn ratios<'s, const N: usize>(
+        &mut self,
+        name: &str,
+        help: &str,
+        samples: impl IntoIterator<Item = (Labels<'s, N>, f64)>,
+    ) -> fmt::Result {
+        self.labelled((name, help, None), samples)
+    }
+
     fn labelled<'s, const N: usize>(
         &mut self,
         (name, help, unit): (&str, &str, Option<&Unit>),

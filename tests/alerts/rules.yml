@@ -193,3 +193,62 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="FTQueueItemHeld", queue="mail"}', value: 1}
+
+  - name: disks are 80 % full, 81 % full, short, and not measured yet
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q0"}', values: 125+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q0"}', values: 45+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q0"}', values: 25+0x30}
+      - {series: 'ftqueue_disk_short{instance="q0"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q1"}', values: 125+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q1"}', values: 44+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q1"}', values: 25+0x30}
+      - {series: 'ftqueue_disk_short{instance="q1"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q2"}', values: 125+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q2"}', values: 20+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q2"}', values: 25+0x30}
+      - {series: 'ftqueue_disk_short{instance="q2"}', values: 1+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q3"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q3"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q3"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_short{instance="q3"}', values: 0+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueDiskNearlyFull", instance="q1"}', value: 1}
+          - {labels: '{alertname="FTQueueDiskFull", instance="q2"}', value: 1}
+    alert_rule_test:
+      - alertname: FTQueueDiskNearlyFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_annotations: {summary: the disk of q1 is 81% full}
+            exp_labels: {instance: q1}
+
+  - name: missing bodies arrive at one replica, and not at another
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_missing_bodies{instance="q0"}', values: 0 0 0 9000-100x27}
+      - {series: 'ftqueue_lost_bodies{instance="q0"}', values: 0+0x30}
+      - {series: 'ftqueue_missing_bodies{instance="q1"}', values: 7+0x30}
+      - {series: 'ftqueue_lost_bodies{instance="q1"}', values: 0+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="FTQueueBodiesMissing", instance="q1"}', value: 1}
+
+  - name: bodies are lost
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_missing_bodies{instance="q0"}', values: 2+0x30}
+      - {series: 'ftqueue_lost_bodies{instance="q0"}', values: 2+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="FTQueueBodiesLost"}', value: 1}
