@@ -23,14 +23,17 @@ impl From<io::Error> for NotMade {
     }
 }
 
-/// Reads what was written from beginning to end, and says what it is.
+/// Reads what was written from beginning to end, and says what it is. `reached` is told how many bytes were read so far.
 pub(super) fn check<R: Read>(
     written: Result<(BackupReader<R>, BackupHeader), storage::Error>,
     file: &Path,
+    reached: impl Fn(u64),
 ) -> Result<Summary, NotMade> {
     let read = || {
         let (mut backup, header) = written?;
-        while backup.part()?.is_some() {}
+        while backup.part()?.is_some() {
+            reached(backup.bytes());
+        }
         Ok(Summary { file: file.to_owned(), header, bytes: backup.bytes(), check: backup.check() })
     };
     read().map_err(|error: storage::Error| {

@@ -3,29 +3,31 @@
 mod check;
 mod stream;
 pub(super) mod summary;
+mod threads;
 pub(super) mod whole_file;
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
 use prost::Message as _;
 use serde_json::{Value, json};
 
 use self::check::{NotMade, check};
 use self::stream::pass_on;
 use self::summary::Summary;
+use self::threads::{feed, spawn};
 use self::whole_file::WholeFile;
 use super::exit::Exit;
 use super::flags::arguments::{ENDPOINTS, OutputArguments, is_stream, positive_duration};
+use super::output::progress::Progress;
 use super::stop::signals::Signals;
 use crate::cli::flags::credentials::CredentialArguments;
 use crate::client::{Answers, Credentials, Endpoint, Failure, FailureCause, Link, code_name};
-use crate::proto::{BackupRequest, BackupResponse};
+use crate::proto::BackupRequest;
 use crate::storage::BackupReader;
 use crate::text::shown;
 
@@ -34,7 +36,7 @@ use crate::text::shown;
 #[command(after_help = "\
 A backup has all queues, and the answers to the latest named requests, as of one place in the order of all operations. It \
 includes every operation that was answered before the backup was requested. The replica reads it from its own files while \
-it serves calls, and needs memory for a second copy of the queues until it is done. A replica that does not reach a \
+it serves calls. Neither the replica nor this command holds the bodies in memory. A replica that does not reach a \
 majority refuses. If a replica fails, the next one is tried, unless a part has already gone to standard output.
 
 FILE appears once it is complete, durable and checked; until then it is called FILE.ftqueue-unfinished. `-` writes the backup \
@@ -159,7 +161,7 @@ async fn back_up(
     is_streaming: &mut bool,
 ) -> Result<Summary, NotMade> {
     let BackupArguments { file, credentials, timeout, force, output, .. } = arguments;
-    let progress = || if output.json { ProgressBar::hidden() } else { bar() };
+    let progress = |doing| Progress::new(doing, output.json);
     if is_stream(file) {
         if io::stdout().is_terminal() {
             let why = "a backup is not text for a terminal: name a file, or send it to a pipe";
@@ -168,21 +170,14 @@ async fn back_up(
         let pieces = call(endpoint, &credentials.get(), *timeout).await.map_err(NotMade::Call)?;
         *is_streaming = true;
         let out = io::stdout().as_fd().try_clone_to_owned()?.into();
-        let progress = progress();
-        let passed = pass_on(pieces, out, &progress).await;
-        progress.finish_and_clear();
-        return passed;
+        return pass_on(pieces, out, &progress("writing")).await;
     }
     must_be_free(file, *force)?;
     // Before a replica is troubled.
-    let mut unfinished = WholeFile::create(file)?;
+    let unfinished = WholeFile::create(file)?;
     let pieces = call(endpoint, &credentials.get(), *timeout).await.map_err(NotMade::Call)?;
-    let progress = progress();
-    let taken = take(pieces, &mut unfinished, &progress).await;
-    progress.finish_and_clear();
-    taken?;
-    unfinished.sync()?;
-    let summary = check(BackupReader::open(unfinished.unfinished()), file)?;
+    take(pieces, unfinished.writer()?, &progress("writing")).await?;
+    let summary = read_back(unfinished.unfinished(), file, &progress("checking")).await?;
     unfinished.keep(*force)?;
     Ok(summary)
 }
@@ -218,25 +213,23 @@ async fn call(
     tokio::time::timeout(patience, asking).await.unwrap_or_else(|_| Err(Failure::no_answer()))
 }
 
-/// Writes the pieces as they come.
-async fn take(
-    mut pieces: Answers,
-    file: &mut WholeFile,
-    progress: &ProgressBar,
-) -> Result<(), NotMade> {
-    while let Some(BackupResponse { piece, .. }) = pieces.next().await.map_err(NotMade::Call)? {
-        file.write_all(&piece)?;
-        progress.inc(piece.len() as u64);
-    }
-    Ok(())
+/// Writes the pieces as they come, and makes them durable.
+async fn take(pieces: Answers, mut file: File, progress: &Progress) -> Result<(), NotMade> {
+    let written = feed(pieces, progress, move |mut pieces| {
+        while let Some(piece) = pieces.blocking_recv() {
+            file.write_all(&piece)?;
+        }
+        Ok(file)
+    });
+    let file = written.await?;
+    spawn(move || Ok(file.sync_all()?)).await
 }
 
-/// Shows on a terminal that something is going on; how much is to come is not known.
-fn bar() -> ProgressBar {
-    let style = ProgressStyle::with_template("{spinner} {bytes} written, {bytes_per_sec}");
-    let bar = ProgressBar::new_spinner().with_style(style.expect("the template is sound"));
-    bar.enable_steady_tick(Duration::from_millis(200));
-    bar
+/// Checks the file at `written`, which will be called `file`.
+async fn read_back(written: &Path, file: &Path, progress: &Progress) -> Result<Summary, NotMade> {
+    progress.expect(written.metadata()?.len());
+    let (written, file, reached) = (written.to_owned(), file.to_owned(), progress.setter());
+    spawn(move || check(BackupReader::open(&written), &file, reached)).await
 }
 
 impl NotMade {
@@ -284,7 +277,6 @@ fn object(not_made: &NotMade) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::File;
     use std::io::Read as _;
     use std::io::{Seek as _, SeekFrom};
     use std::os::fd::OwnedFd;
@@ -297,7 +289,7 @@ mod tests {
 
     use super::*;
     use crate::proto::ft_queue_admin_server::{FtQueueAdmin, FtQueueAdminServer};
-    use crate::proto::{StatusRequest, StatusResponse};
+    use crate::proto::{BackupResponse, StatusRequest, StatusResponse};
     use crate::storage::BackupHeader;
     use crate::storage::BackupWriter;
     use crate::types::ReplicaId;
@@ -366,7 +358,7 @@ mod tests {
         let pieces = call(&endpoint, &Credentials::default(), Duration::from_secs(30))
             .await
             .map_err(NotMade::Call)?;
-        let passed = pass_on(pieces, out, &ProgressBar::hidden()).await;
+        let passed = pass_on(pieces, out, &Progress::new("writing", true)).await;
         served.abort();
         passed
     }
@@ -470,7 +462,7 @@ mod tests {
     fn what_is_no_backup_is_told_from_what_is_not_there() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("backup");
-        let exit = || check(BackupReader::open(&file), &file).err().unwrap().exit();
+        let exit = || check(BackupReader::open(&file), &file, drop).err().unwrap().exit();
         assert_eq!(exit(), Exit::Unreachable);
         fs::write(&file, "no backup").unwrap();
         assert_eq!(exit(), Exit::Damaged);

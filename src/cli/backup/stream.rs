@@ -3,50 +3,32 @@
 use std::fs::File;
 use std::io::{self, Cursor, Read, Write as _};
 use std::path::Path;
-use std::thread;
 
-use indicatif::ProgressBar;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 use super::check::{NotMade, check};
 use super::summary::Summary;
+use super::threads::feed;
+use crate::cli::output::progress::Progress;
 use crate::client::Answers;
-use crate::proto::BackupResponse;
 use crate::storage::BackupReader;
-
-/// How many pieces may wait for whoever reads the output.
-const WAITING: usize = 2;
 
 /// Writes the pieces of a backup as they come, and says what it is.
 ///
 /// # Errors
 /// When the replica breaks off, the output fails, or what was written is no backup.
 pub(super) async fn pass_on(
-    mut pieces: Answers,
+    pieces: Answers,
     out: File,
-    progress: &ProgressBar,
+    progress: &Progress,
 ) -> Result<Summary, NotMade> {
-    let (send, received) = mpsc::channel(WAITING);
-    let (tell, passed) = oneshot::channel();
-    // Whoever reads the output may stall. A thread of its own lets signals end the command nevertheless.
-    thread::Builder::new().spawn(move || tell.send(pass(Passing::new(received, out))))?;
-    while let Some(BackupResponse { piece, .. }) = pieces.next().await.map_err(NotMade::Call)? {
-        progress.inc(piece.len() as u64);
-        if send.send(piece).await.is_err() {
-            // The thread says why it wants no more.
-            break;
-        }
-    }
-    drop(send);
-    passed
-        .await
-        .unwrap_or_else(|_| Err(NotMade::Here("the thread that writes it has ended".to_owned())))
+    feed(pieces, progress, |pieces| pass(Passing::new(pieces, out))).await
 }
 
 /// Writes and checks all pieces.
 fn pass(mut passing: Passing) -> Result<Summary, NotMade> {
     let file = Path::new("-");
-    let checked = check(BackupReader::begin(&mut passing, file), file);
+    let checked = check(BackupReader::begin(&mut passing, file), file, drop);
     match passing.failed.map_or_else(|| sync(&passing.out), Err) {
         Ok(()) => checked,
         Err(error) => Err(error.into()),

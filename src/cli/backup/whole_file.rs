@@ -56,6 +56,14 @@ impl WholeFile {
         &self.unfinished
     }
 
+    /// Another handle of it, for a thread that writes it.
+    ///
+    /// # Errors
+    /// As the operating system says.
+    pub(crate) fn writer(&self) -> io::Result<File> {
+        self.file.try_clone()
+    }
+
     /// Makes durable what was written.
     ///
     /// # Errors

@@ -9,6 +9,7 @@ use serde_json::json;
 use super::restore;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::is_stream;
+use crate::cli::output::progress::Progress;
 use crate::entry::{Body, Entry, Record};
 use crate::storage::{Error, Folder, Scan, count_set_aside, runs_ahead, scan};
 use crate::types::ViewNumber;
@@ -88,7 +89,9 @@ fn inspect_backup(arguments: &InspectArguments) -> Result<String, Refused> {
         let why = "a backup has no records: --entries is for a data directory";
         return Err((Exit::Usage, why.to_owned()));
     }
-    let (summary, _) = restore::read(&arguments.path).map_err(|error| refused(&error))?;
+    let progress = Progress::new("checking", arguments.json);
+    let (summary, _) =
+        restore::read(&arguments.path, &progress).map_err(|error| refused(&error))?;
     Ok(if arguments.json { summary.object().to_string() } else { summary.text() })
 }
 

@@ -12,6 +12,7 @@ use crate::cli::backup::summary::Summary;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{OutputArguments, is_stream};
 use crate::cli::output::paste::{quoted, typed};
+use crate::cli::output::progress::Progress;
 use crate::cli::serve::{cluster_name, unix_milliseconds};
 use crate::entry::Replacement;
 use crate::queue::{Limits, Queues, Stored};
@@ -132,8 +133,9 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
 }
 
 fn make(arguments: &RestoreArguments) -> Result<Summary, NotMade> {
-    let RestoreArguments { file, data, id, cluster_name, same_name, .. } = arguments;
-    let (backup, header) = open(file)?;
+    let RestoreArguments { file, data, id, cluster_name, same_name, output } = arguments;
+    let progress = Progress::new("restoring", output.json);
+    let (backup, header) = open(file, &progress)?;
     if *cluster_name == header.cluster && !same_name {
         let why = format!(
             "the backup is of a cluster that is called {cluster_name}, too: give the new one another name, so that \
@@ -143,7 +145,7 @@ fn make(arguments: &RestoreArguments) -> Result<Summary, NotMade> {
     }
     let mut restore = Restore::of(data);
     let (summary, mut queues) =
-        match read_all((backup, header), file, |bodies| restore.store(bodies)) {
+        match read_all((backup, header), file, &progress, |bodies| restore.store(bodies)) {
             Ok(read) => read,
             Err(error) => {
                 restore.abandon();
@@ -160,13 +162,16 @@ fn make(arguments: &RestoreArguments) -> Result<Summary, NotMade> {
 ///
 /// # Errors
 /// [`storage::Error::Damaged`], [`storage::Error::Failed`].
-pub(in crate::cli) fn read(file: &Path) -> Result<(Summary, Queues), storage::Error> {
-    read_all(open(file)?, file, |_| Ok(()))
+pub(in crate::cli) fn read(
+    file: &Path,
+    progress: &Progress,
+) -> Result<(Summary, Queues), storage::Error> {
+    read_all(open(file, progress)?, file, progress, |_| Ok(()))
 }
 
 type Opened = (BackupReader<Box<dyn Read>>, BackupHeader);
 
-fn open(file: &Path) -> Result<Opened, storage::Error> {
+fn open(file: &Path, progress: &Progress) -> Result<Opened, storage::Error> {
     let failed = |doing, path: &Path, source| storage::Error::Failed {
         doing,
         path: path.to_owned(),
@@ -174,19 +179,21 @@ fn open(file: &Path) -> Result<Opened, storage::Error> {
     };
     if !is_stream(file) {
         let opened = File::open(file).map_err(|source| failed("opening", file, source))?;
-        return BackupReader::begin(Box::new(BufReader::new(opened)), file);
+        progress.expect(opened.metadata().map_or(0, |about| about.len()));
+        return BackupReader::begin(Box::new(BufReader::new(progress.reader(opened))), file);
     }
     let (stdin, path) = (io::stdin().lock(), Path::new("standard input"));
     if stdin.is_terminal() {
         return Err(failed("reading", path, io::Error::other("it is a terminal")));
     }
-    BackupReader::begin(Box::new(stdin), path)
+    BackupReader::begin(Box::new(progress.reader(stdin)), path)
 }
 
 /// Reads the state. Long bodies go to `store` whenever they would fill a file, so that they take little memory.
 fn read_all(
     (mut backup, header): Opened,
     file: &Path,
+    progress: &Progress,
     mut store: impl FnMut(&[(Stub, Bytes)]) -> Result<(), storage::Error>,
 ) -> Result<(Summary, Queues), storage::Error> {
     let (mut queues, mut stored) = (Queues::new(Limits::DEFAULT), Vec::new());
@@ -210,7 +217,7 @@ fn read_all(
         let warning = format!(
             "{lost} items in this backup have no body, because no replica had it: they will become dead"
         );
-        writeln!(io::stderr(), "warning: {warning}").ok();
+        progress.suspend(|| writeln!(io::stderr(), "warning: {warning}")).ok();
     }
     let summary =
         Summary { file: file.to_owned(), header, bytes: backup.bytes(), check: backup.check() };
@@ -291,7 +298,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("backup");
         fs::write(&file, bytes).unwrap();
-        read(&file)
+        read(&file, &Progress::new("checking", true))
     }
 
     #[test]
