@@ -1,5 +1,8 @@
 //! The commands as a user meets them: real processes on loopback, their output and their exit codes.
 
+mod memory;
+mod progress;
+
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
