@@ -267,7 +267,7 @@ impl Replica {
     }
 
     /// Its exit status, if it has ended.
-    fn ended(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
         self.process.as_mut().expect("it was started").try_wait().unwrap()
     }
 
@@ -318,7 +318,8 @@ fn program() -> PathBuf {
     env::var_os("FTQUEUE_BINARY").map_or_else(built, PathBuf::from)
 }
 
-fn bare_command(program: impl AsRef<OsStr>) -> Command {
+/// Any program, without settings of whoever runs the tests.
+pub(crate) fn bare_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("RUST_BACKTRACE", "1");
     command.stdin(Stdio::null()).stdout(Stdio::null());
