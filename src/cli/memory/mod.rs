@@ -1,5 +1,6 @@
 //! How much memory a replica may use: what `--memory` says, or what the system allows.
 
+pub(super) mod arenas;
 mod cgroup;
 mod machine;
 

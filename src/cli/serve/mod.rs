@@ -211,10 +211,11 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let mut config =
         Config::new(ReplicaId(arguments.id), addresses.len()).map_err(Failure::Usage)?;
     config.max_datagram = arguments.max_datagram;
-    logs::begin(&arguments.log).map_err(Failure::Start)?;
-    warnings.iter().for_each(|warning| warn!("{warning}"));
     let limits = SystemLimits::read();
     let memory = limits.choose(arguments.memory);
+    memory::arenas::share_one_arena(memory.bytes);
+    logs::begin(&arguments.log).map_err(Failure::Start)?;
+    warnings.iter().for_each(|warning| warn!("{warning}"));
     limits.warning(&memory).iter().for_each(|warning| warn!("{warning}"));
     config.set_memory(memory.bytes);
     let cluster = ClusterId::from_name(&arguments.cluster_name);
