@@ -284,9 +284,10 @@ impl Replica {
         self.try_to_begin_view(now, effects);
     }
 
-    /// Whether entries that are lacking can only be copied: a member said that it holds none below `held_from`.
+    /// Whether entries that are lacking can only be copied: a member said that it holds none below `held_from`. A
+    /// short disk copies too: the entries have every push that it missed, and would fill it before their acks come.
     pub(super) fn must_copy(&self, through: Seq, held_from: Seq) -> bool {
         let next = self.log.ordered_through().next();
-        next <= through && next < held_from
+        next <= through && (next < held_from || self.learns_to_free())
     }
 }

@@ -81,6 +81,11 @@ impl Replica {
             || is_stuck
     }
 
+    /// Whether it catches up although its disk is short, because the others have drained much of what it holds.
+    pub(in crate::replica) fn learns_to_free(&self) -> bool {
+        self.fills.learns_to_free
+    }
+
     /// The refusal of a push, if disks are too full for one.
     pub(in crate::replica) fn refusal_for_disks(&self, now: Instant) -> Option<Refusal> {
         let short = self.connected(now).filter(|id| self.fill_of(id).is_some_and(|it| it.is_short));
