@@ -33,7 +33,10 @@ impl Replica {
             Event::LogUnreadable => self.rewrite_log(effects),
             Event::Lent { to, pieces } => self.on_lent(now, to, pieces),
             Event::CopyKept(bytes) => self.copies.note_kept(bytes),
-            Event::CopyUnreadable => self.give_copy_up(),
+            Event::CopyUnreadable => {
+                self.note_failed_copy();
+                self.give_copy_up();
+            }
             Event::BodiesStored(had_room) => self.on_bodies_stored(now, had_room, effects),
             Event::BodyRead { to, nack, body } => self.on_body_read(to, nack, body),
             Event::BodiesDamaged(stubs) => self.on_bodies_damaged(&stubs),

@@ -19,6 +19,8 @@ pub(super) struct Snapshots {
     asked_with: (Seq, u64),
     /// When another replica last asked for a part of the log's files.
     lent_at: Option<Instant>,
+    /// Whether a copy has failed since. Its files may need the room of this replica's log.
+    copy_failed: bool,
     /// Whether the log, as it was read at the start, passes through a state that does not fit the memory twice.
     is_oversized: bool,
 }
@@ -34,6 +36,10 @@ impl Replica {
     pub(in crate::replica) fn note_replayed_state(&mut self) {
         self.fills.snapshots.is_oversized |=
             self.queues.state_memory() > self.config.memory / 5 * 2;
+    }
+
+    pub(in crate::replica) fn note_failed_copy(&mut self) {
+        self.fills.snapshots.copy_failed = true;
     }
 
     pub(in crate::replica) fn note_lent(&mut self, now: Instant) {
@@ -56,6 +62,7 @@ impl Replica {
         let elsewhere = bodies.loose_bytes() + bodies.missing_bytes();
         let garbage = stored.saturating_sub(bodies.bytes().saturating_sub(elsewhere));
         let is_worth = self.disk_is_short()
+            || last.copy_failed
             || garbage >= self.config.log_bytes.max(self.queues.state_memory());
         let lends = last.lent_at.is_some_and(|at| now.since(at) < self.config.view_timeout);
         let interval = if lends { INTERVAL_WHILE_LENDING } else { INTERVAL };
@@ -67,6 +74,7 @@ impl Replica {
             && !planted!(self, NoSnapshotOnDrain)
         {
             (self.fills.snapshots.asked_with, self.fills.snapshots.asked_at) = (with, Some(now));
+            self.fills.snapshots.copy_failed = false;
             self.write_delivered(effects);
             effects.push(Effect::Snapshot);
         }
