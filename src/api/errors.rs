@@ -55,7 +55,7 @@ pub(super) enum Failure {
     TooManyStreams { limit: usize },
     /// Other long requests take all the bytes that there are for them.
     TooManyBytes { limit: usize },
-    /// Items were handed out, and released again: the replica could get none of their bodies.
+    /// The replica could not get the bodies of an answer. Items that were handed out are released again.
     BodyUnavailable {
         /// Whether one of them may still come. Otherwise no replica has them, and the items are dead.
         is_late: bool,
@@ -198,7 +198,7 @@ fn row(failure: Failure) -> Row {
             code: Code::Unavailable,
             reason: "BODY_UNAVAILABLE",
             message: match is_late {
-                true => "this replica could not get the next item's body in time, and gave the item back: try again",
+                true => "this replica could not get an item's body in time: try again, or try another replica",
                 false => "no replica has the next item's body, so the item is now dead: try again",
             }
             .to_owned(),
@@ -452,7 +452,7 @@ mod tests {
             (
                 Failure::BodyUnavailable { is_late: true },
                 (Code::Unavailable, "BODY_UNAVAILABLE", "outcome=unknown"),
-                "this replica could not get the next item's body in time, and gave the item back: try again",
+                "this replica could not get an item's body in time: try again, or try another replica",
             ),
             (
                 Failure::Refused(Refusal::DisksShort {

@@ -105,7 +105,9 @@ impl Log {
         // Some network and FUSE file systems answer with zeros.
         found.filter(|found| found.f_blocks > 0).map_or((u64::MAX, u64::MAX), |found| {
             let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-            (bytes(found.f_blocks), bytes(found.f_bavail))
+            // What only root can use is neither taken nor free.
+            let taken = found.f_blocks.saturating_sub(found.f_bfree);
+            (bytes(taken.saturating_add(found.f_bavail)), bytes(found.f_bavail))
         })
     }
 }

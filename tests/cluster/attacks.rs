@@ -200,7 +200,7 @@ async fn calls_that_never_end_are_bounded_on_all_connections() {
 #[tokio::test]
 async fn streams_of_answers_are_bounded() {
     const STREAMS: usize = 4_096;
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start_with(1, &[("FTQUEUE_MEMORY", "6GiB")]).await;
     let bystander = Bystander::start(&cluster, 0).await;
     let before = resident(&cluster, 0);
     let watched = || HealthCheckRequest { service: String::new() };

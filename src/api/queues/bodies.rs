@@ -16,40 +16,66 @@ const BODY_LOST: &str = "body lost";
 /// How long its release may take. Otherwise its lease ends by itself.
 const RELEASE_PATIENCE: Duration = Duration::from_secs(10);
 
-/// Puts bodies in the place of stubs, as far as they come within the time that is `left`. Gives the leases of the items
-/// whose bodies are lost.
-pub(super) async fn complete(replica: &Handle, items: &mut [Item], left: Duration) -> Vec<u64> {
+/// Puts bodies in the place of stubs, as far as they come within the time that is `left`. Says what became of each
+/// stub that remains, in their order.
+pub(super) async fn complete(
+    replica: &Handle,
+    items: &mut [Item],
+    left: Duration,
+) -> Vec<Whereabouts> {
     let stubs: Vec<_> = items.iter().filter_map(|item| item.content.stub()).collect();
-    let mut lost = Vec::new();
+    let mut remaining = Vec::new();
     if stubs.is_empty() {
-        return lost;
+        return remaining;
     }
     let found = replica.find_bodies(&stubs, left.min(PATIENCE)).await;
     for (item, found) in items.iter_mut().filter(|item| item.content.stub().is_some()).zip(found) {
         match found {
             Whereabouts::Here(content) => item.content = content,
-            Whereabouts::Lost => lost.push(item.lease),
-            Whereabouts::Coming | Whereabouts::Gone => {}
+            other => remaining.push(other),
         }
     }
-    lost
+    remaining
 }
 
-/// Takes the items that still lack their bodies out of a hand-out, and releases them. Those with the `lost` leases become dead.
+/// Completes a page of items. Only an item whose body is lost keeps its stub.
+///
+/// # Errors
+/// If a body did not come. An empty one in its place would pass for the truth with programs that know no `body_lost`.
+pub(super) async fn complete_page(
+    replica: &Handle,
+    items: &mut Vec<Item>,
+    left: Duration,
+) -> Result<(), Failure> {
+    let remaining = complete(replica, items, left).await;
+    if remaining.contains(&Whereabouts::Coming) {
+        return Err(Failure::BodyUnavailable { is_late: true });
+    }
+    let mut remaining = remaining.into_iter();
+    items.retain(|item| {
+        item.content.stub().is_none() || remaining.next() == Some(Whereabouts::Lost)
+    });
+    Ok(())
+}
+
+/// Takes the items that still lack their bodies out of a hand-out, and releases them. `remaining` is what [`complete`] said
+/// of them. Those whose bodies are lost become dead.
 ///
 /// # Errors
 /// If that leaves nothing of the hand-out.
 pub(super) fn release_incomplete(
     replica: &Handle,
     items: &mut Vec<Item>,
-    lost: Vec<u64>,
+    remaining: Vec<Whereabouts>,
 ) -> Result<(), Failure> {
     let incomplete = items.extract_if(.., |item| item.content.stub().is_some());
-    let mut leases: Vec<u64> = incomplete.map(|item| item.lease).collect();
-    if leases.is_empty() {
+    let (mut leases, mut lost) = (Vec::new(), Vec::new());
+    for (item, found) in incomplete.zip(&remaining) {
+        if *found == Whereabouts::Lost { &mut lost } else { &mut leases }.push(item.lease);
+    }
+    if remaining.is_empty() {
         return Ok(());
     }
-    leases.retain(|lease| !lost.contains(lease));
     let is_late = !leases.is_empty();
     for (leases, as_what, error) in
         [(leases, Released::Untried(DELAY), ""), (lost, Released::Dead, BODY_LOST)]

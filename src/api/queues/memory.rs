@@ -118,9 +118,9 @@ impl<'a> Reservation<'a> {
         let waiting = executor.replica().waiting_answer();
         self.take(bytes, true).await?;
         drop(waiting);
-        let lost = bodies::complete(executor.replica(), unheard.items, self.left()).await;
+        let remaining = bodies::complete(executor.replica(), unheard.items, self.left()).await;
         std::mem::forget(unheard);
-        bodies::release_incomplete(executor.replica(), items, lost)?;
+        bodies::release_incomplete(executor.replica(), items, remaining)?;
         let waited = begun.elapsed();
         items.iter_mut().for_each(|item| item.time_left = item.time_left.saturating_sub(waited));
         Ok(())

@@ -216,7 +216,7 @@ impl Queues for QueuesService {
         let Answered { done: Done::Items(mut items, next), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
-        bodies::complete(self.executor.replica(), &mut items, room.left()).await;
+        bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
         Ok(room.respond(response::page(items, next, sequence)))
     }
 

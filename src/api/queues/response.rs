@@ -30,7 +30,7 @@ pub(super) fn item(item: Item) -> proto::Item {
         time_left: has_time.then(|| duration(time_left)),
         push_time,
         state: state_of(state).into(),
-        body_unavailable: content.stub().is_some(),
+        body_lost: content.stub().is_some(),
     }
 }
 

@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 
 use crate::cli::output::record::FailureRecord;
-use crate::client::{Failure, Item, Queue};
+use crate::client::{Failure, Item, Job, Queue};
 
 /// An item.
 #[derive(Serialize)]
@@ -33,6 +33,14 @@ pub(super) struct ItemRecord<'a> {
     /// … and where it is not.
     #[serde(skip_serializing_if = "Option::is_none")]
     body_base64: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    body_lost: bool,
+}
+
+impl<'a> ItemRecord<'a> {
+    pub(super) fn listed(job: &'a Job) -> Self {
+        Self { body_lost: job.is_body_lost(), ..Self::from(&**job) }
+    }
 }
 
 impl<'a> From<&'a Item> for ItemRecord<'a> {
@@ -51,6 +59,7 @@ impl<'a> From<&'a Item> for ItemRecord<'a> {
             headers: &item.headers,
             body,
             body_base64: body.is_none().then(|| BASE64_STANDARD.encode(&item.body)),
+            body_lost: false,
         }
     }
 }

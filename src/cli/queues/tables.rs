@@ -13,7 +13,7 @@ use super::{Caller, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::stop::signals::Signals;
-use crate::client::{CallError, Item, ItemState, Queue};
+use crate::client::{CallError, ItemState, Job, Queue};
 use crate::text::{beginning, set_apart, shown};
 
 /// The width of a table, whatever the terminal's: a line can be pasted anywhere.
@@ -152,13 +152,17 @@ pub(super) async fn peek(arguments: PeekArguments) -> io::Result<Exit> {
     let mut table = table(&["id", "state", "attempts", "body", "last error"], 0..1);
     let (listed, more) = match list(&caller, &arguments, |item| {
         if caller.json {
-            return print(&ItemRecord::from(item));
+            return print(&ItemRecord::listed(item));
         }
         table.add_row([
             item.id.to_string(),
             item.state.to_string(),
             item.attempts.to_string(),
-            set_apart(beginning(&item.body, BODY)),
+            if item.is_body_lost() {
+                "(lost)".to_owned()
+            } else {
+                set_apart(beginning(&item.body, BODY))
+            },
             shown(&item.last_error),
         ]);
         Ok(())
@@ -186,14 +190,14 @@ pub(super) async fn peek(arguments: PeekArguments) -> io::Result<Exit> {
 async fn list(
     caller: &Caller,
     arguments: &PeekArguments,
-    mut show: impl FnMut(&Item) -> io::Result<()>,
+    mut show: impl FnMut(&Job) -> io::Result<()>,
 ) -> io::Result<Result<(u32, bool), CallError>> {
     let PeekArguments { queue, limit, .. } = arguments;
     let state = state(arguments.state.as_deref());
     let (mut listed, mut next) = (0, None);
     loop {
         let size = (limit - listed).min(MOST);
-        let page = match caller.client.list_items(queue, state, size, next.as_deref()).await {
+        let page = match caller.client.list_jobs(queue, state, size, next.as_deref()).await {
             Ok(page) => page.answer,
             Err(error) => return Ok(Err(error)),
         };

@@ -39,11 +39,19 @@ impl<T: Into<NewItem>> From<T> for NewJob {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Job {
     item: Item,
+    is_body_lost: bool,
+}
+
+impl Job {
+    /// Whether its body and headers are empty because they are damaged at all replicas. Only a listed job can say so.
+    pub fn is_body_lost(&self) -> bool {
+        self.is_body_lost
+    }
 }
 
 impl From<proto::Item> for Job {
     fn from(item: proto::Item) -> Self {
-        Self { item: item.into() }
+        Self { is_body_lost: item.body_lost, item: item.into() }
     }
 }
 
