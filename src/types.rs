@@ -183,7 +183,7 @@ impl Stub {
     /// The stub of these bytes.
     pub fn of(number: u64, bytes: &[u8]) -> Self {
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-        Self { number, length, check: xxhash_rust::xxh3::xxh3_64(bytes) }
+        Self { number, length, check: twox_hash::XxHash3_64::oneshot(bytes) }
     }
 
     /// Whether it stands for these bytes.

@@ -1,6 +1,6 @@
 //! A hash that is the same on every machine and in every version of the program's libraries.
 
-use xxhash_rust::xxh3::xxh3_64;
+use twox_hash::XxHash3_64;
 
 use crate::types::Level;
 
@@ -34,7 +34,7 @@ impl Digest {
 
     /// Adds bytes that can be many. From [`Level::WIDE`] on they go through XXH3, which is several times as fast.
     pub(super) fn add_long(&mut self, bytes: &[u8], level: Level) {
-        if level >= Level::WIDE { self.add(xxh3_64(bytes)) } else { self.add_bytes(bytes) }
+        if level >= Level::WIDE { self.add(XxHash3_64::oneshot(bytes)) } else { self.add_bytes(bytes) }
     }
 
     /// The hash.

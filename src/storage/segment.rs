@@ -17,7 +17,7 @@
 use std::path::Path;
 
 use ring::digest::{Context, SHA256};
-use xxhash_rust::xxh3::Xxh3Default;
+use twox_hash::xxhash3_128::{RawHasher, SecretBuffer};
 
 use super::error::{Error, damaged};
 use super::version::{FORMAT_BEFORE, format_of, is_read, magic, of_other_format};
@@ -103,9 +103,9 @@ pub(super) fn check_of_contents(format: u8, parts: &[&[u8]]) -> Check {
     if format <= FORMAT_BEFORE {
         return check(parts);
     }
-    let mut hasher = Xxh3Default::new();
-    parts.iter().for_each(|part| hasher.update(part));
-    hasher.digest128().to_le_bytes()
+    let mut hasher = RawHasher::new(SecretBuffer::default());
+    parts.iter().for_each(|part| hasher.write(part));
+    hasher.finish_128().to_le_bytes()
 }
 
 impl SegmentHeader {
