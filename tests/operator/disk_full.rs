@@ -15,7 +15,7 @@ use crate::tool::{call, call_within, endpoints, run, serving, status, until_stat
 
 const SIZE: usize = 3;
 
-/// How large a small disk is: a load fills it in some seconds, also where other tests take most of the machine.
+/// How large a small disk is. Something else must fill it: a replica compacts its log before a load can.
 const SMALL: &str = "400k";
 
 /// A cluster of which some replicas have a small disk of their own, by their ids.
@@ -123,6 +123,10 @@ fn until_refused(cluster: &Cluster, id: usize) {
     assert!([(1, Some("not_executed")), (5, Some("unknown"))].contains(&outcome), "{outcome:?}");
 }
 
+fn until_logged(replica: &Replica, line: &str) {
+    wait_for(line, || replica.log().contains(line).then_some(()).ok_or(()));
+}
+
 /// Pushes an item that one replica has to answer for.
 fn push(cluster: &Cluster, id: usize, item: i64) {
     let (exit, answer) = call(cluster, id, &["push", "1", &item.to_string()]);
@@ -157,13 +161,14 @@ async fn one_without_room_refuses_and_the_others_go_on() {
     let ran = run(&["status", "--endpoints", &endpoints(cluster)]);
     let told = "The disk of replica 1 is full; calls go on. Free space on it";
     assert!(ran.out.starts_with(told), "{}", ran.out);
-    assert!(cluster.replicas[1].log().contains("the disk is full, calls are refused"));
+    // It can step aside before a write fails.
+    until_logged(&cluster.replicas[1], "the disk is nearly full");
     (2..=5).for_each(|item| push(cluster, if item % 2 == 0 { 0 } else { 2 }, item));
 
     // With room it goes on in the same life.
     disk.make_room();
     cluster.replicas[1].until(ServingStatus::Serving).await;
-    assert!(cluster.replicas[1].log().contains("the disk has room again"));
+    until_logged(&cluster.replicas[1], "the disk is no longer nearly full");
     push(cluster, 1, 6);
 
     // A replica cannot begin a life without room, and says why.
@@ -196,25 +201,29 @@ async fn none_has_room() {
         replicas.map(|one| one["incarnation"].clone()).collect::<Vec<_>>()
     };
     let (_, before) = until_status(cluster, "all serving", |replicas| serving(replicas) == SIZE);
-    // One after the other, since what is left of the last page is filled by operations alone. Without a majority that has
-    // room the last one need not write anything any more, and then does not find out that it has none.
-    let last = SIZE - 1;
-    for (id, disk) in small.disks().enumerate() {
+    for (disk, replica) in small.disks().zip(&cluster.replicas) {
         disk.fill();
-        disk.fill_last_page(&cluster.replicas[id].log_file);
-        if id != last {
-            until_refused(cluster, id);
-        }
+        disk.fill_last_page(&replica.log_file);
     }
-    let (exit, all) = until_status(cluster, "three that say why they do not serve", |replicas| {
-        let why = |id: usize| replicas[id]["reason"].as_str().unwrap();
-        (0..last).all(|id| why(id) == "STORAGE_FULL")
-            && ["STORAGE_FULL", "NO_MAJORITY"].contains(&why(last))
+    // Reads go on until they have filled the last page of two logs. The third replica then need not write any more, and may
+    // not find out that it has no room.
+    let is_full = |all: &Value, id: usize| all["replicas"][id]["why_not"] == "its disk is full";
+    let (exit, all) = wait_for("three that say why they do not serve", || {
+        for id in cluster.all() {
+            call_within("300ms", cluster, id, &["size", "1"]);
+        }
+        let (exit, all) = status(cluster);
+        let full = (0..SIZE).filter(|id| is_full(&all, *id)).count();
+        let says_why = |id: usize| {
+            let reason = &all["replicas"][id]["reason"];
+            reason == "STORAGE_FULL" || reason == "NO_MAJORITY"
+        };
+        if full >= 2 && (0..SIZE).all(says_why) { Ok((exit, all)) } else { Err(all) }
     });
     for id in cluster.all() {
         let (exit, answer) = call_within("1s", cluster, id, &["push", "1", "-1"]);
         let reason = answer["error"]["reason"].as_str().unwrap();
-        let plain = reason == "STORAGE_FULL" || id == last && reason == "NO_MAJORITY";
+        let plain = reason == "STORAGE_FULL" || !is_full(&all, id) && reason == "NO_MAJORITY";
         assert!(exit == 1 && plain, "{answer}");
     }
     assert_eq!((exit, &all["majority_serves"]), (1, &json!(false)));
@@ -224,15 +233,16 @@ async fn none_has_room() {
     pop_all(cluster, 2, 3);
 }
 
-/// The load itself fills one disk. The others leave that replica behind when they must, and take it in again.
+/// One disk fills under load. The others leave that replica behind when they must, and take it in again.
 #[tokio::test]
-async fn a_load_fills_the_disk_of_one() {
+async fn one_disk_fills_under_load() {
     // The others are in memory, too: how soon it is full is not a matter of how slow this machine's disk is.
     let Some(small) = Small::start(&[0, 1, 2]).await else { return };
     small.disks().take(2).for_each(|disk| disk.grow("400m"));
     let since = now();
     let cluster = &small.cluster;
     let mut load = Load::start(cluster).await;
+    small.disks().skip(2).for_each(Tmpfs::fill);
     refuse(&mut load, 1, since).await;
     // It learns nothing that it has no room for.
     let outside = |replicas: &Value| replicas[2]["view"].is_null();
@@ -262,13 +272,14 @@ async fn a_load_fills_the_disk_of_one() {
     refusals_are_plain(&calls.0);
 }
 
-/// The load fills the disks of a majority, and the third does nothing without it, until a majority has room again.
+/// All disks fill under load, and nothing is answered until a majority has room again.
 #[tokio::test]
-async fn a_load_fills_the_disks_of_all() {
+async fn all_disks_fill_under_load() {
     let Some(small) = Small::start(&[0, 1, 2]).await else { return };
     let cluster = &small.cluster;
     let since = now();
     let mut load = Load::start(cluster).await;
+    small.disks().for_each(Tmpfs::fill);
     refuse(&mut load, 2, since).await;
     let (exit, _) = until_status(cluster, "a majority without room", |all| serving(all) < 2);
     assert_eq!(exit, 1);
@@ -289,6 +300,7 @@ async fn full_ones_are_killed() {
     let Some(mut small) = Small::start(&[0, 1, 2]).await else { return };
     let since = now();
     let mut load = Load::start(&small.cluster).await;
+    small.disks().for_each(Tmpfs::fill);
     refuse(&mut load, 2, since).await;
     small.cluster.kill_all().await;
     small.disks().for_each(|disk| disk.grow("400m"));
