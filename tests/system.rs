@@ -2,6 +2,7 @@
 //!
 //! `cargo test --all-features --test system secure::` runs one folder.
 
+mod backlog;
 mod cluster;
 mod commands;
 mod docs;

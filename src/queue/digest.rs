@@ -34,7 +34,11 @@ impl Digest {
 
     /// Adds bytes that can be many. From [`Level::WIDE`] on they go through XXH3, which is several times as fast.
     pub(super) fn add_long(&mut self, bytes: &[u8], level: Level) {
-        if level >= Level::WIDE { self.add(XxHash3_64::oneshot(bytes)) } else { self.add_bytes(bytes) }
+        if level >= Level::WIDE {
+            self.add(XxHash3_64::oneshot(bytes))
+        } else {
+            self.add_bytes(bytes)
+        }
     }
 
     /// The hash.

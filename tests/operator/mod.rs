@@ -11,5 +11,5 @@ mod recover;
 mod released;
 mod replica_count;
 mod status;
-mod tmpfs;
+pub(crate) mod tmpfs;
 pub(crate) mod tool;

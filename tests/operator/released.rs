@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{
-    AckRequest, Item, ListItemsRequest, ListQueuesRequest, NewItem, PushRequest, RequestName,
+    AckRequest, DeleteQueueRequest, Item, ListItemsRequest, ListQueuesRequest, NewItem,
+    PushRequest, RequestName,
 };
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
+use crate::backlog::{NONE_FAILS, Site};
 use crate::cluster::Cluster;
 use crate::tool::{call, run};
 
@@ -156,6 +158,23 @@ async fn directories_of_format_3_open_whole() {
     answer(&cluster, 0, &["id", "7"]);
     restart(&mut cluster).await;
     holds_all_jobs(&cluster).await;
+}
+
+/// The released items go through snapshots beside bodies in files, with the least memory.
+#[tokio::test]
+async fn released_items_outlast_a_backlog() {
+    let mut site = Site::small(3);
+    site.settings.extend(SETTINGS);
+    (0..3).for_each(|id| copy(&released(&format!("format-3/r{id}")), site.data(id)));
+    site.start_all().await;
+    let jobs = site.backlog(500).await;
+    site.restart().await;
+    jobs.drain(NONE_FAILS).await;
+    let mut client = QueuesClient::new(site.cluster.replicas[0].channel().await);
+    client.delete_queue(DeleteQueueRequest { queue: jobs.queue.to_owned() }).await.unwrap();
+    site.until_bodies_take(0, 6 << 20).await;
+    site.restart().await;
+    holds_all_jobs(&site.cluster).await;
 }
 
 #[tokio::test]
