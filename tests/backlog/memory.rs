@@ -108,3 +108,28 @@ async fn directories_with_more_than_the_memory_admits_open_whole_and_drain() {
     jobs.pushes_return().await;
     site.kill_all().await;
 }
+
+/// A backup builds the queues a second time, which would end the process here.
+#[tokio::test]
+async fn queues_that_do_not_fit_twice_are_backed_up_once_they_are_drained() {
+    let mut site = Site::small(1);
+    site.caps.fill(8 * MEMORY);
+    let (mut site, jobs) = with_short_jobs(site).await;
+    jobs.push(TOO_MANY * 2 / 5).await.unwrap();
+    site.settings.push(("FTQUEUE_MEMORY", "67108864"));
+    site.restart().await;
+
+    let (file, endpoints) = (site.backup_file(), endpoints(&site.cluster));
+    let back_up = || run(&["backup", "--endpoints", &endpoints, file.to_str().unwrap()]);
+    let refused = back_up();
+    assert!(refused.exit != 0 && format!("{refused:?}").contains("raise --memory"), "{refused:?}");
+
+    jobs.drain(NONE_FAILS).await;
+    until("a backup is made", async || {
+        Some(back_up()).filter(|it| it.exit != 0).map_or(Ok(()), Err)
+    })
+    .await;
+    site.restart().await;
+    jobs.pushes_return().await;
+    site.kill_all().await;
+}
