@@ -79,5 +79,10 @@ fn a_member_that_lies_breaks_nothing() {
         "fragment_nacks_sent",
         "fragment_nacks_dropped",
         "malformed_body",
+        "bodies_stored",
+        "bodies lent",
+        "bodies_fetched",
+        "bodies_denied",
+        "a limit of the liar",
     ]);
 }

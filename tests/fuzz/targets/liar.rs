@@ -1,7 +1,8 @@
 //! A member with a good key that says anything, among replicas that keep the rules.
 //!
 //! What is promised, whatever it says: no replica panics, is kept awake, takes back or changes what it delivered,
-//! delivers what it was not told to be held by a majority, or sends more than a bounded number of datagrams at a time.
+//! delivers what it was not told to be held by a majority, takes other bytes for a body than were pushed, or sends more than
+//! a bounded number of datagrams at a time.
 //! What is not: that replicas agree, or go on. A member is trusted not to lie.
 
 use std::time::Duration;
@@ -33,8 +34,12 @@ pub(crate) fn feed(bytes: &[u8]) -> Reached {
 fn happen(bytes: &[u8]) -> Reached {
     let mut input = Unstructured::new(bytes);
     let mut town = Town::new(if byte(&mut input).is_multiple_of(4) { 5 } else { 3 });
-    if !byte(&mut input).is_multiple_of(8) {
+    let beginning = byte(&mut input) % 8;
+    if beginning > 0 {
         town.form();
+    }
+    if beginning == 7 {
+        town.push_backlog();
     }
     for _ in 0..STEPS {
         if input.is_empty() || step(&mut input, &mut town).is_err() {
@@ -78,6 +83,11 @@ fn step(input: &mut Unstructured<'_>, town: &mut Town) -> Result<()> {
             0 => town.start_anew(),
             1 => town.move_liar(),
             2 => town.turn_away(node, byte(input).into()),
+            3..12 => {
+                // While the replica waits for bodies.
+                town.damage_bodies(node);
+                (0..8).for_each(|_| lie(input, town, node));
+            }
             _ => (0..8).for_each(|_| lie(input, town, node)),
         },
     }

@@ -2,11 +2,13 @@
 //! in the replica is reached only by those.
 
 use arbitrary::Unstructured;
+use ftqueue::testing::work::{Content, Work};
 use ftqueue::testing::{
     Action, Body, Boundary, Capacity, Cause, Chunk, CopyPlace, DiskId, Entry, Fill, Fragment,
     FragmentNack, Header, Heard, Incarnation, Known, Level, LocalSeq, LogEnd, MAX_ASKED,
     MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_RANGES, MAX_TRANSFER, MIN_FRAGMENT, Member,
-    MessageName, MessageRange, Operation, ReplicaId, Seq, SeqRange, Subject, Transfer, ViewNumber,
+    MessageName, MessageRange, Operation, ReplicaId, Seq, SeqRange, Stub, Subject, Transfer,
+    Upkeep, ViewNumber, block_of,
 };
 
 /// The largest payload that is made up: some of a datagram's length, most short.
@@ -22,6 +24,9 @@ pub(crate) struct Plausible {
     pub(crate) liar: ReplicaId,
     /// Numbers near which others matter: entry numbers and local ones.
     pub(crate) marks: Vec<u64>,
+    /// The stubs of its items, and the size of the fragments that it asks for.
+    pub(crate) stubs: Vec<Stub>,
+    pub(crate) fragment_size: usize,
 }
 
 impl Plausible {
@@ -29,7 +34,8 @@ impl Plausible {
     pub(crate) fn unknowing(replicas: usize) -> Self {
         let view = ViewNumber { round: 1, proposer: ReplicaId(0) };
         let liar = ReplicaId(0);
-        Self { lives: vec![Incarnation(7); replicas], view, liar, marks: vec![0, MAX_NUMBER] }
+        let (lives, marks) = (vec![Incarnation(7); replicas], vec![0, MAX_NUMBER]);
+        Self { lives, view, liar, marks, stubs: Vec::new(), fragment_size: MIN_FRAGMENT }
     }
 
     /// A header of this sender.
@@ -56,7 +62,8 @@ impl Plausible {
 
     /// Any chunk.
     pub(crate) fn chunk(&self, input: &mut Unstructured<'_>) -> Chunk {
-        match byte(input) % 28 {
+        let kind = byte(input);
+        match kind % 28 {
             0 | 1 => Chunk::Data { name: self.name(input), payload: payload(input).into() },
             2 | 3 => {
                 let count = 1 + self.count(input, MAX_NAMES - 1);
@@ -103,7 +110,8 @@ impl Plausible {
             16 => Chunk::Known { lives: self.known(input) },
             17 => Chunk::NewDisks { disks: self.disks(input, 1) },
             18 => Chunk::Formatted { disks: self.disks(input, 0) },
-            19 => Chunk::Recover,
+            19 if kind < 112 => Chunk::Recover,
+            19 => Chunk::NoBody { stub: self.stub(input), is_sure: !byte(input).is_multiple_of(4) },
             20 => {
                 let LogEnd { last_view, last, fences, .. } = self.log_end(input);
                 Chunk::Recovery { last_view, last, fences }
@@ -127,7 +135,12 @@ impl Plausible {
                 windows: self.some_replicas(input).map(|_| number32(input)).collect(),
                 unasked: number32(input),
                 brake: number32(input),
-                fill: Fill::default(),
+                fill: Fill {
+                    memory: amount(input),
+                    state: amount(input),
+                    bodies: amount(input),
+                    is_short: byte(input).is_multiple_of(2),
+                },
             })),
             _ => Chunk::Entry(self.entry(input)),
         }
@@ -142,7 +155,8 @@ impl Plausible {
                 view: self.view_number(input),
                 name: self.name(input),
             },
-            _ => Subject::Message(self.name(input)),
+            2 => Subject::Message(self.name(input)),
+            _ => return self.body_transfer(input),
         };
         let length = match byte(input) {
             0 => MAX_TRANSFER,
@@ -151,6 +165,28 @@ impl Plausible {
             _ => 2_000,
         };
         Transfer { subject, length, fragment_size: MIN_FRAGMENT + usize::from(byte(input) < 32) }
+    }
+
+    /// A block of a body, mostly cut as the receiver would ask for it.
+    fn body_transfer(&self, input: &mut Unstructured<'_>) -> Transfer {
+        let stub = self.stub(input);
+        let block = self.count(input, (stub.length as usize - 1) / MAX_TRANSFER) as u8;
+        let fragment_size = if byte(input) < 32 { MIN_FRAGMENT } else { self.fragment_size };
+        let (subject, length) = (Subject::Body { stub, block }, block_of(stub, block).len());
+        Transfer { subject, length, fragment_size }
+    }
+
+    /// Mostly a stub of the receiver; otherwise one with its number, or any.
+    fn stub(&self, input: &mut Unstructured<'_>) -> Stub {
+        let kind = byte(input);
+        let known = self.stubs.get(usize::from(kind / 8) % self.stubs.len().max(1));
+        let lengths = [1, 300, 2_000, MAX_TRANSFER as u32 + 1, Stub::LONGEST];
+        let length = lengths[usize::from(kind / 8) % lengths.len()];
+        match (known, kind % 8) {
+            (Some(known), 2..) => *known,
+            (Some(known), 1) => Stub { length, ..*known },
+            _ => Stub { number: self.positive(input), length, check: byte(input).into() },
+        }
     }
 
     fn fragment(&self, input: &mut Unstructured<'_>) -> Fragment {
@@ -350,6 +386,18 @@ fn number32(input: &mut Unstructured<'_>) -> u32 {
     input.arbitrary().unwrap_or(0)
 }
 
+/// An amount of memory or disk, of any order of magnitude.
+fn amount(input: &mut Unstructured<'_>) -> u64 {
+    MAX_NUMBER >> (byte(input) % 64)
+}
+
+/// A push of a body that gets a stub, once there is a limit.
+pub(crate) fn long_push(filling: u8) -> Operation {
+    let body = vec![filling; 300 + 8 * usize::from(filling)];
+    let items = vec![Content::new(0, Vec::new(), &body)];
+    Operation::new(Work::Push { queue: "long".into(), items }, None)
+}
+
 /// An operation: on queues that there may be.
 pub(crate) fn operation(input: &mut Unstructured<'_>) -> Operation {
     let kind = byte(input);
@@ -372,6 +420,9 @@ fn payload(input: &mut Unstructured<'_>) -> Vec<u8> {
     match byte(input) % 8 {
         0 => payload.resize(1 + LARGE_PAYLOAD * usize::from(byte(input)) / 255, byte(input)),
         1 => payload.extend(input.arbitrary::<[u8; 4]>().unwrap_or_default()),
+        2 => Operation::new(Upkeep::Limit { memory: amount(input).max(1) }, None)
+            .encode(&mut payload),
+        3 => long_push(byte(input) % 64).encode(&mut payload),
         _ => operation(input).encode(&mut payload),
     }
     payload

@@ -1,19 +1,21 @@
 //! Real replicas, one of which also lies. They share a clock and a network that keeps the order; every datagram of the
 //! liar is sealed anew on its way, so that lies pass for its own. After each step every replica is judged.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    CallId, Config, CopyPlace, Dropped, Effect, Event, Incarnation, Instant, MAX_NUMBER, Notice,
-    Opener, Operation, Readiness, Replica, ReplicaId, Sealer, Seq, Snapshot, ViewNumber, is_notice,
-    keep_piece, open, read_copy, seal_notice,
+    CallId, Config, CopyPlace, Dropped, Effect, Event, Incarnation, Instant, MAX_NUMBER,
+    MIN_MAX_DATAGRAM, Notice, Opener, Operation, Readiness, Recovery, Replica, ReplicaId, Sealer,
+    Seq, Snapshot, Stored, Stub, ViewNumber, fragment_size, is_notice, keep_piece, open, read_copy,
+    seal_notice,
 };
 
 use super::files::Files;
-use super::plausible::Plausible;
+use super::plausible::{Plausible, long_push};
 use super::{HERE, Reached, key};
 
 /// The most datagrams that a replica sends at a time, whatever it was told: 64 resends of a millisecond's budget, its
@@ -23,6 +25,11 @@ const MOST_SENT: usize = 160;
 const PATIENCE: Duration = Duration::from_millis(400);
 /// How many datagrams are kept to be replayed or changed.
 const KEPT: usize = 32;
+
+/// So many bytes of bodies stay in memory.
+const LOOSE_BYTES: u64 = 1_000;
+/// The largest datagram of the replicas. Lies with its fragments fit into the smallest.
+const DATAGRAM: usize = MIN_MAX_DATAGRAM;
 
 /// One replica and what is known of it from outside.
 struct Node {
@@ -38,6 +45,8 @@ struct Node {
     writes: u64,
     /// The files of a copy.
     copied: Files,
+    /// What its files of bodies would hold.
+    bodies: Arc<Mutex<BTreeMap<Stub, Bytes>>>,
 }
 
 /// All of them.
@@ -60,7 +69,13 @@ impl Town {
     pub(super) fn new(replicas: usize) -> Self {
         let start = |id: u8| {
             let config = Config::new(ReplicaId(id), replicas).expect("an odd number");
-            let replica = Replica::new(config, life(id), &key(), id.into(), Instant(0));
+            let config = Config { loose_bytes: LOOSE_BYTES, max_datagram: DATAGRAM, ..config };
+            let mut replica = Replica::new(config, life(id), &key(), id.into(), Instant(0));
+            let bodies: Arc<Mutex<BTreeMap<Stub, Bytes>>> = Arc::default();
+            let files = Arc::clone(&bodies);
+            let stored =
+                Stored::by(move |stub| files.lock().expect("one thread").contains_key(&stub));
+            Recovery::new(&mut replica, stored).finish();
             Node {
                 replica,
                 inbox: Vec::new(),
@@ -71,6 +86,7 @@ impl Town {
                 calls: BTreeSet::new(),
                 writes: 0,
                 copied: Files::default(),
+                bodies,
             }
         };
         let nodes: Vec<_> = (0_u8..).take(replicas).map(start).collect();
@@ -96,6 +112,28 @@ impl Town {
             self.pass(Duration::from_millis(10));
         }
         panic!("no view forms");
+    }
+
+    /// Lets the replicas agree on a limit, and pushes bodies that go to their files.
+    pub(super) fn push_backlog(&mut self) {
+        while self.nodes.iter().any(|node| node.replica.queues().memory_limit().is_none()) {
+            assert!(self.now < Instant(0) + Duration::from_secs(5), "no limit is agreed on");
+            self.pass(Duration::from_millis(25));
+        }
+        for filling in [0, 200, 1] {
+            self.call(0, long_push(filling));
+        }
+        for _ in 0..3 {
+            self.pass(Duration::from_millis(1));
+        }
+    }
+
+    /// A replica finds all its files of bodies damaged, and asks the others.
+    pub(super) fn damage_bodies(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        let damaged = std::mem::take(&mut *node.bodies.lock().expect("one thread"));
+        node.inbox.push(Event::BodiesDamaged(damaged.into_keys().collect()));
+        self.turn(index);
     }
 
     /// How many replicas there are.
@@ -124,6 +162,8 @@ impl Town {
             view,
             liar: self.liar(),
             marks: [0, ordered, ordered, delivered].into_iter().chain(locals).collect(),
+            stubs: replica.queues().stubs().collect(),
+            fragment_size: fragment_size(DATAGRAM),
         }
     }
 
@@ -260,6 +300,9 @@ impl Town {
         for node in &self.nodes {
             let counted = node.replica.counters().each().filter(|(_, count)| *count > 0);
             self.reached.extend(counted.map(|(name, _)| name));
+            if node.replica.queues().memory_limit().is_some_and(|memory| memory < 1 << 30) {
+                self.reached.insert("a limit of the liar");
+            }
         }
         self.reached
     }
@@ -294,9 +337,17 @@ fn carry_out(
                     .expect("a file is begun before it goes on");
                 node.inbox.push(Event::CopyKept(bytes.len()));
             }
-            Effect::StoreBodies(_) | Effect::LendBody { .. } | Effect::Snapshot => {
-                panic!("a replica without long bodies asks for {effect:?}")
+            Effect::StoreBodies(bodies) => {
+                assert!(bodies.iter().all(|(stub, body)| stub.matches(body)), "a lie is stored");
+                node.bodies.lock().expect("one thread").extend(bodies);
+                node.inbox.push(Event::BodiesStored(true));
             }
+            Effect::LendBody { to, stub, nack } => {
+                reached.insert("bodies lent");
+                let body = node.bodies.lock().expect("one thread").get(&stub).cloned();
+                node.inbox.push(Event::BodyRead { to, nack, body });
+            }
+            Effect::Snapshot => panic!("a replica that knows nothing of its disk wants a snapshot"),
             Effect::ReadCopy(copied) => {
                 // A liar's files are never a log: a checksum covers all of it.
                 let mut state = Snapshot::default();
@@ -329,6 +380,10 @@ fn judge(index: usize, node: &mut Node, now: Instant) {
     // tell a replica outside of it that anything was delivered.
     assert!(replica.promised() >= node.promised, "r{index} takes a promise back");
     node.promised = replica.promised();
+
+    for (stub, content) in replica.queues().bodies().all_loose() {
+        assert!(stub.matches(&content.shared()), "r{index} takes a lie for a body");
+    }
 
     let late = replica.next_timeout() <= now;
     node.late_wakes = if late { node.late_wakes + 1 } else { 0 };
