@@ -181,11 +181,23 @@ pub enum PlantedBug {
     NeverStepAside,
     /// Only a growing log brings a snapshot, so a drained backlog keeps its files.
     NoSnapshotOnDrain,
+    /// A file of bodies gets its name before its bytes are durable.
+    BodiesNotSynced,
+    /// Bodies leave the memory before their file's name is durable.
+    BodyNameNotSynced,
+    /// A snapshot leaves out the bodies that are still being written to a file.
+    SnapshotBeforeBodies,
+    /// A sweep takes the numbers that its state has yet to give out for garbage.
+    SweepUnknownNumbers,
+    /// The inputs of a merge are deleted before its output is durable.
+    DeleteBeforeMerged,
+    /// Files are never merged, so one old item keeps a whole file.
+    NoMerge,
 }
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 84] = [
+    pub const ALL: [Self; 90] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -270,6 +282,12 @@ impl PlantedBug {
         Self::NoReserve,
         Self::NeverStepAside,
         Self::NoSnapshotOnDrain,
+        Self::BodiesNotSynced,
+        Self::BodyNameNotSynced,
+        Self::SnapshotBeforeBodies,
+        Self::SweepUnknownNumbers,
+        Self::DeleteBeforeMerged,
+        Self::NoMerge,
     ];
 }
 

@@ -9,7 +9,7 @@ use ftqueue::testing::PlantedBug;
 
 use crate::options::{EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options};
 use crate::probes::Probes;
-use crate::world::{Report, World};
+use crate::world::{Report, SCRIPTS, World};
 
 /// How many seeds are run where nobody says otherwise.
 const RUNS: u64 = 2_000;
@@ -190,7 +190,7 @@ fn large_clusters() {
 /// that make a majority then counts, and calls are answered again.
 #[test]
 fn losses_that_are_accepted() {
-    let total = run_all(200, |seed| {
+    let total = run_all(260, |seed| {
         let options = Options::of_seed(seed);
         (options.replicas > 1).then(|| World::new(options.with_lost_majority(), None).run())
     });
@@ -212,14 +212,32 @@ fn rolling_upgrades() {
     run_all(20, |seed| Some(World::new(Options::before_upgrade(seed), None).run_upgrade()));
 }
 
+/// Disks and memory run short under a backlog, files of bodies are slow, and disks are replaced.
+#[test]
+fn scripted_backlogs() {
+    run_all(2 * SCRIPTS.len() as u64, |seed| Some(run_script(seed, None)));
+}
+
+/// The scripts of backlogs take turns by the seed.
+pub(crate) fn run_script(seed: u64, planted: Option<PlantedBug>) -> Report {
+    let (name, script) = SCRIPTS[seed as usize % SCRIPTS.len()];
+    println!("seed {seed} follows the script {name}");
+    World::new(Options::for_scripted_backlog(seed), planted).run_script(script)
+}
+
 /// Many seeds, none of which fails; each rare path is taken by one of them at least.
 #[test]
 fn seeds() {
     let runs = from_environment("FTQ_RUNS").unwrap_or(RUNS);
+    // `FTQ_BACKLOG=1` runs only the seeds with a backlog, and `0` only the others.
+    let only = from_environment("FTQ_BACKLOG").map(|only| only > 0);
     let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);
     let total = Mutex::new(Total::default());
     each_on_all_cores(runs, |number| {
         let seed = first + number;
+        if only.is_some_and(|only| only != Options::of_seed(seed).backlog.is_some()) {
+            return true;
+        }
         let result = run(seed, None);
         let mut total = total.lock().expect("no check runs under the lock");
         match result {
@@ -245,7 +263,7 @@ fn seeds() {
     }
     assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
     let enough = if first < HUNTS_FROM { ENOUGH.0 } else { ENOUGH.1 };
-    if runs >= enough {
+    if runs >= enough && only.is_none() {
         assert_eq!(total.reached.missed(), [""; 0], "no seed took these paths");
         let (executed, asked) = (total.executed, total.asked);
         assert!(2 * executed > asked, "{executed} of {asked} operations were executed");

@@ -9,10 +9,10 @@ use std::sync::Mutex;
 
 use ftqueue::testing::PlantedBug;
 
-use crate::hunt::{each_on_all_cores, from_environment, panic_of};
+use crate::hunt::{each_on_all_cores, from_environment, panic_of, run_script};
 use crate::options::Options;
 use crate::story::{play_with, quick_stories};
-use crate::world::World;
+use crate::world::{SCRIPTS, World};
 
 /// Within how many seeds each bug is caught at the latest. The tests without bugs run all of these, too.
 const SEEDS: u64 = 2_000;
@@ -23,6 +23,7 @@ const UPGRADES: u64 = 10;
 enum Run {
     Story(String),
     Upgrade(u64),
+    Backlog(u64),
     Links(&'static str),
     Seed(u64),
 }
@@ -34,6 +35,7 @@ impl Run {
         let run = || match self {
             Self::Story(name) => play_with(name, bug),
             Self::Upgrade(seed) => drop(world(Options::before_upgrade(*seed)).run_upgrade()),
+            Self::Backlog(seed) => drop(run_script(*seed, Some(bug))),
             Self::Links(name) => crate::links::run(name, Some(bug)),
             Self::Seed(seed) => drop(world(Options::of_seed(*seed)).run()),
         };
@@ -49,7 +51,17 @@ fn every_planted_bug_is_caught() {
     let seeds = from_environment("FTQ_RUNS").unwrap_or(SEEDS);
     let mut runs: Vec<_> = quick_stories().into_iter().map(Run::Story).collect();
     runs.extend(crate::links::CASES.map(|(name, _)| Run::Links(name)));
+    runs.extend((1..=2 * SCRIPTS.len() as u64).map(Run::Backlog));
     runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=seeds).map(Run::Seed)));
+    // And `FTQ_BACKLOG=1` searches only where there is a backlog.
+    if from_environment("FTQ_BACKLOG") == Some(1) {
+        runs.retain(|run| match run {
+            Run::Seed(seed) => Options::of_seed(*seed).backlog.is_some(),
+            other => matches!(other, Run::Backlog(_)),
+        });
+        // Seeds are quicker.
+        runs.sort_by_key(|run| matches!(run, Run::Backlog(_)));
+    }
 
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sim/planted.txt");
     let known = std::fs::read_to_string(&path).expect("the runs that caught bugs");

@@ -18,10 +18,22 @@ const NEVER: [&str; 6] = [
 ];
 
 /// What happens to a whole run now and then.
-const OF_WORLDS: [&str; 38] = [
+const OF_WORLDS: [&str; 53] = [
+    "answer_waits_for_body",
     "asked_again_elsewhere",
     "asked_again_while_under_way",
+    "bodies_left_to_others",
+    "body_file_cut_short",
+    "body_file_without_room",
+    "body_files_merged",
+    "body_files_tidied",
+    "body_late_or_gone",
+    "body_lent_from_file",
+    "body_lost",
+    "body_read_for_answer",
     "broken_for_good",
+    "copy_not_kept",
+    "copy_without_all_bodies",
     "crash_between_effects",
     "crash_while_copying",
     "crash_while_syncing",
@@ -42,9 +54,11 @@ const OF_WORLDS: [&str; 38] = [
     "log_replaced",
     "log_rewritten",
     "outlived",
+    "push_refused_for_disks",
     "replacement_cut_short",
     "replica_paused",
     "snapshot_cut_short",
+    "snapshot_for_space",
     "snapshot_made",
     "snapshot_of_damage",
     "snapshot_without_room",
@@ -52,6 +66,7 @@ const OF_WORLDS: [&str; 38] = [
     "storage_full_at_sync",
     "stutters",
     "tail_sequence_lost",
+    "tidying_cut_short",
     "torn_tail_cut",
     "unteachable",
     "withholds",

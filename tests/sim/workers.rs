@@ -8,7 +8,7 @@ use ftqueue::testing::work::{
 };
 use ftqueue::testing::{Executed, Reply, RequestName};
 
-use crate::options::{MILLISECOND, SECOND};
+use crate::options::{Backlog, MILLISECOND, SECOND};
 use crate::random::Random;
 use crate::workload::Outcome;
 
@@ -16,6 +16,10 @@ use crate::workload::Outcome;
 pub(crate) const FIRST_CALL: u64 = 1 << 40;
 const PRODUCERS: usize = 2;
 const WORKERS: usize = 4;
+/// The longest body of a backlog, in bytes, but for the huge ones.
+const LONG_BODY: u64 = 3_000;
+/// The most bytes of such bodies that the producers have in flight.
+pub(crate) const PUSHED_AT_ONCE: u64 = PRODUCERS as u64 * 3 * (LONG_BODY + 100);
 const QUEUES: [&str; 2] = ["mail", "7"];
 
 /// One call, or a further try of one.
@@ -34,6 +38,8 @@ pub(crate) struct WorkCall {
     pub(crate) outcome: Outcome,
     /// Whether its caller went before it was answered.
     pub(crate) gone: bool,
+    /// The leases of the items that its caller did not get, because their bodies did not come.
+    pub(crate) withheld: Vec<u64>,
 }
 
 impl WorkCall {
@@ -74,14 +80,17 @@ pub(crate) struct Workers {
     replicas: usize,
     actors: Vec<Actor>,
     /// How many pushes there will be yet.
-    left: usize,
+    pub(crate) left: usize,
+    pub(crate) backlog: Option<Backlog>,
+    /// Whether the workers ask for no jobs for now.
+    pub(crate) are_away: bool,
     /// Whether any of their calls was executed.
     pub(crate) began: bool,
     pub(crate) calls: Vec<WorkCall>,
 }
 
 impl Workers {
-    pub(crate) fn new(seed: u64, replicas: usize, pushes: usize) -> Self {
+    pub(crate) fn new(seed: u64, replicas: usize, pushes: usize, backlog: Option<Backlog>) -> Self {
         let actor = |index: usize| Actor {
             next: if index < PRODUCERS { Next::Push(None) } else { Next::Receive },
             number: 0,
@@ -89,7 +98,16 @@ impl Workers {
         };
         let actors = (0..PRODUCERS + WORKERS).map(actor).collect();
         let random = Random::new(seed ^ 0x776f_726b_6572_7300);
-        Self { random, replicas, actors, left: pushes, began: false, calls: Vec::new() }
+        Self {
+            random,
+            replicas,
+            actors,
+            left: pushes,
+            backlog,
+            are_away: false,
+            began: false,
+            calls: Vec::new(),
+        }
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -98,7 +116,7 @@ impl Workers {
 
     /// Nobody who goes on by himself.
     pub(crate) fn of_story(replicas: usize) -> Self {
-        Self { actors: Vec::new(), ..Self::new(0, replicas, 0) }
+        Self { actors: Vec::new(), ..Self::new(0, replicas, 0, None) }
     }
 
     /// A call of a story, to be asked later.
@@ -127,6 +145,7 @@ impl Workers {
             wait,
             outcome,
             gone,
+            withheld: Vec::new(),
         });
         self.calls.len() - 1
     }
@@ -134,6 +153,11 @@ impl Workers {
     /// Whether everything that was pushed is done, as far as it can be.
     pub(crate) fn rest(&self) -> bool {
         self.actors.iter().all(|actor| matches!(actor.next, Next::Rest))
+    }
+
+    /// Whether somebody is a worker that asks for no jobs for now.
+    pub(crate) fn is_away(&self, index: usize) -> bool {
+        self.are_away && matches!(self.actors[index].next, Next::Receive)
     }
 
     /// Somebody's next call, as an index into `calls`. `healed`: the faults are gone, and these replicas are whole.
@@ -150,14 +174,18 @@ impl Workers {
         let work = match &actor.next {
             Next::Rest => return None,
             Next::Push(again) => {
-                if again.is_none() && (self.left == 0 || healed.is_some()) {
+                let outlasts = self.backlog.is_some_and(|backlog| backlog.outlasts_faults);
+                if again.is_none() && (self.left == 0 || healed.is_some() && !outlasts) {
                     actor.next = Next::Rest;
                     return None;
                 }
                 let work = again.clone().unwrap_or_else(|| {
                     self.left -= 1;
                     actor.number += 1;
-                    push(random, now)
+                    match self.backlog {
+                        Some(backlog) => push_long(random, now, backlog),
+                        None => push(random, now),
+                    }
                 });
                 let client = format!("producer {index}.{}", actor.life).into();
                 name = Some(RequestName { client, number: actor.number });
@@ -169,6 +197,10 @@ impl Workers {
                 let lease = Some(1 + random.below(3) as u32);
                 let most = 1 + random.below(5) as u32;
                 Work::Receive { queues: QUEUES.map(Into::into).to_vec(), most, lease }
+            }
+            Next::Finish(leases) if self.backlog.is_some_and(|it| random.per_mille(it.dead)) => {
+                let (leases, error) = (leases.clone(), "hopeless".into());
+                Work::Release { leases, as_what: Released::Dead, error }
             }
             Next::Finish(leases) => finish(random, leases.clone(), healed.is_some()),
             Next::Count(queue) => {
@@ -199,8 +231,9 @@ impl Workers {
         let none_left = |counts: [u64; 4]| counts[..3] == [0; 3];
         actor.next = match (result, std::mem::replace(&mut actor.next, Next::Rest)) {
             (_, Next::Push(_)) => Next::Push(None),
-            (Ok(Reply::Done(Done::Received(items))), _) if !items.is_empty() => {
-                Next::Finish(items.iter().map(|item: &Item| item.lease).collect())
+            (Ok(Reply::Done(Done::Received(items))), _) if items.len() > call.withheld.len() => {
+                let leases = items.iter().map(|item: &Item| item.lease);
+                Next::Finish(leases.filter(|lease| !call.withheld.contains(lease)).collect())
             }
             (Ok(Reply::Done(Done::Received(_))), _) if healed => Next::Count(0),
             (Ok(Reply::Done(Done::Settings(queue))), Next::Count(place)) => {
@@ -213,7 +246,15 @@ impl Workers {
             _ => Next::Receive,
         };
         // Leases and delays of others end by themselves.
-        let pause = if healed { 200 * MILLISECOND } else { 5 * MILLISECOND };
+        let pause = match (self.backlog, &actor.next) {
+            (Some(backlog), Next::Push(_)) => backlog.push_pause,
+            (Some(backlog), Next::Receive) if !healed => backlog.work_pause,
+            (Some(_), _) if matches!(call.work, Work::Receive { .. } | Work::Ack { .. }) => {
+                5 * MILLISECOND
+            }
+            _ if healed => 200 * MILLISECOND,
+            _ => 5 * MILLISECOND,
+        };
         Some(self.random.below(pause))
     }
 }
@@ -229,6 +270,24 @@ fn push(random: &mut Random, now: u64) -> Work {
         };
         let body: Vec<u8> = (0..length).map(|_| random.below(256) as u8).collect();
         Content::new(now, vec![("k", "v")], &body)
+    };
+    Work::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
+}
+
+/// Most of these bodies get stubs.
+fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> Work {
+    let queue = random.pick(&QUEUES).into();
+    let item = |random: &mut Random| {
+        let length = match random.below(10) {
+            _ if random.per_mille(backlog.huge) => 70_000,
+            0 => random.below(300),
+            1..3 => random.between(1_000, LONG_BODY),
+            _ => random.between(250, 1_000),
+        };
+        let mut body = random.next().to_le_bytes().repeat(length as usize / 8 + 1);
+        // No two parts of a body are the same, so that a fragment in the wrong place shows.
+        body.iter_mut().step_by(64).for_each(|byte| *byte = random.next() as u8);
+        Content::new(now, vec![("k", "v")], &body[..length as usize])
     };
     Work::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
 }

@@ -1,6 +1,7 @@
 //! What must hold, looked at from outside the replicas, after every step and at the end.
 
 mod answers;
+mod bodies;
 mod ledger;
 mod log;
 mod model;
@@ -9,6 +10,7 @@ mod said;
 mod spy;
 
 pub(crate) use answers::check_answers;
+pub(crate) use bodies::{Bodies, in_no_file, on_no_disk};
 pub(crate) use ledger::Ledger;
 pub(crate) use log::DiskLog;
 pub(crate) use said::Said;

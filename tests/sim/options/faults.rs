@@ -55,6 +55,8 @@ pub(crate) enum Fault {
         room: u64,
     },
     Room,
+    /// Some bits of its body files are others, or cannot be read any more.
+    DamageBodies,
     /// Its disk fails.
     DiskFails,
     /// Its disk does nothing any more, until it starts anew or the faults end.

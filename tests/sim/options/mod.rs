@@ -1,11 +1,13 @@
 //! What one run is made of, all of it drawn from the seed: a swarm, so that each run has some faults and lacks others.
 
+mod backlog;
 mod faults;
 mod stalls;
 mod swarm;
 
 use ftqueue::testing::{Limits, MAX_TRANSFER};
 
+pub(crate) use backlog::{Backlog, Keeping};
 pub(crate) use faults::{Broken, Cut, Fault, LinkFaults, Loss};
 use stalls::Stalls;
 use swarm::Swarm;
@@ -111,6 +113,9 @@ pub(crate) struct Options {
     pub(crate) limits: Limits,
     /// How often producers push to queues of work; 0 where nobody uses those.
     pub(crate) pushes: usize,
+    /// How they leave a backlog of long bodies, if they do.
+    pub(crate) backlog: Option<Backlog>,
+    pub(crate) keeping: Keeping,
     /// Which replicas are like those of an earlier version: they cannot read what is asked of queues of work.
     pub(crate) earlier: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
@@ -210,10 +215,12 @@ impl Options {
                 Limits::DEFAULT
             },
             pushes: 0,
+            backlog: None,
+            keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
         };
-        stalls.into_options(drawn).with_faults_under_load()
+        stalls.into_options(drawn).with_faults_under_load().with_drawn_backlog()
     }
 
     /// The same with all faults before the load ends: what breaks later breaks nothing, and many callers are done soon.
@@ -251,6 +258,8 @@ impl Options {
         self.faults.push((at, 0, Fault::LoseMajority));
         self.broken.clear();
         self.ballast = 0;
+        // Bodies then get numbers that lost ones had.
+        self.backlog.iter_mut().for_each(|backlog| backlog.outlasts_faults = true);
         // What is left of a disk is read by a command that knows no others.
         self.limits = Limits::DEFAULT;
         self
@@ -326,6 +335,8 @@ impl Options {
             retries: false,
             limits: Limits::DEFAULT,
             pushes: 0,
+            backlog: None,
+            keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
         }
@@ -333,6 +344,9 @@ impl Options {
 
     /// The same with producers and workers beside fewer callers of the seven.
     pub(crate) fn with_workers(mut self) -> Self {
+        if self.backlog.is_some() {
+            return self;
+        }
         (self.operations, self.pushes) = (self.operations / 10, 150);
         self.limits = Limits::DEFAULT;
         // A replica notices longer jumps of its clock; shorter ones end leases sooner, and no system's monotonic clock jumps.

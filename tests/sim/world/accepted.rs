@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ftqueue::testing::{
-    DISTRUSTED, Disk as _, DiskState, Found, Incarnation, Loss, Salvage as _, Seq, Snapshot,
-    Storage, ViewNumber, find_loss, remove_set_aside,
+    BodyFiles, DISTRUSTED, Disk as _, DiskState, Found, Incarnation, Loss, Salvage as _, Seq,
+    Snapshot, Storage, ViewNumber, find_loss, remove_set_aside,
 };
 
 use super::node::Node;
 use super::snapshots::Held;
+use super::store::Store;
 use super::{Happening, World};
 use crate::disk::SimDisk;
 use crate::options::{MILLISECOND, SECOND};
@@ -25,7 +26,11 @@ const MOST_TRIES: u32 = 10;
 impl Node {
     /// What can be read of a disk that its replica knows to be lost.
     fn find_loss(&self, index: usize) -> Option<Loss<SimDisk, Snapshot>> {
-        match find_loss(self.disk.clone(), index as u64, false, Snapshot::default) {
+        // On a copy, since opening changes the folder, and this disk may be about to fail.
+        let files = BodyFiles::open(&mut self.disk.copy().bodies()).expect("a copy works");
+        let stored = Store::of(files).stored();
+        let empty = || Snapshot::default().beside(stored.clone());
+        match find_loss(self.disk.clone(), index as u64, false, empty) {
             Ok(Found::Lost(loss)) => Some(loss),
             Ok(Found::NotLost(state)) => {
                 assert_ne!(state, DiskState::Sound, "r{index} has a disk that is lost");
@@ -174,6 +179,8 @@ impl World {
         let cut_short = self.random.per_mille(500).then(|| self.random.below(30));
         let life = Incarnation(CLOCK + self.now / MILLISECOND);
         let node = &mut self.nodes[index];
+        // As the command does. That makes the names of the files durable.
+        BodyFiles::open(&mut node.disk.bodies()).expect("nothing fails any more");
         if let Some(operations) = cut_short {
             node.disk.fail_after(operations);
             let accepted = node.find_loss(index).expect("it was just found").accept(life);
@@ -201,6 +208,10 @@ impl World {
                 node.replica.is_none() || delivered <= last,
                 "r{index} is sound and has delivered #{delivered}, of which #{last} is left"
             );
+        }
+        if self.options.pushes > 0 {
+            self.bodies.accept_loss(self.nodes.len(), self.ledger.entries());
+            self.has_lost_work = true;
         }
         self.workload.lose_answers_after(operations);
         self.tail_lost.fill(None);

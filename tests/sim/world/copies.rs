@@ -1,11 +1,15 @@
 //! Copies of what a disk holds: read for others, and what was copied of others.
 
+use bytes::Bytes;
 use ftqueue::testing::{
-    Copied, CopyPlace, Event, Loan, Piece, ReplicaId, Snapshot, read_copy, read_piece,
+    Copied, CopyPlace, Event, Loan, Piece, ReplicaId, Snapshot, keep_piece, read_copy, read_piece,
 };
 
 use super::{Happening, World};
-use crate::options::MILLISECOND;
+use crate::options::{MILLISECOND, SECOND};
+
+/// The pause after a copy found no room.
+const PAUSE_IF_FAILED: u64 = SECOND;
 
 impl World {
     /// A replica reads its disk for another one, a little later.
@@ -27,22 +31,49 @@ impl World {
         self.schedule(later, Happening::Read { node: index, life, event });
     }
 
+    /// A replica adds bytes to the files of a copy.
+    pub(super) fn keep_copied(&mut self, index: usize, at: CopyPlace, bytes: &Bytes) {
+        let node = &mut self.nodes[index];
+        node.inbox.push(Event::CopyKept(bytes.len()));
+        node.has_copied_files = true;
+        // Each copy begins with the snapshot, or with the first segment if there is none.
+        node.copy_has_failed &= at.offset > 0 || at.segment > 1;
+        let mut folder = node.disk.copied();
+        if !node.copy_has_failed
+            && keep_piece(&mut folder, at.snapshot, (at.segment, at.offset), bytes).is_err()
+        {
+            node.copy_has_failed = true;
+            folder.clear();
+            self.probes.hit("copy_not_kept");
+            let (life, event) = (node.incarnation.0, Event::CopyUnreadable);
+            self.schedule(self.now + PAUSE_IF_FAILED, Happening::Read { node: index, life, event });
+        }
+    }
+
+    /// The files of a copy go once none is in progress.
+    pub(super) fn discard_copied(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        if node.has_copied_files && node.replica.as_ref().is_some_and(|it| !it.is_copying()) {
+            node.has_copied_files = false;
+            node.disk.copied().clear();
+        }
+    }
+
     /// A replica reads what it copied, a little later.
     pub(super) fn read_copy(&mut self, index: usize, copied: &Copied) {
-        let mut state = self.empty_state()();
-        let life = self.nodes[index].incarnation.0;
+        let node = &self.nodes[index];
+        let state = self.empty_state()().beside(node.store.stored());
+        let mut state = state.keeping(self.options.keeping.copied_loose);
+        let (life, mut folder) = (node.incarnation.0, node.disk.copied());
         let later = self.now + self.random.below(50 * MILLISECOND);
-        let happening = match read_copy(
-            &mut self.nodes[index].copied,
-            copied.snapshot,
-            &copied.segments,
-            &mut state,
-        ) {
-            Ok(()) => {
+        let read = read_copy(&mut folder, copied.snapshot, &copied.segments, &mut state);
+        folder.clear();
+        let happening = match read {
+            Ok(()) if !node.copy_has_failed => {
                 state.encode_ahead();
                 Happening::TakeOver { node: index, life, state: Box::new(state) }
             }
-            Err(_) => {
+            _ => {
                 self.probes.hit("copy_unreadable");
                 Happening::Read { node: index, life, event: Event::CopyUnreadable }
             }
@@ -60,6 +91,9 @@ impl World {
         let mut effects = Vec::new();
         replica.take_over(local, state, &mut effects);
         node.pieces_taken_over = replica.counters().copy_pieces_taken;
+        if !replica.queues().bodies().missing().is_empty() {
+            self.probes.hit("copy_without_all_bodies");
+        }
         self.carry_out_all(index, &mut effects);
         self.check_delivered(index);
         self.wake_soon(index);

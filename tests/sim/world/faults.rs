@@ -49,6 +49,7 @@ impl World {
                 self.probes.hit("disk_slows");
                 self.options.sync[node] = (least, most);
             }
+            Fault::DamageBodies => self.damage_bodies(node),
             Fault::DiskFails => {
                 // In the midst of something, perhaps.
                 let operations = self.random.below(12);

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use ftqueue::testing::{
-    Append, Counters, Event, Incarnation, Record, Replacement, Storage, StorageError, Unreadable,
-    ViewNumber,
+    Append, BodyFiles, Counters, Event, Incarnation, Record, Replacement, Storage, StorageError,
+    Unreadable, ViewNumber,
 };
 
 use super::node::new_replica;
 use super::snapshots::Held;
+use super::store::{Chore, Store};
 use super::{Happening, World};
 use crate::check::Said;
 use crate::options::{MILLISECOND, SECOND};
@@ -43,7 +44,9 @@ impl World {
             node.disk.work();
             self.probes.hit("disk_rotten_and_found_out");
         }
-        let (storage, recovered) = match opened {
+        let opened =
+            opened.and_then(|opened| Ok((opened, BodyFiles::open(&mut node.disk.bodies())?)));
+        let ((storage, recovered), files) = match opened {
             Ok(opened) => opened,
             Err(StorageError::Failed { .. }) => {
                 // The disk failed; the next time it does not.
@@ -68,7 +71,11 @@ impl World {
         let local = node.local(self.now);
         let mut replica =
             new_replica(index, &self.options, self.planted, node.incarnation, seed, local);
-        held.replay(&mut replica);
+        node.store = Store::of(files);
+        (node.has_copied_files, node.copy_has_failed) = (true, false);
+        held.replay(&mut replica, node.store.stored());
+        // Then even loose bodies are looked for after the answer.
+        replica.set_answers_wait(self.options.backlog.is_some() && self.body_random.per_mille(200));
         let promised = replica.promised();
         assert!(
             promised >= node.promised || self.planted.is_some(),
@@ -99,6 +106,10 @@ impl World {
         }
         self.story_line(format_args!("r{index}        starts"));
         self.wake(index, self.now + 1);
+        if self.options.keeping.tells_space {
+            self.begin_chore(index, 10 * MILLISECOND, Chore::Look);
+        }
+        self.check_bodies_after(index, "a start");
     }
 
     /// A replica's process ends, whatever it was about to do; with the power what was not synced goes, in part.
@@ -243,6 +254,9 @@ impl World {
         match done {
             Ok(Append::Written) => {
                 node.unwritten.clear();
+                if replaces {
+                    self.check_bodies_after(index, "a replacement of the log");
+                }
                 true
             }
             Ok(Append::Full) => {
@@ -295,7 +309,10 @@ impl World {
             self.end_after_misdirected(index);
         }
         self.watch_snapshots(index);
+        self.tell_space(index);
         let node = &mut self.nodes[index];
+        // The disk may have failed meanwhile.
+        node.replica.as_ref()?;
         if std::mem::take(&mut node.full) {
             node.inbox.push(Event::StorageFull(false));
         }

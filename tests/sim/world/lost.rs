@@ -219,6 +219,7 @@ impl World {
             self.nodes[index].log.forget_lost();
             let logs: Vec<_> = self.nodes.iter().map(|node| &node.log).collect();
             self.ledger.check_all_held(&logs);
+            self.check_bodies_recovered(index);
             self.probes.hit("disk_made_up_for");
         }
     }

@@ -2,8 +2,11 @@
 
 mod accepted;
 mod agenda;
+mod answers;
+mod backlog;
 mod clients;
 mod copies;
+mod durable;
 mod faults;
 mod first_start;
 mod life;
@@ -11,6 +14,7 @@ mod lost;
 mod node;
 mod report;
 mod snapshots;
+mod store;
 mod telling;
 mod turn;
 mod upgrade;
@@ -22,11 +26,13 @@ use bytes::Bytes;
 use ftqueue::testing::{Datagram, Event, Level, PlantedBug, ReplicaId, Snapshot, View, ViewNumber};
 
 use self::agenda::Agenda;
+pub(crate) use self::backlog::SCRIPTS;
 use self::life::RETRY;
 pub(crate) use self::node::address;
 use self::node::{Node, cluster_key};
 pub(crate) use self::report::Report;
-use crate::check::{Bounds, Ledger, Said, Spy, check_answers};
+use self::store::Chore;
+use crate::check::{Bodies, Bounds, Ledger, Said, Spy, check_answers};
 use crate::network::Network;
 use crate::options::{Broken, CALLS_FROM, Fault, MILLISECOND, ORDINARY_SYNC, Options, SECOND};
 use crate::probes::Probes;
@@ -88,6 +94,12 @@ enum Happening {
         life: u64,
         state: Box<Snapshot>,
     },
+    /// A thread for bodies gets to something.
+    Chore {
+        node: usize,
+        life: u64,
+        chore: Chore,
+    },
     /// Storage tries again what there was no room for.
     Retry {
         node: usize,
@@ -141,6 +153,8 @@ enum Happening {
 pub(crate) struct World {
     options: Options,
     random: Random,
+    /// For all that happens to body files, so that runs without any are not changed by it.
+    body_random: Random,
     now: u64,
     happenings: Agenda,
     nodes: Vec<Node>,
@@ -148,6 +162,11 @@ pub(crate) struct World {
     workload: Workload,
     workers: Option<Workers>,
     ledger: Ledger,
+    bodies: Bodies,
+    /// When the world looks next whether the bodies have come to rest.
+    next_settle_check: u64,
+    /// Whether an accepted loss has taken calls of `Queues` back. The model cannot follow that.
+    has_lost_work: bool,
     spy: Spy,
     /// The last datagram of each replica, and what it says.
     last_read: Vec<(Bytes, Option<Datagram>)>,
@@ -156,8 +175,8 @@ pub(crate) struct World {
     views: BTreeMap<ViewNumber, View>,
     /// Whether nothing happens that may change the view.
     calm: bool,
-    /// Whether replicas stop only to be upgraded.
-    upgrading: bool,
+    /// Whether a script decides when replicas stop, and when the faults end.
+    is_scripted: bool,
     /// How many views there were when all replicas were in one for the first time.
     views_at_first: Option<usize>,
     views_at_watch: usize,
@@ -184,16 +203,21 @@ impl World {
         let mut world = Self {
             network: Network::new(&options, random.fork()),
             workload: Workload::new(&options, random.fork()),
-            workers: (options.pushes > 0)
-                .then(|| Workers::new(options.seed, options.replicas, options.pushes)),
+            workers: (options.pushes > 0).then(|| {
+                Workers::new(options.seed, options.replicas, options.pushes, options.backlog)
+            }),
             ledger: Ledger::new(),
+            bodies: Bodies::new(options.limits),
+            next_settle_check: 0,
+            has_lost_work: false,
+            body_random: Random::new(options.seed ^ 0x626f_6469_6573_0000),
             spy: Spy::new(&key, options.replicas, Bounds::of(&options)),
             last_read: vec![(Bytes::new(), None); options.replicas],
             story: None,
             planted,
             views: BTreeMap::new(),
             calm: options.is_calm(),
-            upgrading: false,
+            is_scripted: false,
             views_at_first: None,
             views_at_watch: 0,
             level_at: None,
@@ -233,7 +257,8 @@ impl World {
             if self.hopeless {
                 return self.report();
             }
-            if self.workload.left == 0 && self.healed_at.is_none() {
+            let pushes = |workers: &Workers| workers.backlog.is_some() && workers.left > 0;
+            if self.workload.left == 0 && !self.workers.as_ref().is_some_and(pushes) {
                 self.heal();
             }
             if let Some(level_at) = self.level_at {
@@ -250,7 +275,12 @@ impl World {
                 let cannot = |workers: &Workers| !workers.began && !self.options.broken.is_empty();
                 let worked = |workers: &Workers| workers.rest() || cannot(workers);
                 let worked = self.workers.as_ref().is_none_or(worked);
-                if self.workload.waiting == 0 && worked && self.is_level() && self.has_raised() {
+                if self.workload.waiting == 0
+                    && worked
+                    && self.is_level()
+                    && self.has_raised()
+                    && self.bodies_are_settled()
+                {
                     self.level_at = Some(self.now);
                     self.views_at_watch = self.views.len();
                 }
@@ -287,6 +317,10 @@ impl World {
                 "a call took {} ms though nothing is amiss",
                 longest / MILLISECOND
             );
+        }
+        self.check_bodies_at_end();
+        if self.has_lost_work {
+            return self.report();
         }
         let work = self.workers.as_ref().map_or(&[][..], |workers| &workers.calls);
         let entries = self.ledger.entries();
@@ -438,6 +472,7 @@ impl World {
                 }
             }
             Happening::TakeOver { node, life, state } => self.take_over(node, life, *state),
+            Happening::Chore { node, life, chore } => self.do_chore(node, life, chore),
             Happening::Retry { node, life } => {
                 if self.nodes[node].replica.is_some() && self.nodes[node].incarnation.0 == life {
                     self.nodes[node].syncing = false;
@@ -454,8 +489,8 @@ impl World {
             Happening::Invoke { caller } => self.invoke(caller),
             Happening::Again { call, again } => self.ask_again(call, again),
             Happening::Work { actor } => self.work(actor),
-            // A story has its own end, and so has an upgrade.
-            Happening::Heal if self.story.is_some() || self.upgrading => {}
+            // A story has its own end, and so has a script.
+            Happening::Heal if self.story.is_some() || self.is_scripted => {}
             Happening::Heal => self.heal(),
             Happening::Restart { node } => self.start(node),
             Happening::Operator { tries, again } => self.operate(tries, again),
@@ -480,11 +515,27 @@ impl World {
         })
     }
 
-    /// Whether the level of operations has risen, if it can. That takes entries of its own, once all replicas are members.
+    /// Whether the level of operations has risen and the memory is told, if they can be. That takes entries of their own, once
+    /// all replicas are members.
     fn has_raised(&self) -> bool {
-        self.options.max_message.is_none()
-            || !self.options.broken.is_empty()
-            || self.levels().all(|level| level == Level::WIDE)
+        if self.options.max_message.is_none() || !self.options.broken.is_empty() {
+            return true;
+        }
+        let mut memories = self.options.keeping.memory.clone();
+        memories.sort_unstable();
+        let of_majority = Some(memories[memories.len() / 2]);
+        let mut replicas = self.nodes.iter().flat_map(|node| &node.replica);
+        self.levels().all(|level| level == Level::WIDE)
+            && replicas.all(|replica| replica.queues().memory_limit() == of_majority)
+    }
+
+    /// Goes on until something is so, which must take no longer than `most`.
+    fn step_within(&mut self, most: u64, what: &str, done: impl Fn(&Self) -> bool) {
+        let limit = self.now + most;
+        while !done(self) {
+            assert!(self.now < limit, "it takes too long until {what}; {}", self.describe());
+            self.step();
+        }
     }
 
     fn wake_soon(&mut self, index: usize) {

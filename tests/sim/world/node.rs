@@ -10,6 +10,7 @@ use ftqueue::testing::{
     Replacement, Replica, ReplicaId, Storage, ViewNumber,
 };
 
+use super::store::Store;
 use crate::check::{Bounds, DiskLog, Said};
 use crate::disk::SimDisk;
 use crate::options::{MILLISECOND, Options, SECOND};
@@ -30,8 +31,12 @@ pub(super) struct Node {
     clock_offset: u64,
     drift: i64,
     pub(super) disk: SimDisk,
-    /// The files of a copy from another replica.
-    pub(super) copied: SimDisk,
+    pub(super) store: Store,
+    /// Whether its body files may have damage that it has not found.
+    pub(super) has_damaged_bodies: bool,
+    /// Whether there may be files of a copy from another replica, and whether those could not be written.
+    pub(super) has_copied_files: bool,
+    pub(super) copy_has_failed: bool,
     pub(super) storage: Option<Storage<SimDisk>>,
     /// What it has written, in all its lives.
     pub(super) log: DiskLog,
@@ -42,6 +47,8 @@ pub(super) struct Node {
     pub(super) snapshot: u64,
     pub(super) snapshot_wanted: u64,
     pub(super) snapshot_busy: bool,
+    /// Whether the replica has asked for one that is not begun yet.
+    pub(super) snapshot_asked: bool,
     /// A copy of its disk, to be put back.
     pub(super) copy: Option<Box<DiskCopy>>,
     /// Whether what is on its disk was changed behind its back.
@@ -171,13 +178,17 @@ impl Node {
             clock_offset: random.below(1_000 * SECOND),
             drift: options.drift[index],
             disk,
-            copied: SimDisk::default(),
+            store: Store::default(),
+            has_damaged_bodies: false,
+            has_copied_files: false,
+            copy_has_failed: false,
             storage: None,
             log: DiskLog::default(),
             snapshots: BTreeMap::from([(0, 0)]),
             snapshot: 0,
             snapshot_wanted: 0,
             snapshot_busy: false,
+            snapshot_asked: false,
             copy: None,
             rotten: false,
             readable: (ViewNumber::NONE, 0),
@@ -249,6 +260,9 @@ pub(super) fn new_replica(
     config.limits = options.limits;
     config.log_memory = options.log_memory[index];
     config.max_datagram = options.max_datagram[index];
+    config.memory = options.keeping.memory[index];
+    config.loose_bytes = options.keeping.loose_bytes;
+    config.log_bytes = options.keeping.log_bytes;
     let bounds = Bounds::of(options);
     config.undelivered_window = bounds.undelivered;
     config.unstable_window = bounds.unstable;

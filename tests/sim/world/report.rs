@@ -46,7 +46,9 @@ impl World {
         let waiting = waiting.filter(|(_, call)| call.returned == u64::MAX && call.invoked > 0);
         let waiting: Vec<_> = waiting.map(|(index, call)| (index, call.node)).take(8).collect();
         let nodes = self.nodes.iter().map(describe).collect::<Vec<_>>().join("\n");
-        format!("calls and whom they ask: {waiting:?}; broken: {:?}\n{nodes}", self.options.broken)
+        let bodies: Vec<_> = self.whole().into_iter().filter_map(|at| self.unsettled(at)).collect();
+        let broken = &self.options.broken;
+        format!("calls and whom they ask: {waiting:?}; broken: {broken:?}; {bodies:?}\n{nodes}")
     }
 
     pub(super) fn report(self) -> Report {

@@ -3,7 +3,7 @@
 use std::io;
 
 use ftqueue::testing::{
-    Event, Fold, Made, Malformed, PlantedBug, Record, Recovery, Replay, Replica, Snapshot,
+    Append, Event, Fold, Made, Malformed, PlantedBug, Record, Recovery, Replay, Replica, Snapshot,
     StorageError, Stored, make_snapshot,
 };
 
@@ -35,8 +35,8 @@ impl Replay for Held {
 
 impl Held {
     /// A replica takes it in.
-    pub(super) fn replay(self, replica: &mut Replica) {
-        let mut recovery = Recovery::new(replica, Stored::default());
+    pub(super) fn replay(self, replica: &mut Replica, stored: Stored) {
+        let mut recovery = Recovery::new(replica, stored);
         self.replay_into(&mut recovery);
         recovery.finish();
     }
@@ -94,14 +94,16 @@ impl Node {
     ) {
         self.snapshot = snapshot.unwrap_or(0);
         self.snapshot_wanted = self.snapshot;
-        self.snapshot_busy = false;
+        (self.snapshot_busy, self.snapshot_asked) = (false, false);
         let past = self.snapshots[&self.snapshot];
         if snapshot.is_some() {
-            assert_eq!(
-                held.parts,
-                parts(&self.log.fold(past, empty)),
-                "a snapshot is what it stands for"
-            );
+            // The bodies that were in no file come last. The checks of bodies judge those.
+            let state = self.log.fold(past, || empty().beside(Stored::by(|_| true)));
+            let expected = parts(&state);
+            let has_bodies = state.queues().bodies().last() > 0;
+            let found =
+                held.parts.iter().take(if has_bodies { expected.len() } else { usize::MAX });
+            assert!(found.eq(&expected), "a snapshot is what it stands for");
         }
         self.log.recovered(past, &held.records);
     }
@@ -126,14 +128,21 @@ impl World {
 
     /// A snapshot is begun where it is time: a little later, as by another thread.
     pub(super) fn watch_snapshots(&mut self, index: usize) {
+        let (_, free) = self.room(index);
         let node = &mut self.nodes[index];
-        let due = node.storage.as_ref().and_then(|storage| storage.snapshot_due());
+        let Some(storage) = node.storage.as_mut().filter(|_| !node.snapshot_busy) else {
+            return;
+        };
+        let is_asked = node.snapshot_asked && node.replacement.is_none();
+        let due = match is_asked.then(|| storage.end_segment()) {
+            Some(Ok(Append::Written)) => Some(storage.segment()),
+            Some(Ok(Append::Full)) | None => storage.snapshot_due_with(free),
+            Some(Err(_)) => return self.disk_failed(index),
+        };
         let Some(below) = due.filter(|below| *below > node.snapshot_wanted) else {
             return;
         };
-        if std::mem::replace(&mut node.snapshot_busy, true) {
-            return;
-        }
+        (node.snapshot_busy, node.snapshot_asked) = (true, false);
         node.snapshot_wanted = below;
         let life = node.incarnation.0;
         let at = self.now + self.random.below(200 * MILLISECOND);
@@ -142,9 +151,14 @@ impl World {
 
     /// After how many operations of the disk a crash cuts short what is put there as a whole, if one does.
     pub(super) fn cut_short(&mut self) -> Option<u64> {
-        let faults = !self.calm && self.healed_at.is_none() && !self.options.others_must_remember();
-        let crash = faults && !self.upgrading && self.random.per_mille(200);
+        let crash = self.may_cut_short() && self.random.per_mille(200);
         crash.then(|| self.random.below(20))
+    }
+
+    /// Whether crashes can come now that no fault has planned.
+    pub(super) fn may_cut_short(&self) -> bool {
+        let faults = !self.calm && self.healed_at.is_none() && !self.options.others_must_remember();
+        faults && !self.is_scripted
     }
 
     /// A snapshot is made, unless a crash cuts it short.
@@ -164,10 +178,16 @@ impl World {
             node.disk.fail_after(operations);
         }
         let hasty = self.planted == Some(PlantedBug::SnapshotPastDelivered);
-        let mut state = Counted { state: empty(), records: 0, hasty };
+        let mut stored = node.store.stored();
+        if self.planted == Some(PlantedBug::SnapshotBeforeBodies) {
+            let (files, writing) = (node.store.files.clone(), node.store.writing.clone());
+            stored = Stored::by(move |stub| files.has(stub) || writing.contains(&stub));
+        }
+        let mut state = Counted { state: empty().beside(stored), records: 0, hasty };
         let made = make_snapshot(&mut node.disk.clone(), index as u64, below, &mut state);
         let past = node.snapshots[&node.snapshot] + state.records;
         node.snapshots.insert(below, past);
+        let is_written = matches!(made, Ok(Made::Snapshot { .. }));
         match made {
             Ok(Made::Snapshot { segment, bytes }) => {
                 storage.snapshot_made(segment, bytes);
@@ -193,5 +213,7 @@ impl World {
         let (delivered, digest) =
             (state.state.delivered_through().0, state.state.queues().digest());
         self.ledger.check_state(index, delivered, digest);
+        self.check_bodies_after(index, "a snapshot");
+        self.begin_sweeping(index, state.state, is_written);
     }
 }

@@ -1,9 +1,10 @@
 //! A replica's turn: it takes in what waits for it, and what it wants done is carried out and checked.
 
 use bytes::Bytes;
-use ftqueue::testing::{Chunk, Datagram, Effect, Entry, Event, Instant, Record, keep_piece};
+use ftqueue::testing::{Chunk, Datagram, Effect, Entry, Event, Instant, Record};
 
 use super::node::Node;
+use super::store::Chore;
 use super::{Happening, World};
 use crate::check::{Bounds, Said, Sender};
 use crate::network::Arrival;
@@ -25,6 +26,10 @@ impl World {
                 return self.wake(index, self.now + stands - phase);
             }
         }
+        if self.bodies.any_was_harmed() {
+            self.tell_of_damage(index);
+        }
+        let node = &mut self.nodes[index];
         let local = node.local(self.now);
         let mut effects = Vec::new();
         let inbox = std::mem::take(&mut node.inbox);
@@ -59,6 +64,7 @@ impl World {
         replica.send(local, &mut effects);
         self.carry_out_all(index, &mut effects);
         self.sync(index);
+        self.discard_copied(index);
         self.check_delivered(index);
         self.check_counters(index);
         self.check_waits(index);
@@ -203,14 +209,15 @@ impl World {
             Effect::Replace(replacement) => self.replaced(index, replacement),
             Effect::Rewrite(replacement) => self.rewritten(index, replacement),
             Effect::Lend { to, loan } => self.lend(index, to, loan),
-            Effect::KeepCopied { at, bytes } => {
-                let node = &mut self.nodes[index];
-                keep_piece(&mut node.copied, at.snapshot, (at.segment, at.offset), &bytes)
-                    .expect("there is room");
-                node.inbox.push(Event::CopyKept(bytes.len()));
+            Effect::KeepCopied { at, bytes } => self.keep_copied(index, at, &bytes),
+            Effect::StoreBodies(bodies) => self.begin_storing(index, bodies),
+            Effect::LendBody { to, stub, nack } => {
+                let after = self.body_random.below(MILLISECOND);
+                self.begin_chore(index, after, Chore::Lend { to, stub, nack });
             }
-            Effect::StoreBodies(_) | Effect::LendBody { .. } | Effect::Snapshot => {
-                panic!("r{index} has room and few bodies, and asks for {effect:?}")
+            Effect::Snapshot => {
+                self.probes.hit("snapshot_for_space");
+                self.nodes[index].snapshot_asked = true;
             }
             Effect::ReadCopy(copied) => self.read_copy(index, &copied),
             Effect::Waits { .. } => {}
@@ -289,8 +296,12 @@ impl World {
         let read = self.spy.read(&sender, datagram);
         let quiet = self.options.broken.is_empty()
             && self.level_at.is_some_and(|at| self.now > at + self.quiet_after());
-        let heartbeat =
-            |chunk: &Chunk| matches!(chunk, Chunk::Heartbeat { .. } | Chunk::Capacity(_));
+        let heartbeat = |chunk: &Chunk| match chunk {
+            Chunk::Heartbeat { .. } | Chunk::Capacity(_) => true,
+            // Lost bodies are asked for again and again.
+            Chunk::FragmentNack(_) | Chunk::NoBody { .. } => self.bodies.any_was_harmed(),
+            _ => false,
+        };
         let said = &read.chunks;
         assert!(
             !quiet || said.iter().all(heartbeat),

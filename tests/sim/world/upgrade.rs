@@ -15,7 +15,7 @@ const LONGEST_PAUSE: u64 = SECOND;
 impl World {
     /// Upgrades all replicas, then runs until all jobs are done. Panics when a check fails.
     pub(crate) fn run_upgrade(mut self) -> Report {
-        (self.calm, self.upgrading) = (false, true);
+        (self.calm, self.is_scripted) = (false, true);
         let count = self.nodes.len();
         let first = self.random.below(count as u64) as usize;
         let put_back_after = self.random.below(count as u64 - 1) as usize;
@@ -74,11 +74,7 @@ impl World {
     }
 
     fn step_until(&mut self, what: &str, done: impl Fn(&Self) -> bool) {
-        let limit = self.now + RECOVERY;
-        while !done(self) {
-            assert!(self.now < limit, "it takes too long until {what}; {}", self.describe());
-            self.step();
-        }
+        self.step_within(RECOVERY, what, done);
     }
 
     fn check_calls_went_on(&self) {

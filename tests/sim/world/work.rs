@@ -16,6 +16,9 @@ impl World {
         let Some(workers) = &mut self.workers else {
             return;
         };
+        if workers.is_away(actor) {
+            return self.schedule(self.now + 100 * MILLISECOND, Happening::Work { actor });
+        }
         if let Some(index) = workers.invoke(self.now, actor, whole.as_deref()) {
             self.ask_work(index);
         }
@@ -49,6 +52,9 @@ impl World {
         workers.calls[index].invoked = self.now;
         let call = workers.calls[index].clone();
         let node = call.node;
+        if let Work::Push { items, .. } = &call.work {
+            self.bodies.note_pushed(items);
+        }
         self.story_line(format_args!("r{node}        is asked {}", describe_work(&call.work)));
         if self.nodes[node].replica.is_none() {
             return self.end_work(index, Outcome::NotExecuted);
@@ -82,18 +88,21 @@ impl World {
     pub(super) fn answer_work(&mut self, id: CallId, result: Result<Executed, Refusal>, sent: u64) {
         let index = (id.0 - FIRST_CALL) as usize;
         let node = self.workers.as_ref().map_or(0, |workers| workers.calls[index].node);
-        if !self.nodes[node].working.remove(&index) {
+        if !self.nodes[node].working.contains(&index) {
             return;
         }
-
+        if let Some(workers) = &mut self.workers {
+            workers.calls[index].sent = sent;
+        }
         let outcome = match result {
-            Ok(executed) => Outcome::Executed(executed),
-            Err(
-                Refusal::Overloaded { .. }
-                | Refusal::Backlogged { .. }
-                | Refusal::StorageFull
-                | Refusal::DisksShort { .. },
-            ) => Outcome::NotExecuted,
+            Ok(executed) => return self.end_with_bodies(node, index, executed),
+            Err(Refusal::DisksShort { .. }) => {
+                self.probes.hit("push_refused_for_disks");
+                Outcome::NotExecuted
+            }
+            Err(Refusal::Overloaded { .. } | Refusal::Backlogged { .. } | Refusal::StorageFull) => {
+                Outcome::NotExecuted
+            }
             Err(Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. }) => {
                 if sent {
                     Outcome::Unknown
@@ -102,9 +111,7 @@ impl World {
                 }
             }
         };
-        if let Some(workers) = &mut self.workers {
-            workers.calls[index].sent = sent;
-        }
+        self.nodes[node].working.remove(&index);
         self.story_line(format_args!("r{node}        answers {}", outcome.told()));
         self.end_work(index, outcome);
     }

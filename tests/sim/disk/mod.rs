@@ -2,6 +2,9 @@
 //! since it last became durable, a file any length, and names that were made or removed may be undone. A sync that fails
 //! leaves pages that look clean and are not on the disk.
 
+mod file;
+
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -10,19 +13,27 @@ use std::rc::Rc;
 
 use ftqueue::testing::{DISTRUSTED, Disk, PlantedBug};
 
+use self::file::{File, SECTOR};
 use crate::random::Random;
 
-/// What a disk keeps or loses as a whole.
-const SECTOR: usize = 512;
-/// What Linux says of what cannot be read.
-const EIO: i32 = 5;
+/// The folders of a data directory, besides that of the log.
+const BODIES: &str = "bodies/";
+const COPY: &str = "copy/";
 
-/// A disk, shared by the storage that uses it and the world that breaks it.
+/// A folder on a disk, shared by the storage that uses it and the world that breaks it. All folders share the room, and fail
+/// and crash together.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct SimDisk(Rc<RefCell<State>>);
+pub(crate) struct SimDisk {
+    state: Rc<RefCell<State>>,
+    /// What the paths of its files begin with; nothing for the folder of the log.
+    folder: &'static str,
+    /// A bug to see caught: what whoever uses the folder forgets to do.
+    forgets: Option<PlantedBug>,
+}
 
 #[derive(Clone, Default, Debug)]
 struct State {
+    /// By path.
     files: BTreeMap<String, File>,
     /// The names that survive a crash for sure.
     names: BTreeSet<String>,
@@ -38,118 +49,84 @@ struct State {
     misdirects: Option<Random>,
     /// Whether one went elsewhere, and nobody has asked yet.
     misdirected: bool,
-    /// A bug to see caught: what whoever uses the disk forgets to make durable.
-    forgets: Option<PlantedBug>,
-}
-
-#[derive(Clone, Default, Debug)]
-struct File {
-    present: Vec<u8>,
-    /// What sectors held since they last became durable, the present contents excepted.
-    before: BTreeMap<usize, Vec<Vec<u8>>>,
-    /// What lengths the file had since they last became durable, the present one excepted.
-    lengths: Vec<usize>,
-    /// The sectors that a sync writes.
-    dirty: BTreeSet<usize>,
-    /// The sectors that cannot be read until they are written anew.
-    unreadable: BTreeSet<usize>,
-}
-
-impl File {
-    fn sector(&self, number: usize) -> Vec<u8> {
-        let to = ((number + 1) * SECTOR).min(self.present.len());
-        self.present.get(number * SECTOR..to).unwrap_or_default().to_vec()
-    }
-
-    /// These bytes are about to change.
-    fn note(&mut self, from: usize, to: usize) {
-        self.lengths.push(self.present.len());
-        for number in from / SECTOR..to.div_ceil(SECTOR) {
-            let was = self.sector(number);
-            self.before.entry(number).or_default().push(was);
-            self.dirty.insert(number);
-            self.unreadable.remove(&number);
-        }
-    }
-
-    fn synced(&mut self) {
-        for number in std::mem::take(&mut self.dirty) {
-            self.before.remove(&number);
-        }
-        self.lengths.clear();
-    }
-
-    /// A sync found no room. What it was to write is gone: the file reads as the disk has it, and looks clean.
-    fn dropped(&mut self) {
-        for number in std::mem::take(&mut self.dirty) {
-            let (from, to) = (number * SECTOR, ((number + 1) * SECTOR).min(self.present.len()));
-            let durable = self.before.get(&number).and_then(|before| before.first());
-            if let Some(present) = self.present.get_mut(from..to) {
-                let durable = durable.into_iter().flatten().copied().chain(std::iter::repeat(0));
-                present.iter_mut().zip(durable).for_each(|(to, from)| *to = from);
-            }
-        }
-    }
-
-    /// What a crash leaves. Says whether anything was lost.
-    fn crash(&mut self, random: &mut Random) -> bool {
-        let any = |random: &mut Random, count: usize| random.below(count as u64) as usize;
-        let place = any(random, self.lengths.len() + 1);
-        let length = self.lengths.get(place).copied().unwrap_or(self.present.len());
-        let mut left = Vec::new();
-        for number in 0..length.div_ceil(SECTOR) {
-            let versions = self.before.get(&number).map_or(&[][..], Vec::as_slice);
-            let mut kept = match versions.get(any(random, versions.len() + 1)) {
-                Some(before) => before.clone(),
-                None => self.sector(number),
-            };
-            // What never reached the disk reads as zero.
-            kept.resize(SECTOR, 0);
-            left.extend(kept);
-        }
-        left.truncate(length);
-        let lost = left != self.present;
-        let unreadable = std::mem::take(&mut self.unreadable);
-        *self = Self { present: left, unreadable, ..Self::default() };
-        lost
-    }
-
-    /// Some of the bytes, unless a sector there cannot be read.
-    fn read(&self, from: usize, to: usize) -> io::Result<Vec<u8>> {
-        let (from, to) = (from.min(self.present.len()), to.min(self.present.len()));
-        let sectors = from / SECTOR..to.div_ceil(SECTOR);
-        if self.unreadable.range(sectors).next().is_some() {
-            return Err(io::Error::from_raw_os_error(EIO));
-        }
-        Ok(self.present[from..to].to_vec())
-    }
 }
 
 impl SimDisk {
     /// A disk whose user forgets to make something durable.
     pub(crate) fn with(planted: Option<PlantedBug>) -> Self {
-        let disk = Self::default();
-        disk.0.borrow_mut().forgets = planted;
-        disk
+        Self { forgets: planted, ..Self::default() }
+    }
+
+    /// The folder of the body files.
+    pub(crate) fn bodies(&self) -> Self {
+        let forgets = self.forgets.filter(|bug| {
+            matches!(bug, PlantedBug::BodiesNotSynced | PlantedBug::BodyNameNotSynced)
+        });
+        Self { folder: BODIES, forgets, ..self.clone() }
+    }
+
+    /// The same, as merges use it.
+    pub(crate) fn bodies_to_merge(&self) -> Self {
+        match self.forgets {
+            Some(PlantedBug::DeleteBeforeMerged | PlantedBug::NoMerge) => {
+                Self { folder: BODIES, ..self.clone() }
+            }
+            _ => self.bodies(),
+        }
+    }
+
+    /// The folder of what is copied from another replica.
+    pub(crate) fn copied(&self) -> Self {
+        Self { folder: COPY, forgets: None, ..self.clone() }
     }
 
     /// What is on it now, to be put back later.
     pub(crate) fn copy(&self) -> Self {
-        let copy = Self(Rc::new(RefCell::new(self.0.borrow().clone())));
-        let mut state = copy.0.borrow_mut();
-        state.names = state.files.keys().cloned().collect();
-        state.removed.clear();
-        (state.fails_in, state.capacity) = (None, None);
-        for file in state.files.values_mut() {
-            *file = File { present: std::mem::take(&mut file.present), ..File::default() };
-        }
-        drop(state);
-        copy
+        let state = self.state.borrow();
+        let files = state.files.iter();
+        let files = files.map(|(path, file)| (path.clone(), File::of(file.present.clone())));
+        let copy = State { full_at_sync: state.full_at_sync, ..State::of(files.collect()) };
+        Self { state: Rc::new(RefCell::new(copy)), ..self.clone() }
+    }
+
+    /// Another disk, with only what would survive any crash.
+    pub(crate) fn durable(&self) -> Self {
+        let state = self.state.borrow();
+        let named = state.files.iter().filter(|(path, _)| state.names.contains(*path));
+        let files = named.map(|(path, file)| (path.clone(), file.durable())).collect();
+        Self { state: Rc::new(RefCell::new(State::of(files))), forgets: None, ..self.clone() }
+    }
+
+    /// Its size and what is free of that, in bytes; none if there is plenty.
+    pub(crate) fn room(&self) -> Option<(u64, u64)> {
+        let state = self.state.borrow();
+        state.capacity.zip(state.room().map(|room| room as u64))
+    }
+
+    /// The bytes of the folder's files.
+    pub(crate) fn used(&self) -> u64 {
+        let state = self.state.borrow();
+        let files = state.files.iter().filter(|(path, _)| self.has(path));
+        files.map(|(_, file)| file.present.len() as u64).sum()
+    }
+
+    /// Removes the folder's files.
+    pub(crate) fn clear(&self) {
+        self.state.borrow_mut().files.retain(|path, _| !self.has(path));
+    }
+
+    /// Whether a path is in this folder.
+    fn has(&self, path: &str) -> bool {
+        if self.folder.is_empty() { is_of_log(path) } else { path.starts_with(self.folder) }
+    }
+
+    fn path_of<'a>(&self, name: &'a str) -> Cow<'a, str> {
+        if self.folder.is_empty() { name.into() } else { [self.folder, name].concat().into() }
     }
 
     /// The power goes. Gives whether anything was lost.
     pub(crate) fn crash(&self, random: &mut Random) -> bool {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         let state = &mut *state;
         let mut lost = false;
         for (name, file) in std::mem::take(&mut state.removed) {
@@ -167,32 +144,33 @@ impl SimDisk {
         lost
     }
 
-    /// The next write goes elsewhere, as a disk may that loses its way: what was there is overwritten, and where the bytes
+    /// The next write to the log goes elsewhere, as a disk may that loses its way: what was there is overwritten, and where the bytes
     /// belong there is nothing.
     pub(crate) fn misdirect(&self, random: Random) {
-        self.0.borrow_mut().misdirects = Some(random);
+        self.state.borrow_mut().misdirects = Some(random);
     }
 
     /// Whether the next write will go elsewhere.
     pub(crate) fn misdirects(&self) -> bool {
-        self.0.borrow().misdirects.is_some()
+        self.state.borrow().misdirects.is_some()
     }
 
     /// Whether a write went elsewhere since this was asked last.
     pub(crate) fn has_misdirected(&self) -> bool {
-        std::mem::take(&mut self.0.borrow_mut().misdirected)
+        std::mem::take(&mut self.state.borrow_mut().misdirected)
     }
 
     /// All writes go where they belong from now on.
     pub(crate) fn aim_well(&self) {
-        self.0.borrow_mut().misdirects = None;
+        self.state.borrow_mut().misdirects = None;
     }
 
-    /// A sector of what there is cannot be read any more.
+    /// A sector in the folder cannot be read any more.
     pub(crate) fn lose_a_sector(&self, random: &mut Random) {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
+        let files = state.files.iter_mut().filter(|(path, _)| self.has(path));
         let mut files: Vec<_> =
-            state.files.values_mut().filter(|file| !file.present.is_empty()).collect();
+            files.map(|(_, file)| file).filter(|file| !file.present.is_empty()).collect();
         if files.is_empty() {
             return;
         }
@@ -203,30 +181,30 @@ impl SimDisk {
 
     /// There is room for so many bytes from now on, or for plenty.
     pub(crate) fn limit(&self, capacity: Option<u64>) {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         let used = state.used();
         state.capacity = capacity.map(|free| used + free);
     }
 
     /// That there is no room is found out by syncs from now on, or by writes.
     pub(crate) fn find_out_at_sync(&self, late: bool) {
-        self.0.borrow_mut().full_at_sync = late;
+        self.state.borrow_mut().full_at_sync = late;
     }
 
     /// Whatever changes the disk fails from now on, after so many operations more.
     pub(crate) fn fail_after(&self, operations: u64) {
-        self.0.borrow_mut().fails_in = Some(operations);
+        self.state.borrow_mut().fails_in = Some(operations);
     }
 
     /// It works again, though the power did not go.
     pub(crate) fn work(&self) {
-        self.0.borrow_mut().fails_in = None;
+        self.state.borrow_mut().fails_in = None;
     }
 
-    /// Flips a bit of what is durable; gives the file's name and the place.
+    /// Flips a bit in the folder; gives the file's path and the place.
     pub(crate) fn flip(&self, random: &mut Random) -> Option<(String, usize)> {
-        let mut state = self.0.borrow_mut();
-        let names: Vec<String> = state.files.keys().cloned().collect();
+        let mut state = self.state.borrow_mut();
+        let names: Vec<_> = state.files.keys().filter(|path| self.has(path)).cloned().collect();
         if names.is_empty() {
             return None;
         }
@@ -242,7 +220,7 @@ impl SimDisk {
 
     /// Makes zeros of a sector; gives whether it had anything else.
     pub(crate) fn zero(&self, name: &str, sector: usize) -> bool {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         let file = state.files.get_mut(name).expect("a file");
         let to = ((sector + 1) * SECTOR).min(file.present.len());
         let part = file.present.get_mut(sector * SECTOR..to).unwrap_or_default();
@@ -252,7 +230,16 @@ impl SimDisk {
     }
 }
 
+fn is_of_log(path: &str) -> bool {
+    !path.starts_with(BODIES) && !path.starts_with(COPY)
+}
+
 impl State {
+    /// With these files, and their names durable.
+    fn of(files: BTreeMap<String, File>) -> Self {
+        Self { names: files.keys().cloned().collect(), files, ..Self::default() }
+    }
+
     fn operation(&mut self) -> io::Result<()> {
         match &mut self.fails_in {
             Some(0) => Err(io::Error::other("the disk fails")),
@@ -275,8 +262,8 @@ impl State {
             return false;
         };
         self.misdirected = true;
-        let which = random.below(self.files.len() as u64) as usize;
-        let file = self.files.values_mut().nth(which).expect("there is one that is written to");
+        let mut files: Vec<_> = self.files.iter_mut().filter(|(path, _)| is_of_log(path)).collect();
+        let (_, file) = files.swap_remove(random.below(files.len() as u64) as usize);
         let sectors = file.present.len() / SECTOR;
         if sectors > 0 && random.per_mille(500) {
             let at = random.below(sectors as u64) as usize * SECTOR;
@@ -297,41 +284,48 @@ impl State {
 
 impl Disk for SimDisk {
     fn list(&self) -> io::Result<Vec<String>> {
-        Ok(self.0.borrow().files.keys().cloned().collect())
+        let state = self.state.borrow();
+        let paths = state.files.keys().filter(|path| self.has(path));
+        Ok(paths.map(|path| path[self.folder.len()..].to_owned()).collect())
     }
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.0.borrow_mut().file(name)?.read(0, usize::MAX)
+        self.state.borrow_mut().file(&self.path_of(name))?.read(0, usize::MAX)
     }
 
     fn read_at(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>> {
-        self.0.borrow_mut().file(name)?.read(offset as usize, offset as usize + length)
+        self.state
+            .borrow_mut()
+            .file(&self.path_of(name))?
+            .read(offset as usize, offset as usize + length)
     }
 
     fn length(&self, name: &str) -> io::Result<u64> {
-        Ok(self.0.borrow_mut().file(name)?.present.len() as u64)
+        Ok(self.state.borrow_mut().file(&self.path_of(name))?.present.len() as u64)
     }
 
     fn create(&mut self, name: &str) -> io::Result<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         state.operation()?;
-        if state.forgets == Some(PlantedBug::DistrustNotMarked) && name == DISTRUSTED {
+        if self.forgets == Some(PlantedBug::DistrustNotMarked) && name == DISTRUSTED {
             return Ok(());
         }
-        if state.room() == Some(0) {
+        if state.room() == Some(0)
+            || self.forgets == Some(PlantedBug::NoMerge) && self.folder == BODIES
+        {
             return Err(io::Error::from(io::ErrorKind::StorageFull));
         }
-        let known = state.files.insert(name.to_owned(), File::default());
+        let known = state.files.insert(self.path_of(name).into(), File::default());
         assert!(known.is_none(), "{name} is made anew");
         Ok(())
     }
 
     fn write(&mut self, name: &str, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         state.operation()?;
         let room = state.room().filter(|_| !state.full_at_sync);
-        let elsewhere = state.elsewhere(bytes);
-        let file = state.file(name)?;
+        let elsewhere = self.folder.is_empty() && state.elsewhere(bytes);
+        let file = state.file(&self.path_of(name))?;
         let offset = offset as usize;
         assert!(offset <= file.present.len(), "{name} is written with a hole");
         let grows = (offset + bytes.len()).saturating_sub(file.present.len());
@@ -349,22 +343,25 @@ impl Disk for SimDisk {
     }
 
     fn truncate(&mut self, name: &str, length: u64) -> io::Result<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         state.operation()?;
-        let file = state.file(name)?;
+        let file = state.file(&self.path_of(name))?;
         file.note(length as usize, file.present.len());
         file.present.truncate(length as usize);
         Ok(())
     }
 
     fn sync(&mut self, name: &str) -> io::Result<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         let works = state.operation();
-        if state.forgets == Some(PlantedBug::SnapshotNotSynced) && name.starts_with("snapshot") {
+        if self.forgets == Some(PlantedBug::SnapshotNotSynced) && name.starts_with("snapshot") {
+            return works;
+        }
+        if self.forgets == Some(PlantedBug::BodiesNotSynced) && self.folder == BODIES {
             return works;
         }
         let overfull = state.capacity.is_some_and(|capacity| state.used() > capacity);
-        let file = state.file(name)?;
+        let file = state.file(&self.path_of(name))?;
         if works.is_ok() && overfull {
             file.dropped();
             return Err(io::Error::from(io::ErrorKind::StorageFull));
@@ -377,41 +374,56 @@ impl Disk for SimDisk {
     }
 
     fn remove(&mut self, name: &str) -> io::Result<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         state.operation()?;
-        if state.forgets == Some(PlantedBug::DistrustNotMarked) && name == DISTRUSTED {
+        if self.forgets == Some(PlantedBug::DistrustNotMarked) && name == DISTRUSTED {
             return Ok(());
         }
-        let file =
-            state.files.remove(name).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
-        state.removed.insert(name.to_owned(), file);
+        let file = state
+            .files
+            .remove(&*self.path_of(name))
+            .ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
+        state.removed.insert(self.path_of(name).into(), file);
         Ok(())
     }
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         state.operation()?;
-        let file = state.files.remove(from).ok_or(io::ErrorKind::NotFound)?;
+        let file = state.files.remove(&*self.path_of(from)).ok_or(io::ErrorKind::NotFound)?;
         // A crash may leave either name, or both, or, where the first one was not durable, none.
-        state.removed.insert(from.to_owned(), file.clone());
-        let known = state.files.insert(to.to_owned(), file);
+        state.removed.insert(self.path_of(from).into(), file.clone());
+        let known = state.files.insert(self.path_of(to).into(), file);
         assert!(known.is_none(), "{to} is there already");
         Ok(())
     }
 
     fn sync_names(&mut self) -> io::Result<()> {
-        let mut state = self.0.borrow_mut();
+        let mut state = self.state.borrow_mut();
         state.operation()?;
         let snapshot = state.files.keys().any(|name| name.starts_with("snapshot"));
-        if state.forgets == Some(PlantedBug::SnapshotNameNotSynced) && snapshot {
+        if self.forgets == Some(PlantedBug::SnapshotNameNotSynced) && snapshot {
             return Ok(());
         }
-        state.names = state.files.keys().cloned().collect();
-        state.removed.clear();
+        let forgets_bodies = matches!(
+            self.forgets,
+            Some(PlantedBug::BodyNameNotSynced | PlantedBug::DeleteBeforeMerged)
+        );
+        if forgets_bodies && self.folder == BODIES {
+            return Ok(());
+        }
+        let State { files, names, removed, .. } = &mut *state;
+        names.retain(|path| !self.has(path) || files.contains_key(path));
+        for path in files.keys().filter(|path| self.has(path)) {
+            if !names.contains(path) {
+                names.insert(path.clone());
+            }
+        }
+        removed.retain(|path, _| !self.has(path));
         Ok(())
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        PathBuf::from(name)
+        PathBuf::from(&*self.path_of(name))
     }
 }

@@ -1,0 +1,147 @@
+//! The long bodies that the agreed order has, and which of them a disk really holds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ftqueue::testing::work::Content;
+use ftqueue::testing::{
+    BodyFiles, Entry, Limits, Record, Replay as _, Salvage as _, Seq, Snapshot, Storage, Stub,
+};
+
+use crate::disk::SimDisk;
+
+/// What must be kept, and what injected damage excuses.
+pub(crate) struct Bodies {
+    limits: Limits,
+    /// What the agreed order comes to. It has no files, so it keeps all live bodies.
+    state: Snapshot,
+    /// All that were ever live in it.
+    seen: BTreeSet<Stub>,
+    /// What producers have sent, by the stub that it would have with number 0.
+    pushed: BTreeMap<Stub, Content>,
+    /// For each body, the replicas that count as holding it although a fault took it from them.
+    excused: BTreeMap<Stub, BTreeSet<usize>>,
+}
+
+impl Bodies {
+    pub(crate) fn new(limits: Limits) -> Self {
+        let state = Snapshot::new(limits, None);
+        Self {
+            limits,
+            state,
+            seen: BTreeSet::new(),
+            pushed: BTreeMap::new(),
+            excused: BTreeMap::new(),
+        }
+    }
+
+    /// Goes on to the end of the agreed order.
+    pub(crate) fn follow(&mut self, entries: &[Entry]) {
+        for entry in &entries[self.state.delivered_through().0 as usize..] {
+            let before = self.state.queues().bodies().last();
+            self.state.record(Record::Append(entry.clone()));
+            self.state.record(Record::Delivered(entry.seq));
+            let bodies = self.state.queues().bodies();
+            if bodies.last() > before {
+                let stubs = bodies.all_loose().map(|(stub, _)| stub);
+                self.seen.extend(stubs.filter(|stub| stub.number > before));
+            }
+        }
+    }
+
+    /// The bodies whose items have not left.
+    pub(crate) fn live(&self) -> Vec<Stub> {
+        self.state.queues().bodies().all_loose().map(|(stub, _)| stub).collect()
+    }
+
+    /// All that were ever live.
+    pub(crate) fn all(&self) -> Vec<Stub> {
+        self.seen.iter().copied().collect()
+    }
+
+    /// A producer sends these items.
+    pub(crate) fn note_pushed(&mut self, items: &[Content]) {
+        self.pushed.extend(items.iter().map(|item| (Stub::of(0, &item.shared()), item.clone())));
+    }
+
+    /// What was pushed for a stub.
+    pub(crate) fn content(&self, stub: Stub) -> &Content {
+        self.pushed
+            .get(&Stub { number: 0, ..stub })
+            .unwrap_or_else(|| panic!("nobody pushed {stub:?}"))
+    }
+
+    /// A fault took these bodies from a replica.
+    pub(crate) fn excuse(&mut self, node: usize, stubs: impl IntoIterator<Item = Stub>) {
+        for stub in stubs {
+            self.excused.entry(stub).or_default().insert(node);
+        }
+    }
+
+    /// A replica has recovered its lost disk. It could not fetch what faults took from the others.
+    pub(crate) fn excuse_recovered(&mut self, node: usize) {
+        for nodes in self.excused.values_mut() {
+            nodes.insert(node);
+        }
+    }
+
+    /// An operator has accepted a loss, and only these entries are left. Nothing is promised of the bodies so far.
+    pub(crate) fn accept_loss(&mut self, replicas: usize, left: &[Entry]) {
+        self.state = Snapshot::new(self.limits, None);
+        self.follow(left);
+        (0..replicas).for_each(|node| self.excuse(node, self.all()));
+    }
+
+    pub(crate) fn is_excused(&self, node: usize, stub: Stub) -> bool {
+        self.excused.get(&stub).is_some_and(|nodes| nodes.contains(&node))
+    }
+
+    /// Whether a fault took a body from any replica.
+    pub(crate) fn was_harmed(&self, stub: Stub) -> bool {
+        self.excused.contains_key(&stub)
+    }
+
+    /// Whether a fault took any body.
+    pub(crate) fn any_was_harmed(&self) -> bool {
+        !self.excused.is_empty()
+    }
+}
+
+/// Those of some bodies that a start would not find in the body files of a disk. It changes the disk as a start does.
+pub(crate) fn in_no_file(disk: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
+    let mut folder = disk.bodies();
+    let files = BodyFiles::open(&mut folder).expect("the disk works");
+    let read = files.read(&folder, stubs).expect("the disk works");
+    let lacks = |(stub, body): (&Stub, Option<bytes::Bytes>)| {
+        body.is_none_or(|body| !stub.matches(&body)).then_some(*stub)
+    };
+    stubs.iter().zip(read).filter_map(lacks).collect()
+}
+
+/// Those of some live bodies that the worst crash would leave neither in the files nor in the log of a replica's disk. Also
+/// gives the last body that the log has reached. The agreed order has so many `entries`.
+pub(crate) fn on_no_disk(
+    (node, disk): (usize, &SimDisk),
+    limits: Limits,
+    entries: u64,
+    stubs: &[Stub],
+) -> (Vec<Stub>, u64) {
+    let disk = disk.durable();
+    let mut lacking = in_no_file(&disk, stubs);
+    if lacking.is_empty() {
+        return (lacking, u64::MAX);
+    }
+    let mut state = Snapshot::new(limits, None);
+    if let Err(error) = Storage::open(disk, node as u64, 1 << 20, &mut state) {
+        panic!("r{node} could not start after a power cut: {error}");
+    }
+    if state.delivered_through().0 > entries {
+        // It crashed in the turn in which it delivered more, so the world does not know of these acks yet.
+        lacking.retain(|stub| !state.queues().bodies().is_garbage(stub.number));
+    }
+    // After each entry: the next one may be an ack that was never committed.
+    for through in state.delivered_through().0..=state.end().1.0 {
+        state.record(Record::Delivered(Seq(through)));
+        lacking.retain(|stub| state.queues().bodies().loose(*stub).is_none());
+    }
+    (lacking, state.queues().bodies().last())
+}

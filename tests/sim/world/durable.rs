@@ -1,0 +1,177 @@
+//! The checks of long bodies: each live one is durable at a majority, none is called lost without a fault, and in the end all
+//! replicas have all of them and little garbage.
+
+use std::collections::BTreeMap;
+
+use ftqueue::testing::{Disk as _, Stub};
+
+use super::World;
+use super::node::Node;
+use crate::check::{in_no_file, on_no_disk};
+use crate::options::MILLISECOND;
+
+/// How often the world looks whether the bodies have come to rest.
+const SETTLE_INTERVAL: u64 = 100 * MILLISECOND;
+/// What a file takes besides its bodies, and each body in its two indexes, in bytes.
+const FILE_OVERHEAD: u64 = 48;
+const SHORTEST_BODY_OVERHEAD: (u64, u64) = (256, 40);
+
+impl Node {
+    /// Whether its disk is lost or damaged. Until it has recovered, it counts as holding what it held.
+    fn is_unsound(&self) -> bool {
+        self.log.is_lost() || self.rotten || self.may_lack_its_end
+    }
+}
+
+impl World {
+    /// The live bodies at the end of the agreed order.
+    fn live_bodies(&mut self) -> Vec<Stub> {
+        if self.options.pushes == 0 {
+            return Vec::new();
+        }
+        self.bodies.follow(self.ledger.entries());
+        self.bodies.live()
+    }
+
+    /// Those of some bodies that a replica does not count as holding, and the last body that its log has reached.
+    fn lacks(&self, index: usize, stubs: impl Iterator<Item = Stub>) -> (Vec<Stub>, u64) {
+        let node = &self.nodes[index];
+        let owed: Vec<_> = stubs.filter(|stub| !self.bodies.is_excused(index, *stub)).collect();
+        if node.is_unsound() || owed.is_empty() {
+            return (Vec::new(), u64::MAX);
+        }
+        on_no_disk((index, &node.disk), self.options.limits, self.ledger.last(), &owed)
+    }
+
+    /// Something has left a replica's disk. Each live body that its log has reached is still there, or at a majority without it.
+    pub(super) fn check_bodies_after(&mut self, index: usize, what: &str) {
+        let live = self.live_bodies();
+        let (mut lacking, reached) = self.lacks(index, live.into_iter());
+        lacking.retain(|stub| stub.number <= reached);
+        if !lacking.is_empty() {
+            self.probes.hit("bodies_left_to_others");
+            self.check_majority_holds(lacking, &format!("after {what} at r{index}"));
+        }
+    }
+
+    /// A replica takes part again whose disk was lost. What that disk held counts no more.
+    pub(super) fn check_bodies_recovered(&mut self, index: usize) {
+        self.bodies.excuse_recovered(index);
+        let live = self.live_bodies();
+        self.check_majority_holds(live, &format!("after r{index} has recovered"));
+    }
+
+    fn check_majority_holds(&self, stubs: Vec<Stub>, when: &str) {
+        let majority = self.nodes.len() / 2 + 1;
+        let mut open: BTreeMap<_, _> = stubs.into_iter().map(|stub| (stub, Vec::new())).collect();
+        for index in 0..self.nodes.len() {
+            let (lacking, _) = self.lacks(index, open.keys().copied());
+            open.retain(|stub, holders| {
+                if lacking.binary_search(stub).is_err() {
+                    holders.push(index);
+                }
+                holders.len() < majority
+            });
+        }
+        if let Some((stub, holders)) = open.first_key_value() {
+            panic!("{when}, body {} is durable only at {holders:?}", stub.number);
+        }
+    }
+
+    /// A replica knows of each body that it has neither in memory nor in a file, so that it fetches it.
+    pub(super) fn check_missing_are_known(&self, index: usize) {
+        let node = &self.nodes[index];
+        let Some(queues) = node.replica.as_ref().map(|replica| replica.queues()) else { return };
+        if queues.bodies().bytes() == queues.bodies().loose_bytes() {
+            return;
+        }
+        for stub in queues.without_bodies(&node.store.stored()) {
+            assert!(
+                queues.bodies().missing().contains_key(&stub.number)
+                    || self.bodies.is_excused(index, stub),
+                "r{index} has dropped body {}, which is in no file",
+                stub.number
+            );
+        }
+    }
+
+    /// A replica says that nobody has a body. Faults must have taken it from a majority.
+    pub(super) fn check_lost(&mut self, index: usize, stub: Stub) {
+        let is_live = self.live_bodies().contains(&stub);
+        let explains =
+            |node: &usize| self.bodies.is_excused(*node, stub) || self.nodes[*node].is_unsound();
+        let explained = (0..self.nodes.len()).filter(explains).count();
+        assert!(
+            !is_live || explained > self.nodes.len() / 2,
+            "r{index} calls body {} lost, though only {explained} disks were harmed",
+            stub.number
+        );
+    }
+
+    /// Bits flip or sectors fail in a replica's body files.
+    pub(super) fn damage_bodies(&mut self, index: usize) {
+        self.bodies.follow(self.ledger.entries());
+        let (node, all) = (&mut self.nodes[index], self.bodies.all());
+        let before = in_no_file(&node.disk.durable(), &all);
+        for _ in 0..self.body_random.between(1, 4) {
+            if self.body_random.per_mille(500) {
+                node.disk.bodies().flip(&mut self.body_random);
+            } else {
+                node.disk.bodies().lose_a_sector(&mut self.body_random);
+            }
+        }
+        node.has_damaged_bodies = true;
+        let after = in_no_file(&node.disk.durable(), &all);
+        self.bodies.excuse(index, after.into_iter().filter(|stub| !before.contains(stub)));
+    }
+
+    /// Whether each whole replica has the bodies that any has, and has given back the space of the others.
+    pub(super) fn bodies_are_settled(&mut self) -> bool {
+        if self.options.pushes == 0 {
+            return true;
+        }
+        if self.now < self.next_settle_check {
+            return false;
+        }
+        self.next_settle_check = self.now + SETTLE_INTERVAL;
+        self.whole().into_iter().all(|index| self.unsettled(index).is_none())
+    }
+
+    /// What a replica has yet to do about its bodies.
+    pub(super) fn unsettled(&self, index: usize) -> Option<String> {
+        let node = &self.nodes[index];
+        let usage = node.replica.as_ref()?.report(node.local(self.now)).usage;
+        if node.has_damaged_bodies || usage.missing_bodies > usage.lost_bodies {
+            return Some(format!("r{index} misses bodies"));
+        }
+        // So much garbage brings no snapshot, and a file is merged once half of it is garbage. A crash can leave the inputs
+        // of a merge until the next snapshot.
+        let tolerated = self.options.keeping.log_bytes + usage.disk_reserve
+            - self.options.keeping.log_bytes.min(usage.disk_size / 8);
+        let bodies = 2 * (usage.body_bytes + tolerated + self.options.keeping.loose_bytes);
+        let (shortest, overhead) = SHORTEST_BODY_OVERHEAD;
+        let folder = node.disk.bodies();
+        let files = folder.list().expect("the disk works").len() as u64;
+        let most = bodies + bodies * overhead / shortest + files * FILE_OVERHEAD;
+        // Damaged files stay while a body is missing.
+        (folder.used() > most && usage.missing_bodies == 0).then(|| {
+            format!(
+                "r{index} keeps {} bytes of files for {} bytes of bodies",
+                folder.used(),
+                usage.body_bytes
+            )
+        })
+    }
+
+    /// In the end each whole replica holds each live body durably.
+    pub(super) fn check_bodies_at_end(&mut self) {
+        let live = self.live_bodies();
+        for index in self.whole() {
+            self.check_missing_are_known(index);
+            let unharmed = live.iter().copied().filter(|stub| !self.bodies.was_harmed(*stub));
+            let (lacking, _) = self.lacks(index, unharmed);
+            assert_eq!(lacking, [], "in the end r{index} lacks bodies on its disk");
+        }
+        self.check_majority_holds(live, "in the end");
+    }
+}
