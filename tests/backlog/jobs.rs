@@ -135,7 +135,8 @@ impl Jobs {
         }
         let mut all = Ok(());
         while let Some(ended) = tasks.join_next().await {
-            all = all.and(ended.unwrap_or_else(|error| resume_unwind(error.into_panic())));
+            let ended = ended.unwrap_or_else(|error| resume_unwind(error.into_panic()));
+            all = all.and(ended);
         }
         all
     }

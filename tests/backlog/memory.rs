@@ -126,7 +126,8 @@ async fn queues_that_do_not_fit_twice_are_backed_up_once_they_are_drained() {
 
     jobs.drain(NONE_FAILS).await;
     until("a backup is made", async || {
-        Some(back_up()).filter(|it| it.exit != 0).map_or(Ok(()), Err)
+        let ran = back_up();
+        if ran.exit == 0 { Ok(()) } else { Err(format!("{ran:?}")) }
     })
     .await;
     site.restart().await;
