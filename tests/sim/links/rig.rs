@@ -175,6 +175,8 @@ impl Rig {
                 Effect::Send { to, datagram } => self.send(index, to.index(), datagram),
                 Effect::Write(record) => self.write(index, record),
                 Effect::Answer { call, result, .. } => self.answer(index, call, result.err()),
+                // These runs measure links and the log, so files of bodies take no time. Nobody reads them.
+                Effect::StoreBodies(_) => self.schedule(now.0, index, Event::BodiesStored(true)),
                 other => panic!("r{index} is too far behind: {other:?}"),
             }
         }

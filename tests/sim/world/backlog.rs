@@ -108,12 +108,19 @@ impl World {
         // Fetching the bodies then takes far longer than copying the state.
         self.options.keeping.file_time = (200 * MILLISECOND, 200 * MILLISECOND);
         self.crew().left = 0;
+        self.step_within(STEP, "the last pushes are delivered", |world| {
+            let is_open = |call: &WorkCall| call.returned == u64::MAX;
+            !world.crew_calls().iter().any(is_open) && world.is_level()
+        });
         for node in 0..count {
             self.lose_disk(node, Loss::Wiped, MILLISECOND);
             assert!(self.nodes[node].log.is_lost(), "the other disks are sound");
             self.step_within(STEP, "the disk has recovered", |world| {
                 !world.nodes[node].log.is_lost()
             });
+            let live = self.live_bodies();
+            let (lacking, _) = self.lacks(node, live.into_iter());
+            assert!(lacking.is_empty(), "r{node} has recovered without {} bodies", lacking.len());
         }
     }
 

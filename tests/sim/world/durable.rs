@@ -25,7 +25,7 @@ impl Node {
 
 impl World {
     /// The live bodies at the end of the agreed order.
-    fn live_bodies(&mut self) -> Vec<Stub> {
+    pub(super) fn live_bodies(&mut self) -> Vec<Stub> {
         if self.options.pushes == 0 {
             return Vec::new();
         }
@@ -34,7 +34,11 @@ impl World {
     }
 
     /// Those of some bodies that a replica does not count as holding, and the last body that its log has reached.
-    fn lacks(&self, index: usize, stubs: impl Iterator<Item = Stub>) -> (Vec<Stub>, u64) {
+    pub(super) fn lacks(
+        &self,
+        index: usize,
+        stubs: impl Iterator<Item = Stub>,
+    ) -> (Vec<Stub>, u64) {
         let node = &self.nodes[index];
         let owed: Vec<_> = stubs.filter(|stub| !self.bodies.is_excused(index, *stub)).collect();
         if node.is_unsound() || owed.is_empty() {
