@@ -114,6 +114,8 @@ const DOORS: &[(&str, &[&str])] = &[
     ("catch_up", &["copying", "learner"]),
     ("disk", &[]),
     ("datagrams", &[]),
+    ("bodies", &[]),
+    ("space", &[]),
 ];
 
 /// The names after `crate::` in a line of code.
