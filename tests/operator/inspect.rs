@@ -143,9 +143,9 @@ async fn a_log_is_what_was_executed_and_stays_as_it_is() {
         assert!(line.starts_with(&format!("append #{number} of ")), "{line}");
     }
     let views = appended.iter().filter(|line| line.contains(": the view of ")).count();
-    // Each member may have raised the level in a message of its own.
+    // Each member may have raised the level, and told the memory, in messages of their own.
     assert!(
-        (10..=10 + SIZE).contains(&(appended.len() - views)),
+        (10..=10 + 2 * SIZE).contains(&(appended.len() - views)),
         "a message for each operation: {appended:#?}"
     );
     let last_of = |what: &str| lines.iter().rev().find_map(|line| line.strip_prefix(what));

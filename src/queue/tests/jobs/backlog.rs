@@ -14,7 +14,9 @@ fn limited(memory: u64) -> Queues {
 
 /// Pushes until that is refused. Bodies leave the memory, as if they were stored.
 fn fill(queues: &mut Queues, body: &str) {
-    let push = || Work::Push { queue: "mail".into(), items: vec![content(body); 100] };
+    // Clones of one content would share their memory.
+    let items = || (0..100).map(|_| content(body)).collect();
+    let push = || Work::Push { queue: "mail".into(), items: items() };
     let refusal = loop {
         match call(queues, push()) {
             Ok(_) => queues.bodies_mut().drop_loose_beyond(0),

@@ -40,7 +40,7 @@ fn fail_all(queues: &mut Queues, queue: &str, as_what: Released, error: &str) {
     }
 }
 
-/// The allocator adds some bytes to each piece of memory.
+/// The allocator adds a header of 8 bytes to an item's content.
 #[test]
 fn items_take_no_more_memory_than_they_count_for() {
     let long = "e".repeat(limits::MAX_ERROR);
@@ -77,7 +77,7 @@ fn items_take_no_more_memory_than_they_count_for() {
     for (what, fill) in cases {
         let (taken, counted) = measured(fill);
         println!("{what}: {taken} bytes, counted as {counted}");
-        assert!(taken + 24 <= counted, "{what}: {taken} bytes, counted as {counted}");
+        assert!(taken + 8 <= counted, "{what}: {taken} bytes, counted as {counted}");
     }
 }
 
