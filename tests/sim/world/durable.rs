@@ -144,7 +144,8 @@ impl World {
     /// What a replica has yet to do about its bodies.
     pub(super) fn unsettled(&self, index: usize) -> Option<String> {
         let node = &self.nodes[index];
-        let usage = node.replica.as_ref()?.report(node.local(self.now)).usage;
+        let report = node.replica.as_ref()?.report(node.local(self.now));
+        let usage = report.usage;
         if node.has_damaged_bodies || usage.missing_bodies > usage.lost_bodies {
             return Some(format!("r{index} misses bodies"));
         }
@@ -155,8 +156,13 @@ impl World {
         let bodies = 2 * (usage.body_bytes + tolerated + self.options.keeping.loose_bytes);
         let (shortest, overhead) = SHORTEST_BODY_OVERHEAD;
         let folder = node.disk.bodies();
-        let files = folder.list().expect("the disk works").len() as u64;
-        let most = bodies + bodies * overhead / shortest + files * FILE_OVERHEAD;
+        let names = folder.list().expect("the disk works");
+        let mut lengths: Vec<u64> = names.iter().flat_map(|name| folder.length(name)).collect();
+        lengths.sort_unstable();
+        // Healing brings no snapshot, so a damaged file stays until the next one.
+        let damaged: u64 = lengths.iter().rev().take(report.counters.bodies_damaged as usize).sum();
+        let files = names.len() as u64;
+        let most = bodies + bodies * overhead / shortest + files * FILE_OVERHEAD + damaged;
         // Damaged files stay while a body is missing.
         (folder.used() > most && usage.missing_bodies == 0).then(|| {
             format!(
