@@ -1,0 +1,96 @@
+// Requests to the replica that served the page.
+
+import { queryString } from "./route.js";
+
+const TOKEN = "ftqueue-token";
+const READ_MS = 8000;
+// Longer than the replica's own deadline, so that its answer comes first.
+const CALL_MS = 15_000;
+
+/** A request that failed. */
+export class Failure extends Error {
+  /**
+   * @param {string} message
+   * @param {number} status of HTTP; 0 if there was no answer
+   * @param {string} reason one of docs/errors.md, or empty
+   */
+  constructor(message, status, reason) {
+    super(message);
+    this.status = status;
+    this.reason = reason;
+  }
+}
+
+/** The token of this tab. It is no cookie, so the browser never sends it for another site. */
+export function token() {
+  try {
+    return sessionStorage.getItem(TOKEN) ?? "";
+  } catch {
+    // The browser blocks storage. A cluster without callers needs none.
+    return "";
+  }
+}
+
+/** @param {string} text empty to forget the token */
+export function setToken(text) {
+  sessionStorage.setItem(TOKEN, text);
+}
+
+/**
+ * @param {string} url
+ * @param {object | undefined} message sent by POST, if there is one
+ * @returns {Promise<unknown>}
+ */
+async function request(url, message) {
+  const headers = new Headers(message && { "Content-Type": "application/json" });
+  if (token()) headers.set("Authorization", `Bearer ${token()}`);
+  const signal = AbortSignal.timeout(message ? CALL_MS : READ_MS);
+  const method = message ? "POST" : "GET";
+  const response = await fetch(url, { method, headers, signal, cache: "no-store", body: JSON.stringify(message) }).catch(() => {
+    throw new Failure("the replica does not answer", 0, "");
+  });
+  const answer = await response.json().catch(() => undefined);
+  if (response.ok && answer) return answer;
+  throw new Failure(answer?.message ?? `unexpected answer (HTTP ${response.status})`, response.status, answer?.reason ?? "");
+}
+
+/**
+ * Reads what this replica knows. That costs little, and works without a majority.
+ * @template {keyof Files} Name
+ * @param {Name} file
+ * @param {Record<string, string>} query
+ */
+export function read(file, query = {}) {
+  return /** @type {Promise<Files[Name]>} */ (request(file + queryString(query), undefined));
+}
+
+/**
+ * Calls the service Queues. Each call is written to the disks of a majority, so no call is polled.
+ * @template {keyof Answers} Name
+ * @param {Name} method
+ * @param {object} message
+ */
+export function call(method, message) {
+  return /** @type {Promise<Answers[Name]>} */ (request(`ftqueue.v1.Queues/${method}`, message));
+}
+
+/**
+ * @param {unknown} error
+ * @param {string[]} reasons
+ */
+export function hasReason(error, ...reasons) {
+  return error instanceof Failure && reasons.includes(error.reason);
+}
+
+/** @type {State[]} */
+export const STATES = ["ready", "leased", "delayed", "dead"];
+
+/** A state as calls name it. @param {State} state */
+export function stateName(state) {
+  return `STATE_${state.toUpperCase()}`;
+}
+
+/** @param {Item} item */
+export function stateOf(item) {
+  return STATES.find((state) => stateName(state) === item.state);
+}

@@ -1,0 +1,177 @@
+// Why a queue does not move, and what to do about it.
+
+import { h } from "./dom.js";
+import { counted, rate, span } from "./format.js";
+import { command } from "./parts.js";
+import { link } from "./route.js";
+import { line } from "./text.js";
+
+/** @typedef {import("./parts.js").Finding} Finding */
+/** @typedef {import("./dom.js").Content} Content */
+/** A finding about a queue, with a few words for its row. @typedef {Finding & { tag: string }} QueueFinding */
+
+/** The share of failed attempts from which a queue is said to fail. */
+const FAILING = 0.2;
+/** A limit that lets the queue grow is worth a warning once items wait this long. */
+const LATE_MS = 60_000;
+
+/** Such as "3 items wait". @param {QueueRow} queue */
+function waiting(queue) {
+  return `${counted(queue.ready, "item")} ${queue.ready === 1 ? "waits" : "wait"}`;
+}
+
+/** Such as "310 items a second". @param {number} perSecond */
+function pace(perSecond) {
+  const [amount, unit] = perSecond >= 1 ? [rate(perSecond), "second"] : [rate(60 * perSecond), "minute"];
+  return `${amount} item${amount === "1" ? "" : "s"} a ${unit}`;
+}
+
+/** One sentence about what comes in and goes out. @param {Counts} counts */
+export function flow({ in_per_second: pushed, out_per_second: done }) {
+  if (!pushed && !done) return "Nothing came in or went out in the last minute.";
+  return `In the last minute, ${pushed ? pace(pushed) : "nothing"} came in and ${done ? pace(done) : "nothing"} went out.`;
+}
+
+/** @param {QueueRow} queue */
+function grows(queue) {
+  return queue.in_per_second > 1.05 * queue.out_per_second;
+}
+
+/**
+ * @param {QueueRow} queue
+ * @param {State} state
+ */
+function itemsLink(queue, state) {
+  return h("a", { href: link("queues", queue.name, { state }) }, `${state} items`);
+}
+
+/** @param {QueueRow} queue @returns {QueueFinding | undefined} */
+function hindrance(queue) {
+  const name = line(queue.name);
+  /** @type {(tag: string, headline: Content, advice: Content, level?: Finding["level"]) => QueueFinding} */
+  const found = (tag, headline, advice, level = "warning") => ({
+    tag,
+    level,
+    headline,
+    advice: [flow(queue), " ", advice],
+    chart: "ready",
+  });
+  const limited = grows(queue) && (queue.oldest_ms ?? 0) > LATE_MS ? "warning" : "note";
+  switch (queue.hindrance) {
+    case "paused":
+      return found(
+        "paused",
+        [name, " is paused", queue.ready > 0 && `: ${waiting(queue)}`],
+        "No worker gets an item until you resume the queue.",
+        queue.ready > 0 ? "warning" : "note",
+      );
+    case "no_worker": {
+      const last = queue.asked_ms !== undefined && `The last worker asked ${span(queue.asked_ms / 1000)} ago. `;
+      const start = ["Start a worker, such as ", command("work", queue.name, "--", "COMMAND"), "."];
+      return found("no worker", ["No worker takes from ", name, `: ${waiting(queue)}`], [last, start]);
+    }
+    case "max_leased":
+      return found(
+        "lease limit",
+        [name, ` is at its limit of leases: ${waiting(queue)}`],
+        ["To run more jobs at once, raise ", h("code", {}, "--max-leased"), "."],
+        limited,
+      );
+    case "rate":
+      return found(
+        "rate limit",
+        [name, ` is at its rate limit: ${waiting(queue)}`],
+        ["To go faster, raise ", h("code", {}, "--rate"), "."],
+        limited,
+      );
+    case "groups": {
+      const advice = [
+        "Each group waits for an earlier job of its own. Find these among the ",
+        itemsLink(queue, "leased"),
+        " and the ",
+        itemsLink(queue, "delayed"),
+        ".",
+      ];
+      return found("blocked groups", ["The groups of ", name, ` are blocked: ${waiting(queue)}`], advice, limited);
+    }
+    case "workers_busy": {
+      const gain = queue.out_per_second - queue.in_per_second;
+      if (gain > 0)
+        return found(
+          "backlog",
+          [name, ` works off a backlog: ${waiting(queue)}`],
+          `At this rate it is done in about ${span(queue.ready / gain)}.`,
+          "note",
+        );
+      const advice = [
+        "All its workers are busy. Start more, or see ",
+        h("a", { href: link("workers", "", { queue: queue.name }) }, "what they hold"),
+        ".",
+      ];
+      return found("too few workers", ["Workers do not keep up with ", name, `: ${waiting(queue)}`], advice);
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** The gravest first. @param {QueueRow} queue @returns {QueueFinding[]} */
+export function queueFindings(queue) {
+  const name = line(queue.name);
+  const failed = queue.failed_per_second / (queue.failed_per_second + queue.out_per_second);
+  /** @type {(QueueFinding | false | undefined)[]} */
+  const found = [
+    queue.at_limit && {
+      tag: "at its limit",
+      level: "critical",
+      headline: [name, " is at its limit; pushes are refused"],
+      advice: [
+        "Items count in all states, dead ones too. Start more workers, remove items, or raise ",
+        h("code", {}, "--max-items"),
+        " or ",
+        h("code", {}, "--max-bytes"),
+        ".",
+      ],
+      chart: "ready",
+    },
+    // Failing jobs slow their workers down, so they are the cause of a backlog, and come before it.
+    failed >= FAILING &&
+      !queue.paused && {
+        tag: "jobs fail",
+        level: "warning",
+        headline: ["Jobs fail in ", name, `: ${Math.round(100 * failed)} % of the attempts`],
+        advice: [
+          "That is in the last minute. Read the errors of the ",
+          itemsLink(queue, queue.dead > 0 ? "dead" : "delayed"),
+          ", and correct the cause. Pause the queue meanwhile, so that no item uses up its attempts.",
+        ],
+        chart: "rates",
+      },
+    hindrance(queue),
+    queue.dead > 0 && {
+      tag: "",
+      level: "note",
+      headline: [name, ` has ${counted(queue.dead, "dead item")}`],
+      advice: ["No worker gets them. Read the errors of the ", itemsLink(queue, "dead"), ", correct the cause, and retry them."],
+      chart: "rates",
+    },
+  ];
+  return gravestFirst(found.filter((finding) => !!finding).map((finding) => ({ ...finding, queue: queue.name })));
+}
+
+/**
+ * @template {Finding} Kind
+ * @param {Kind[]} findings
+ */
+export function gravestFirst(findings) {
+  const levels = ["critical", "warning", "note", "ok"];
+  return findings.toSorted((one, other) => levels.indexOf(one.level) - levels.indexOf(other.level));
+}
+
+/** What to say of a queue without findings. @param {QueueRow} queue @returns {Finding} */
+export function queueIsWell(queue) {
+  const busy = queue.ready + queue.leased > 0 || queue.in_per_second + queue.out_per_second > 0;
+  const idle = queue.delayed > 0 ? ` has ${counted(queue.delayed, "delayed item")}` : " is empty";
+  const workers = queue.workers > 0 && ` It has ${counted(queue.workers, "worker")}.`;
+  return { level: "ok", headline: [line(queue.name), busy ? " keeps up" : idle], advice: [flow(queue), workers], chart: "rates" };
+}

@@ -1,0 +1,141 @@
+// The queues of the overview. The replica chooses which ones; the order within them is the user's.
+
+import { sparkline } from "./chart.js";
+import { h } from "./dom.js";
+import { count, counted, rate, span } from "./format.js";
+import { button, empty, figure, none, note, section, table } from "./parts.js";
+import { queueFindings } from "./queue-findings.js";
+import { link } from "./route.js";
+import { send } from "./send.js";
+import { line } from "./text.js";
+
+/** @typedef {import("./parts.js").Column<QueueRow>} Column */
+/** @typedef {State | "oldest_ms" | "in_per_second" | "out_per_second" | "workers"} Measure */
+
+const MOST = 500;
+const NAMES = new Intl.Collator("en", { numeric: true });
+
+/** @type {Map<string, Measure>} */
+const MEASURES = new Map([
+  ["ready", "ready"],
+  ["leased", "leased"],
+  ["delayed", "delayed"],
+  ["dead", "dead"],
+  ["oldest", "oldest_ms"],
+  ["in", "in_per_second"],
+  ["out", "out_per_second"],
+  ["workers", "workers"],
+]);
+
+/**
+ * @param {Status} status
+ * @param {import("./route.js").Route} route
+ */
+export function queueSection(status, route) {
+  const query = Object.fromEntries(route.query);
+  const { totals } = status;
+  /** @param {Event} event */
+  const find = (event) =>
+    location.replace(link("", "", { ...query, prefix: /** @type {HTMLInputElement} */ (event.target).value }));
+  const label = "Name begins with";
+  const controls = h(
+    "form.buttons",
+    { role: "search", onsubmit: (event) => event.preventDefault() },
+    (totals.queues > 0 || query.prefix) &&
+      h("input", {
+        type: "search",
+        placeholder: label,
+        "aria-label": label,
+        value: query.prefix,
+        maxlength: 100,
+        autocapitalize: "none",
+        oninput: find,
+      }),
+    status.caller.push && button("Send an item", () => send("")),
+  );
+  const items = totals.ready + totals.leased + totals.delayed + totals.dead;
+  const about =
+    totals.queues > 0 && note(totals.partial && "at least ", `${count(totals.queues)} with ${counted(items, "item")}`);
+  const nothing = query.prefix
+    ? ["No queue's name begins with ", line(query.prefix), "."]
+    : "A queue appears here with its first item.";
+  return section(
+    "queues",
+    ["Queues ", about],
+    controls,
+    status.queues.length > 0 ? queueTable(status, query) : empty(nothing),
+    status.more_queues &&
+      h(
+        "p.pages",
+        {},
+        `These are the ${count(status.queues.length)} queues that most need a look. Find others by their name.`,
+        status.queues.length < MOST && h("a", { href: link("", "", { ...query, limit: String(MOST) }) }, `Show up to ${MOST}`),
+      ),
+  );
+}
+
+/**
+ * @param {Status} status
+ * @param {Record<string, string>} query
+ */
+function queueTable(status, query) {
+  const findings = new Map(
+    status.queues.map((queue) => [queue, status.serving ? queueFindings(queue).find(({ tag }) => tag) : undefined]),
+  );
+  /** @param {QueueRow} queue */
+  const tone = (queue) => {
+    const level = findings.get(queue)?.level;
+    return (level === "warning" || level === "critical") && level;
+  };
+  /** @param {QueueRow} queue */
+  const piles = (queue) => findings.get(queue)?.chart === "ready" && tone(queue);
+
+  // By default rows move only when trouble begins or ends, so that they stay under the pointer.
+  const measure = MEASURES.get(query.sort ?? "");
+  /** @param {QueueRow} queue */
+  const weight = (queue) => (measure ? (queue[measure] ?? 0) : Number(query.sort !== "name" && !!tone(queue)));
+  const rows = status.queues.toSorted((one, other) => weight(other) - weight(one) || NAMES.compare(one.name, other.name));
+
+  /** @type {(sort: string, title: string, style: string, cell: Column["cell"], tone?: Column["tone"]) => Column} */
+  const column = (sort, title, style, cell, tone) => ({
+    title: h("a", { href: link("", "", { ...query, sort: query.sort === sort ? "" : sort }) }, title),
+    sorted: query.sort === sort && (sort === "name" ? "ascending" : "descending"),
+    style,
+    cell,
+    tone,
+  });
+  /** @param {QueueRow} queue */
+  const name = (queue) => {
+    const tag = findings.get(queue)?.tag;
+    return [
+      h("a.name", { href: link("queues", queue.name) }, line(queue.name)),
+      tag && [" ", h("span.tag", { class: tone(queue) || "soft" }, tag)],
+    ];
+  };
+  /** @param {number} value */
+  const perSecond = (value) => h("span", { class: value === 0 && "soft" }, rate(value));
+  return table(rows, (queue) => queue.name, [
+    column("name", "name", "wraps", name),
+    column("ready", "ready", "number", (queue) => figure(queue.ready), piles),
+    column("leased", "leased", "number", (queue) => figure(queue.leased)),
+    column("delayed", "delayed", "number medium", (queue) => figure(queue.delayed)),
+    column(
+      "dead",
+      "dead",
+      "number",
+      (queue) => figure(queue.dead),
+      (queue) => queue.dead > 0 && "critical",
+    ),
+    column(
+      "oldest",
+      "oldest",
+      "number",
+      (queue) => (queue.oldest_ms === undefined ? none() : span(queue.oldest_ms / 1000)),
+      piles,
+    ),
+    column("in", "in/s", "number medium", (queue) => perSecond(queue.in_per_second)),
+    column("out", "out/s", "number medium", (queue) => perSecond(queue.out_per_second)),
+    column("workers", "workers", "number wide", (queue) => figure(queue.workers)),
+    { title: "ready, up to 30 min", style: "number wide", cell: (queue) => sparkline(queue.trend, piles(queue) || "soft") },
+  ]);
+}

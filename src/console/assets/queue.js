@@ -1,0 +1,159 @@
+// One queue: why it does not move, its items, its dead items by error, its settings and its schedules.
+
+import { actOnGroup, pause, purge, retryAll } from "./actions.js";
+import { hasReason, read, STATES } from "./api.js";
+import { historyChart } from "./chart.js";
+import { notServing } from "./cluster-findings.js";
+import { h } from "./dom.js";
+import { bytes, count, rate, span } from "./format.js";
+import { itemSection, loadItems } from "./item-table.js";
+import { Loaded } from "./loaded.js";
+import { also, button, empty, eventList, facts, itemLink, note, section, table, verdict } from "./parts.js";
+import { queueFindings, queueIsWell } from "./queue-findings.js";
+import { link } from "./route.js";
+import { send } from "./send.js";
+import { loadSchedules, loadSettings, scheduleSection, settingSection } from "./settings.js";
+import { line } from "./text.js";
+
+/**
+ * The facts of a queue, or the view that says why there are none.
+ * @param {string} name
+ * @returns {Promise<QueueFacts | import("./app.js").Drawing>}
+ */
+export async function readQueue(name) {
+  try {
+    return await read("queue.json", { name });
+  } catch (error) {
+    if (hasReason(error, "QUEUE_NOT_FOUND")) {
+      const advice = "It was deleted, or it has not had its first item yet.";
+      return (status) =>
+        verdict(status.serving ? { level: "note", headline: ["There is no queue ", line(name)], advice } : notServing(status));
+    }
+    if (!hasReason(error, "RIGHT_MISSING")) throw error;
+    return () =>
+      verdict({ level: "note", headline: ["You have no right on ", line(name)], advice: "Sign in with another token." });
+  }
+}
+
+/**
+ * @param {import("./route.js").Route} route
+ * @param {() => void} redraw
+ * @returns {import("./app.js").View}
+ */
+export function openQueue(route, redraw) {
+  const state = STATES.find((one) => one === route.query.get("state"));
+  /** @type {Loaded<Answers["ListItems"]>} */
+  const items = new Loaded(redraw);
+  /** @type {Loaded<Settings>} */
+  const settings = new Loaded(redraw);
+  /** @type {Loaded<Answers["ListSchedules"]>} */
+  const schedules = new Loaded(redraw);
+  return {
+    limit: "1",
+    async poll(status) {
+      const known = await readQueue(route.name);
+      if (typeof known === "function") return known;
+      const { queue } = known;
+      await Promise.all([
+        settings.ensure(status, () => loadSettings(queue.name)),
+        queue.may.read && items.ensure(status, () => loadItems(queue.name, state, route.query.get("page") ?? "")),
+        queue.may.read && schedules.ensure(status, () => loadSchedules(queue.name)),
+      ]);
+      const [first = queueIsWell(queue), ...further] = status.serving ? queueFindings(queue) : [notServing(status)];
+      return () => [
+        h("p.crumbs", {}, h("a", { href: link("") }, "Queues"), " / ", line(queue.name)),
+        verdict(first, also(further.map(({ headline }) => headline)), actions(queue, state)),
+        historyChart(first.chart ?? "rates", [" in ", line(queue.name)], known, queue),
+        figures(queue),
+        known.errors.length > 0 && errorSection(known),
+        queue.may.read
+          ? itemSection(queue, state, route, items)
+          : section(
+              "items",
+              "Items",
+              undefined,
+              empty("To see items and schedules, you need the right ", h("code", {}, "read"), "."),
+            ),
+        queue.may.read && scheduleSection(queue.name, schedules),
+        h(
+          "div.columns",
+          {},
+          settingSection(queue.name, settings),
+          section("events", "What happened", undefined, eventList(known.events.slice(0, 8), known.time_ms, false)),
+        ),
+      ];
+    },
+  };
+}
+
+/**
+ * @param {QueueRow} queue
+ * @param {State | undefined} state whose items are shown
+ */
+function actions(queue, state) {
+  // One button with two labels, so that it keeps the focus.
+  const toggle = h(
+    "button",
+    { key: "pause", onclick: () => pause(queue.name, !queue.paused) },
+    queue.paused ? "Resume" : "Pause",
+  );
+  const manage = queue.may.manage && [toggle, button("Purge…", () => purge(queue, state))];
+  return (
+    (queue.may.push || manage) && h("div.buttons", {}, queue.may.push && button("Send an item", () => send(queue.name)), manage)
+  );
+}
+
+/** @param {QueueRow} queue */
+function figures(queue) {
+  const workers = count(queue.workers);
+  return h(
+    "section",
+    { key: "figures", id: "figures" },
+    facts(
+      [
+        ["ready", count(queue.ready)],
+        ["leased", count(queue.leased)],
+        ["oldest", queue.oldest_ms === undefined ? "–" : span(queue.oldest_ms / 1000)],
+        ["in/s", rate(queue.in_per_second)],
+        ["out/s", rate(queue.out_per_second)],
+        ["failed/s", rate(queue.failed_per_second)],
+        ["workers", queue.may.read ? h("a", { href: link("workers", "", { queue: queue.name }) }, workers) : workers],
+        ["size", bytes(queue.bytes)],
+      ],
+      "figures",
+    ),
+  );
+}
+
+/** @param {QueueFacts} known */
+function errorSection({ queue, errors, dead_examined: examined }) {
+  const grouped = errors.reduce((sum, group) => sum + group.count, 0);
+  const about = grouped < queue.dead && note(`the most common errors of the first ${count(examined)}`);
+  /** @param {ErrorGroup} group */
+  const buttons = (group) =>
+    h(
+      "div.buttons",
+      {},
+      button("Retry…", () => actOnGroup("retry", queue.name, group)),
+      button("Remove…", () => actOnGroup("remove", queue.name, group)),
+    );
+  return section(
+    "errors",
+    ["Dead items by error ", about],
+    queue.may.manage && button("Retry all…", () => retryAll(queue)),
+    table(errors, (group) => group.error, [
+      {
+        title: "last error",
+        style: "wraps",
+        cell: (group) => h("span.mono", {}, group.error ? line(group.error, 300) : h("span.soft", {}, "none given")),
+      },
+      { title: "items", style: "number", cell: (group) => count(group.count) },
+      {
+        title: "first",
+        style: "number medium",
+        cell: (group) => group.ids.slice(0, 1).map((id) => itemLink(queue.name, String(id))),
+      },
+      queue.may.manage && { title: "actions", style: "number", cell: buttons },
+    ]),
+  );
+}

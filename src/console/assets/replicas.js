@@ -1,0 +1,75 @@
+// The replicas of the overview, and how full they are.
+
+import { gauge } from "./chart.js";
+import { NEARLY_FULL } from "./cluster-findings.js";
+import { h } from "./dom.js";
+import { bytes, span } from "./format.js";
+import { facts, figure, none, section, table } from "./parts.js";
+import { line } from "./text.js";
+
+/** @type {Record<string, [words: string, tone: string]>} */
+const STATES = {
+  serving: ["serves", "ok"],
+  catching_up: ["catches up", "warning"],
+  waiting: ["waits", "warning"],
+  down: ["down", "critical"],
+};
+
+/** @param {Replica} replica */
+function state({ state, state_ms, detail, copy_percent }) {
+  const [words, tone] = STATES[state] ?? [state.replaceAll("_", " "), "warning"];
+  return [
+    h("span", { class: tone }, words),
+    h(
+      "span.soft",
+      {},
+      ` for ${span(state_ms / 1000)}`,
+      detail && ["; ", line(detail)],
+      copy_percent !== undefined && `; ${copy_percent} % copied`,
+    ),
+    copy_percent !== undefined && gauge(copy_percent / 100, "accent"),
+  ];
+}
+
+/** @param {Status} status */
+export function replicaSection(status) {
+  const rows = table(status.replicas, (replica) => replica.id, [
+    { title: "id", cell: (replica) => h("b", {}, String(replica.id)) },
+    { title: "state", style: "wraps", cell: state },
+    { title: "entries behind", style: "number", cell: (replica) => figure(replica.behind) },
+    {
+      title: "disk free",
+      style: "number",
+      cell: (replica) => (replica.disk_free_bytes === undefined ? none() : bytes(replica.disk_free_bytes)),
+      tone: (replica) => (replica.state === "down" ? "soft" : replica.disk_is_short && "critical"),
+    },
+  ]);
+  return section("replicas", "Replicas", undefined, rows);
+}
+
+/**
+ * @param {number} used bytes
+ * @param {number} limit the same
+ * @param {boolean} full
+ */
+function usage(used, limit, full) {
+  const share = used / limit;
+  const tone = full ? "critical" : share >= NEARLY_FULL ? "warning" : "accent";
+  return (
+    limit > 0 && [`${bytes(used)} of ${bytes(limit)} `, h("span.soft", {}, `(${Math.floor(100 * share)} %)`), gauge(share, tone)]
+  );
+}
+
+/** @param {Status} status */
+export function roomSection({ fullness, replica }) {
+  const { disk_size_bytes: size, disk_free_bytes: free, disk_reserve_bytes: reserve } = fullness;
+  return section(
+    "room",
+    "How full",
+    undefined,
+    facts([
+      ["Memory of the queues", usage(fullness.memory_bytes, fullness.memory_limit_bytes, fullness.full === "memory")],
+      [`Disk of replica ${replica}`, usage(size - free, size - reserve, free < reserve)],
+    ]),
+  );
+}

@@ -1,0 +1,93 @@
+// A queue's settings and schedules.
+
+import { call } from "./api.js";
+import { preview } from "./body.js";
+import { h } from "./dom.js";
+import { bytes, count, exactSpan, moment, relative, seconds } from "./format.js";
+import { command, facts, none, section, table } from "./parts.js";
+import { line } from "./text.js";
+
+const SCHEDULES = 100;
+
+/** @param {string} name */
+export async function loadSettings(name) {
+  // The queue comes first among those with its name as a prefix, except that integers come last.
+  const { queues } = await call("ListQueues", { prefix: name, pageSize: /^-?\d+$/.test(name) ? 1000 : 1 });
+  const settings = queues?.find((queue) => queue.name === name);
+  if (!settings) throw new Error("the queue is not listed");
+  return settings;
+}
+
+/** @param {string} queue */
+export function loadSchedules(queue) {
+  return call("ListSchedules", { queue, pageSize: SCHEDULES });
+}
+
+/** Such as "10 a second". @param {number} perHour */
+function rateLimit(perHour) {
+  if (perHour % 3600 === 0) return `${count(perHour / 3600)} a second`;
+  return perHour % 60 === 0 ? `${count(perHour / 60)} a minute` : `${count(perHour)} an hour`;
+}
+
+/** @param {Settings} settings */
+function settingList({ leaseDuration, maxAttempts, policy = {} }) {
+  /** @type {(amount: number | string | undefined, format: (amount: number) => string, off?: string) => import("./dom.js").Content} */
+  const unlessZero = (amount, format, off = "no limit") =>
+    Number(amount ?? 0) > 0 ? format(Number(amount)) : h("span.soft", {}, off);
+  const [first, last] = [policy.retryDelay, policy.maxRetryDelay].map((delay) => exactSpan(seconds(delay)));
+  return facts([
+    ["Lease", exactSpan(seconds(leaseDuration))],
+    ["Attempts", unlessZero(maxAttempts, count)],
+    ["Retry delay", policy.retryDelay && `${first}, doubled up to ${last}${policy.retryJitter ? ", with jitter" : ""}`],
+    ["Most items", unlessZero(policy.maxItems, count)],
+    ["Most bytes", unlessZero(policy.maxBytes, bytes)],
+    ["Most leases", unlessZero(policy.maxLeased, count)],
+    ["Most leases of a group", unlessZero(policy.maxLeasedPerGroup, count)],
+    ["Rate", unlessZero(policy.maxPerHour, rateLimit)],
+    ["Keys are kept", unlessZero(seconds(policy.keepKeys), exactSpan, "while the item waits")],
+    ["Dead items are kept", unlessZero(seconds(policy.keepDead), exactSpan, "until they are removed")],
+  ]);
+}
+
+/**
+ * @param {string} queue
+ * @param {import("./loaded.js").Loaded<Settings>} settings
+ */
+export function settingSection(queue, settings) {
+  return section(
+    "settings",
+    "Settings",
+    undefined,
+    settings.show(settingList),
+    h("p.pages", {}, h("span", {}, "Change them with ", command("set", queue), ".")),
+  );
+}
+
+/**
+ * @param {string} queue
+ * @param {import("./loaded.js").Loaded<Answers["ListSchedules"]>} loaded
+ */
+export function scheduleSection(queue, loaded) {
+  const content = loaded.show(({ schedules, nextPageToken }, now) => {
+    /** @param {string | undefined} time */
+    const when = (time) => (time ? h("span", { title: moment(Date.parse(time), now) }, relative(Date.parse(time), now)) : none());
+    return (
+      schedules && [
+        table(schedules, (schedule) => schedule.name, [
+          { title: "name", style: "wraps", cell: (schedule) => line(schedule.name) },
+          {
+            title: "cron",
+            style: "wraps",
+            cell: (schedule) => [h("code", {}, line(schedule.cron)), " ", h("span.soft", {}, line(schedule.timeZone || "UTC"))],
+          },
+          { title: "body", style: "fills medium", cell: (schedule) => h("span.mono", {}, preview(schedule.item?.body ?? "")) },
+          { title: "last", style: "number medium", cell: (schedule) => when(schedule.lastTime) },
+          { title: "next", style: "number", cell: (schedule) => when(schedule.nextTime) },
+        ]),
+        nextPageToken &&
+          h("p.pages", {}, h("span", {}, "There are more. See all with ", command("schedule", "list", queue), ".")),
+      ]
+    );
+  });
+  return content && section("schedules", "Schedules", undefined, content);
+}

@@ -1,0 +1,49 @@
+// Users' text stays text. What could hide or reorder it is shown as an escape, as in the terminal.
+
+import { h } from "./dom.js";
+
+// Controls, invisible characters and unusual blanks, but not the joiner and the selector within an emoji.
+const HIDDEN = /(?!(?<=\p{ExtPict}[\ufe0f\p{EMod}]?)(?:\u200d|\ufe0f))(?! )[\p{C}\p{Z}\p{DI}]/u.source;
+const IN_A_LINE = new RegExp(`(${HIDDEN}|^ | $)`, "u");
+const IN_A_BLOCK = new RegExp(`((?![\\n\\t])${HIDDEN})`, "u");
+
+/** @type {Record<string, string>} */
+const ESCAPES = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\0": "\\0", " ": "␣" };
+
+/** @param {string} character */
+function escaped(character) {
+  return ESCAPES[character] ?? `\\u{${character.codePointAt(0)?.toString(16)}}`;
+}
+
+/**
+ * @param {string} text
+ * @param {RegExp} hidden
+ */
+function marked(text, hidden) {
+  return text.split(hidden).map((piece, index) => (index % 2 ? h("span.escape", {}, escaped(piece)) : piece));
+}
+
+/**
+ * Text on one line. Its direction cannot affect what is around it.
+ * @param {string} text
+ * @param {number} most characters; the rest is cut off
+ */
+export function line(text, most = 200) {
+  const characters = [...text.slice(0, 2 * most + 2)];
+  return h("bdi", {}, marked(characters.slice(0, most).join(""), IN_A_LINE), characters.length > most && "…");
+}
+
+/** Text with its line breaks. @param {string} text */
+export function block(text) {
+  return h("pre", {}, marked(text, IN_A_BLOCK));
+}
+
+/** Text for places that take no elements, such as the title. @param {string} text */
+export function plain(text) {
+  return text.replace(new RegExp(IN_A_LINE, "gu"), escaped);
+}
+
+/** A word that a shell reads as this text. @param {string} text */
+export function shellWord(text) {
+  return /^\w[\w.:/@-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
