@@ -1,0 +1,65 @@
+"""Tasks, workers and a client for FTQueue, a replicated job queue.
+
+`App` declares tasks and runs workers. `Client` and `AsyncClient` have every call of the service.
+"""
+
+import sys
+
+from . import _generated
+from ._plain.settings import ClientOptions
+from ._tasks.app import App
+from ._tasks.job import Job, JobStopped, Reject, Retry
+from ._tasks.task import Task, TaskOptions
+from ._tasks.worker import WorkOptions
+from .client import AsyncClient, Client
+from .errors import (
+    Denied,
+    Error,
+    ForkError,
+    Full,
+    InvalidRequest,
+    LeaseLost,
+    NotFound,
+    Outcome,
+    Unavailable,
+    Unsupported,
+)
+from .leases import LeaseKeeper
+from .values import Item, ItemOptions, NewItem, Page, Policy, Queue, QueueSettings, Received, Schedule, State
+
+sys.meta_path.append(_generated.Finder())
+
+__all__ = [
+    "App",
+    "AsyncClient",
+    "Client",
+    "ClientOptions",
+    "Denied",
+    "Error",
+    "ForkError",
+    "Full",
+    "InvalidRequest",
+    "Item",
+    "ItemOptions",
+    "Job",
+    "JobStopped",
+    "LeaseKeeper",
+    "LeaseLost",
+    "NewItem",
+    "NotFound",
+    "Outcome",
+    "Page",
+    "Policy",
+    "Queue",
+    "QueueSettings",
+    "Received",
+    "Reject",
+    "Retry",
+    "Schedule",
+    "State",
+    "Task",
+    "TaskOptions",
+    "Unavailable",
+    "Unsupported",
+    "WorkOptions",
+]

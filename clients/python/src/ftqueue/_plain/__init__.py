@@ -1,0 +1,1 @@
+"""The plain client. Each call is written once, as steps that a thread or an event loop carries out."""

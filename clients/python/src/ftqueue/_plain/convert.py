@@ -1,0 +1,161 @@
+"""Between the package's values and the messages."""
+
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime, timedelta
+from typing import Any, get_args
+
+from google.protobuf.duration_pb2 import Duration
+
+from ..values import Item, NewItem, Policy, Queue, QueueSettings, Schedule, Seconds, State
+from . import pb
+
+MAX_ITEMS = 100
+MAX_BYTES = 1 << 20
+_EPOCH = datetime.fromtimestamp(0, UTC)
+_STATES: tuple[State, ...] = get_args(State)
+_DURATIONS = ("retry_delay", "max_retry_delay", "keep_keys", "keep_dead")
+
+
+def seconds(time: Seconds) -> float:
+    return time.total_seconds() if isinstance(time, timedelta) else float(time)
+
+
+def duration(time: Seconds | None) -> dict[str, int] | None:
+    if time is None:
+        return None
+    if (length := seconds(time)) < 0:
+        raise ValueError(f"a duration cannot be negative: {time!r}")
+    whole, micros = divmod(round(length * 1e6), 1_000_000)
+    return {"seconds": whole, "nanos": micros * 1_000}
+
+
+def _timestamp(time: datetime | None) -> dict[str, int] | None:
+    if time is None:
+        return None
+    if time.utcoffset() is None:
+        raise ValueError(f"due_time needs a time zone, as in datetime.now(UTC): {time!r}")
+    return duration(max(time - _EPOCH, timedelta()))
+
+
+def _length(time: Duration) -> float:
+    return time.seconds + time.nanos / 1e9
+
+
+def _time(message: Any, field: str) -> datetime | None:
+    return _EPOCH + timedelta(seconds=_length(getattr(message, field))) if message.HasField(field) else None
+
+
+def state(name: State | None) -> str | None:
+    if name is not None and name not in _STATES:
+        raise ValueError(f"state must be one of {', '.join(_STATES)}, not {name!r}")
+    return name and f"STATE_{name.upper()}"
+
+
+def new_items(items: Iterable[NewItem | bytes | str]) -> list[pb.NewItem]:
+    if isinstance(items, str | bytes):
+        raise TypeError("expected a list of items, not one body")
+    return [new_item(item) for item in items]
+
+
+def new_item(item: NewItem | bytes | str) -> pb.NewItem:
+    if not isinstance(item, NewItem):
+        item = NewItem(item)
+    if not isinstance(item.body, bytes | str):
+        raise TypeError(f"a body must be bytes or str, not {type(item.body).__name__}")
+    return pb.NewItem(
+        body=item.body.encode() if isinstance(item.body, str) else item.body,
+        headers=item.headers,
+        group=item.group,
+        key=item.key,
+        priority=item.priority,
+        delay=duration(item.delay),
+        due_time=_timestamp(item.due_time),
+        ttl=duration(item.ttl),
+    )
+
+
+def has_options(item: pb.NewItem) -> bool:
+    return any(field.name not in ("body", "headers") for field, _ in item.ListFields())
+
+
+def batches(items: list[pb.NewItem]) -> Iterator[list[pb.NewItem]]:
+    """Splits items into as few requests as the replicas' limits allow."""
+    batch: list[pb.NewItem] = []
+    size = 0
+    for item in items:
+        # Its tag and its length take up to 4 bytes.
+        more = item.ByteSize() + 4
+        if batch and (len(batch) == MAX_ITEMS or size + more > MAX_BYTES):
+            yield batch
+            batch, size = [], 0
+        batch.append(item)
+        size += more
+    if batch:
+        yield batch
+
+
+def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
+    if unknown := settings.keys() - QueueSettings.__annotations__.keys():
+        raise TypeError(f"a queue has no setting {min(unknown)!r}")
+    given: dict[str, Any] = {key: value for key, value in settings.items() if value is not None}
+    return pb.SetQueueRequest(
+        queue=name,
+        paused=given.pop("paused", None),
+        lease_duration=duration(given.pop("lease", None)),
+        max_attempts=given.pop("max_attempts", None),
+        policy={key: duration(value) if key in _DURATIONS else value for key, value in given.items()} or None,
+    )
+
+
+def item(message: pb.Item) -> Item:
+    return Item(
+        id=message.id,
+        lease=message.lease,
+        queue=message.queue,
+        body=message.body,
+        headers=dict(message.headers),
+        state=_STATES[message.state - 1],
+        attempts=message.attempts,
+        last_error=message.last_error,
+        time_left=_length(message.time_left),
+        group=message.group,
+        key=message.key,
+        priority=message.priority,
+        push_time=_time(message, "push_time"),
+        due_time=_time(message, "due_time"),
+        expire_time=_time(message, "expire_time"),
+        worker=message.worker,
+        body_lost=message.body_lost,
+    )
+
+
+def queue(message: pb.Queue) -> Queue:
+    policy = {name: getattr(message.policy, name) for name in Policy.__annotations__}
+    policy |= {name: _length(policy[name]) for name in _DURATIONS}
+    return Queue(
+        name=message.name,
+        queue_id=message.queue_id,
+        paused=message.paused,
+        lease=_length(message.lease_duration),
+        max_attempts=message.max_attempts,
+        ready=message.ready,
+        leased=message.leased,
+        delayed=message.delayed,
+        dead=message.dead,
+        bytes=message.bytes,
+        policy=Policy(**policy) if message.HasField("policy") else None,
+    )
+
+
+def schedule(message: pb.Schedule) -> Schedule:
+    new = message.item
+    ttl = _length(new.ttl) if new.HasField("ttl") else None
+    return Schedule(
+        queue=message.queue,
+        name=message.name,
+        cron=message.cron,
+        time_zone=message.time_zone,
+        item=NewItem(new.body, headers=dict(new.headers), group=new.group, key=new.key, priority=new.priority, ttl=ttl),
+        next_time=_time(message, "next_time"),
+        last_time=_time(message, "last_time"),
+    )

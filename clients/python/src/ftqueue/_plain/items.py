@@ -1,0 +1,177 @@
+"""The calls of producers and workers. Each becomes a method of `Client` and of `AsyncClient`."""
+
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Unpack
+
+from ..errors import Error
+from ..values import Item, ItemOptions, NewItem, Received, Seconds
+from . import convert, pb
+from .session import Session
+from .steps import Steps
+
+Leases = Iterable[Item | int]
+# A replica lets one Receive wait for 54 s at most.
+_LONGEST_WAIT = 40.0
+
+
+def send(
+    session: Session, queue: str, body: bytes | str, *, request_id: str | None = None, **options: Unpack[ItemOptions]
+) -> Steps[int | None]:
+    """Adds one item to a queue, as `push` does. Returns its id, or None if it was skipped because of its key."""
+    return (yield from push(session, queue, [NewItem(body, **options)], request_id=request_id))[0]
+
+
+def push(
+    session: Session, queue: str, items: Iterable[NewItem | bytes | str], *, request_id: str | None = None
+) -> Steps[list[int | None]]:
+    """Adds any number of items to a queue, in order, and creates the queue if needed.
+
+    Each request has up to 100 items and 1 MiB, and is stored whole or not at all. If one fails, the error's `ids` has
+    those of the requests before it.
+
+    Args:
+        request_id: Makes it safe to repeat this call with the same items, even from another process: after an error
+            whose outcome is unknown, or after a crash. No other call may ever use it.
+
+    Returns:
+        The items' ids; None for an item that was skipped because of its key.
+    """
+    ids: list[int | None] = []
+    for part, batch in enumerate(convert.batches(convert.new_items(items))):
+        try:
+            if any(map(convert.has_options, batch)):
+                # A replica of release 0.2.0 would take a Push and ignore the options. It refuses a Commit.
+                request = pb.CommitRequest(pushes=[pb.Batch(queue=queue, items=batch)])
+                answer = yield from session.call_once("Commit", request, request_id, part)
+            else:
+                answer = yield from session.call_once(
+                    "Push", pb.PushRequest(queue=queue, items=batch), request_id, part
+                )
+        except Error as error:
+            error.ids = ids
+            raise
+        ids += [id or None for id in answer.ids]
+    return ids
+
+
+def commit(
+    session: Session,
+    acks: Leases = (),
+    pushes: Mapping[str, Iterable[NewItem | bytes | str]] | None = None,
+    *,
+    request_id: str | None = None,
+) -> Steps[list[int | None]]:
+    """Acks up to 100 leases and pushes up to 100 items and 1 MiB to up to 8 queues, all or nothing.
+
+    Returns:
+        The ids of all items, as `push` does.
+
+    Raises:
+        LeaseLost: One of the leases no longer counts.
+    """
+    batches = [pb.Batch(queue=queue, items=convert.new_items(items)) for queue, items in (pushes or {}).items()]
+    request = pb.CommitRequest(acks=_numbers(acks), pushes=[batch for batch in batches if batch.items])
+    if not request.acks and not request.pushes:
+        return []
+    answer = yield from session.call_once("Commit", request, request_id)
+    return [id or None for id in answer.ids]
+
+
+def receive(
+    session: Session,
+    queues: str | Sequence[str],
+    *,
+    max_items: int = 1,
+    lease: Seconds | None = None,
+    wait: Seconds = 20,
+    acks: Leases = (),
+    worker: str = "",
+) -> Steps[Received]:
+    """Leases ready items to the caller. Returns none if the wait is over, or a lease among `acks` was lost.
+
+    Args:
+        queues: Up to 8. Items of earlier ones are taken first.
+        max_items: 1 to 100.
+        lease: How long the caller has the items: 1 s to 12 h. By default, the queue's setting.
+        wait: How long to wait for the first item. It does not count towards the client's timeout.
+        acks: Leases that are acked first, which saves a call. After a failover, `lost` can have leases that the first
+            try has acked.
+        worker: A name for operators: up to 100 bytes.
+    """
+    until = time.monotonic() + convert.seconds(wait)
+    request = pb.ReceiveRequest(
+        queues=[queues] if isinstance(queues, str) else queues,
+        max_items=max_items,
+        lease_duration=convert.duration(lease),
+        wait=convert.duration(0),
+        worker=worker,
+    )
+    if leases := _numbers(acks):
+        lost = yield from ack(session, leases[convert.MAX_ITEMS :])
+        # This one does not wait, because a replica of release 0.2.0 ignores the acks.
+        request.acks.extend(leases[: convert.MAX_ITEMS])
+        answer = yield from session.call("Receive", request)
+        lost += answer.lost if answer.acks_done else (yield from ack(session, request.acks))
+        if answer.items or lost or time.monotonic() >= until:
+            return Received(map(convert.item, answer.items), lost)
+        request.ClearField("acks")
+    while True:
+        rest = min(max(until - time.monotonic(), 0), _LONGEST_WAIT)
+        request.wait.FromSeconds(0)
+        answer = yield from session.call("Receive", request, wait=rest)
+        if answer.items or time.monotonic() >= until - 0.005:
+            return Received(map(convert.item, answer.items))
+
+
+def ack(session: Session, leases: Leases) -> Steps[list[int]]:
+    """Removes any number of items that are done. Returns the leases that no longer count."""
+    lost: list[int] = []
+    for some in hundreds(_numbers(leases)):
+        lost += (yield from session.call_once("Ack", pb.AckRequest(leases=some))).lost
+    return lost
+
+
+def renew(session: Session, leases: Leases, *, lease: Seconds | None = None) -> Steps[list[int]]:
+    """Starts any number of leases again, by default for as long as at first. Returns those that no longer count."""
+    lost: list[int] = []
+    for some in hundreds(_numbers(leases)):
+        request = pb.RenewRequest(leases=some, lease_duration=convert.duration(lease))
+        lost += (yield from session.call("Renew", request)).lost
+    return lost
+
+
+def release(
+    session: Session,
+    leases: Leases,
+    *,
+    error: str = "",
+    delay: Seconds | None = None,
+    untried: bool = False,
+    dead: bool = False,
+) -> Steps[list[int]]:
+    """Gives any number of leased items back.
+
+    Args:
+        error: What went wrong. Its first 1,000 bytes are kept.
+        delay: When the next attempt may begin: up to 12 h. By default, as the queue's policy says.
+        untried: The job was not begun, so this does not count as an attempt.
+        dead: Another attempt would not help.
+
+    Returns:
+        The leases that no longer count. After a failover, these can include leases that the first try has released.
+    """
+    text = error.encode(errors="backslashreplace")[:1000].decode(errors="ignore")
+    lost: list[int] = []
+    for some in hundreds(_numbers(leases)):
+        request = pb.ReleaseRequest(leases=some, error=text, delay=convert.duration(delay), untried=untried, dead=dead)
+        lost += (yield from session.call("Release", request)).lost
+    return lost
+
+
+def hundreds(numbers: list[int]) -> list[list[int]]:
+    return [numbers[at : at + convert.MAX_ITEMS] for at in range(0, len(numbers), convert.MAX_ITEMS)]
+
+
+def _numbers(leases: Leases) -> list[int]:
+    return list(dict.fromkeys(lease.lease if isinstance(lease, Item) else lease for lease in leases))

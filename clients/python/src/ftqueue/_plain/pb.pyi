@@ -1,0 +1,757 @@
+# Generated from proto/ by tools/generate.py. Do not edit.
+# mypy: ignore-errors
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+
+class RequestName(_message.Message):
+    __slots__ = ("client", "number")
+    CLIENT_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    client: str
+    number: int
+    def __init__(self, client: _Optional[str] = ..., number: _Optional[int] = ...) -> None: ...
+
+class QCreateRequest(_message.Message):
+    __slots__ = ("label", "request")
+    LABEL_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    label: int
+    request: RequestName
+    def __init__(self, label: _Optional[int] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ...) -> None: ...
+
+class QCreateResponse(_message.Message):
+    __slots__ = ("queue_id", "sequence", "duplicate")
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    queue_id: int
+    sequence: int
+    duplicate: bool
+    def __init__(self, queue_id: _Optional[int] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class QDestroyRequest(_message.Message):
+    __slots__ = ("queue_id", "request")
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    queue_id: int
+    request: RequestName
+    def __init__(self, queue_id: _Optional[int] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ...) -> None: ...
+
+class QDestroyResponse(_message.Message):
+    __slots__ = ("sequence", "duplicate")
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    sequence: int
+    duplicate: bool
+    def __init__(self, sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class QIdRequest(_message.Message):
+    __slots__ = ("label",)
+    LABEL_FIELD_NUMBER: _ClassVar[int]
+    label: int
+    def __init__(self, label: _Optional[int] = ...) -> None: ...
+
+class QIdResponse(_message.Message):
+    __slots__ = ("queue_id", "sequence")
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    queue_id: int
+    sequence: int
+    def __init__(self, queue_id: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class QPushRequest(_message.Message):
+    __slots__ = ("queue_id", "item", "request")
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    queue_id: int
+    item: int
+    request: RequestName
+    def __init__(self, queue_id: _Optional[int] = ..., item: _Optional[int] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ...) -> None: ...
+
+class QPushResponse(_message.Message):
+    __slots__ = ("sequence", "duplicate")
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    sequence: int
+    duplicate: bool
+    def __init__(self, sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class QPopRequest(_message.Message):
+    __slots__ = ("queue_id", "request")
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    queue_id: int
+    request: RequestName
+    def __init__(self, queue_id: _Optional[int] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ...) -> None: ...
+
+class QPopResponse(_message.Message):
+    __slots__ = ("item", "empty", "sequence", "duplicate")
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    EMPTY_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    item: int
+    empty: bool
+    sequence: int
+    duplicate: bool
+    def __init__(self, item: _Optional[int] = ..., empty: _Optional[bool] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class QTopRequest(_message.Message):
+    __slots__ = ("queue_id",)
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    queue_id: int
+    def __init__(self, queue_id: _Optional[int] = ...) -> None: ...
+
+class QTopResponse(_message.Message):
+    __slots__ = ("item", "empty", "sequence")
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    EMPTY_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    item: int
+    empty: bool
+    sequence: int
+    def __init__(self, item: _Optional[int] = ..., empty: _Optional[bool] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class QSizeRequest(_message.Message):
+    __slots__ = ("queue_id",)
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    queue_id: int
+    def __init__(self, queue_id: _Optional[int] = ...) -> None: ...
+
+class QSizeResponse(_message.Message):
+    __slots__ = ("size", "sequence")
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    size: int
+    sequence: int
+    def __init__(self, size: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class StatusRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class StatusResponse(_message.Message):
+    __slots__ = ("replica", "incarnation", "status", "status_ms", "view", "promised", "serving", "why_not", "serving_ms", "delivered", "committed", "durable", "ordered", "sequence", "open_calls", "durability", "peers", "reason", "rejects", "security", "usage")
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    STATUS_MS_FIELD_NUMBER: _ClassVar[int]
+    VIEW_FIELD_NUMBER: _ClassVar[int]
+    PROMISED_FIELD_NUMBER: _ClassVar[int]
+    SERVING_FIELD_NUMBER: _ClassVar[int]
+    WHY_NOT_FIELD_NUMBER: _ClassVar[int]
+    SERVING_MS_FIELD_NUMBER: _ClassVar[int]
+    DELIVERED_FIELD_NUMBER: _ClassVar[int]
+    COMMITTED_FIELD_NUMBER: _ClassVar[int]
+    DURABLE_FIELD_NUMBER: _ClassVar[int]
+    ORDERED_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    OPEN_CALLS_FIELD_NUMBER: _ClassVar[int]
+    DURABILITY_FIELD_NUMBER: _ClassVar[int]
+    PEERS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    REJECTS_FIELD_NUMBER: _ClassVar[int]
+    SECURITY_FIELD_NUMBER: _ClassVar[int]
+    USAGE_FIELD_NUMBER: _ClassVar[int]
+    replica: int
+    incarnation: int
+    status: str
+    status_ms: int
+    view: View
+    promised: str
+    serving: bool
+    why_not: str
+    serving_ms: int
+    delivered: int
+    committed: int
+    durable: int
+    ordered: int
+    sequence: int
+    open_calls: int
+    durability: str
+    peers: _containers.RepeatedCompositeFieldContainer[Peer]
+    reason: str
+    rejects: str
+    security: Security
+    usage: Usage
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., status: _Optional[str] = ..., status_ms: _Optional[int] = ..., view: _Optional[_Union[View, _Mapping]] = ..., promised: _Optional[str] = ..., serving: _Optional[bool] = ..., why_not: _Optional[str] = ..., serving_ms: _Optional[int] = ..., delivered: _Optional[int] = ..., committed: _Optional[int] = ..., durable: _Optional[int] = ..., ordered: _Optional[int] = ..., sequence: _Optional[int] = ..., open_calls: _Optional[int] = ..., durability: _Optional[str] = ..., peers: _Optional[_Iterable[_Union[Peer, _Mapping]]] = ..., reason: _Optional[str] = ..., rejects: _Optional[str] = ..., security: _Optional[_Union[Security, _Mapping]] = ..., usage: _Optional[_Union[Usage, _Mapping]] = ...) -> None: ...
+
+class Usage(_message.Message):
+    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent")
+    MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_MEMORY_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    DISK_SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    DISK_FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    DISK_RESERVE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    DISK_IS_SHORT_FIELD_NUMBER: _ClassVar[int]
+    BODY_BYTES_FIELD_NUMBER: _ClassVar[int]
+    LOOSE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    MISSING_BODIES_FIELD_NUMBER: _ClassVar[int]
+    MISSING_BYTES_FIELD_NUMBER: _ClassVar[int]
+    LOST_BODIES_FIELD_NUMBER: _ClassVar[int]
+    COPY_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    BACKUP_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    memory_bytes: int
+    items_memory_bytes: int
+    items_memory_limit_bytes: int
+    disk_size_bytes: int
+    disk_free_bytes: int
+    disk_reserve_bytes: int
+    disk_is_short: bool
+    body_bytes: int
+    loose_bytes: int
+    missing_bodies: int
+    missing_bytes: int
+    lost_bodies: int
+    copy_percent: int
+    snapshot_percent: int
+    backup_percent: int
+    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ...) -> None: ...
+
+class Security(_message.Message):
+    __slots__ = ("tls", "certificate_expires", "callers_hash", "cluster_keys", "warnings", "file_errors")
+    TLS_FIELD_NUMBER: _ClassVar[int]
+    CERTIFICATE_EXPIRES_FIELD_NUMBER: _ClassVar[int]
+    CALLERS_HASH_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_KEYS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    FILE_ERRORS_FIELD_NUMBER: _ClassVar[int]
+    tls: str
+    certificate_expires: int
+    callers_hash: str
+    cluster_keys: _containers.RepeatedScalarFieldContainer[str]
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    file_errors: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, tls: _Optional[str] = ..., certificate_expires: _Optional[int] = ..., callers_hash: _Optional[str] = ..., cluster_keys: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., file_errors: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class View(_message.Message):
+    __slots__ = ("number", "members", "start")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    number: str
+    members: _containers.RepeatedCompositeFieldContainer[Member]
+    start: int
+    def __init__(self, number: _Optional[str] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., start: _Optional[int] = ...) -> None: ...
+
+class Member(_message.Message):
+    __slots__ = ("replica", "incarnation")
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    replica: int
+    incarnation: int
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ...) -> None: ...
+
+class Peer(_message.Message):
+    __slots__ = ("replica", "incarnation", "unheard_ms", "hears", "suspected", "delivered", "round_trip_us")
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    UNHEARD_MS_FIELD_NUMBER: _ClassVar[int]
+    HEARS_FIELD_NUMBER: _ClassVar[int]
+    SUSPECTED_FIELD_NUMBER: _ClassVar[int]
+    DELIVERED_FIELD_NUMBER: _ClassVar[int]
+    ROUND_TRIP_US_FIELD_NUMBER: _ClassVar[int]
+    replica: int
+    incarnation: int
+    unheard_ms: int
+    hears: _containers.RepeatedScalarFieldContainer[int]
+    suspected: str
+    delivered: int
+    round_trip_us: int
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., unheard_ms: _Optional[int] = ..., hears: _Optional[_Iterable[int]] = ..., suspected: _Optional[str] = ..., delivered: _Optional[int] = ..., round_trip_us: _Optional[int] = ...) -> None: ...
+
+class BackupRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class BackupResponse(_message.Message):
+    __slots__ = ("piece", "total_bytes")
+    PIECE_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
+    piece: bytes
+    total_bytes: int
+    def __init__(self, piece: _Optional[bytes] = ..., total_bytes: _Optional[int] = ...) -> None: ...
+import datetime
+
+from google.protobuf import duration_pb2 as _duration_pb2
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+
+class NewItem(_message.Message):
+    __slots__ = ("body", "headers", "group", "delay", "due_time", "priority", "key", "ttl")
+    class HeadersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
+    GROUP_FIELD_NUMBER: _ClassVar[int]
+    DELAY_FIELD_NUMBER: _ClassVar[int]
+    DUE_TIME_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
+    body: bytes
+    headers: _containers.ScalarMap[str, str]
+    group: str
+    delay: _duration_pb2.Duration
+    due_time: _timestamp_pb2.Timestamp
+    priority: int
+    key: str
+    ttl: _duration_pb2.Duration
+    def __init__(self, body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class Item(_message.Message):
+    __slots__ = ("id", "lease", "queue", "body", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "expire_time", "worker")
+    class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        STATE_UNSPECIFIED: _ClassVar[Item.State]
+        STATE_READY: _ClassVar[Item.State]
+        STATE_LEASED: _ClassVar[Item.State]
+        STATE_DELAYED: _ClassVar[Item.State]
+        STATE_DEAD: _ClassVar[Item.State]
+    STATE_UNSPECIFIED: Item.State
+    STATE_READY: Item.State
+    STATE_LEASED: Item.State
+    STATE_DELAYED: Item.State
+    STATE_DEAD: Item.State
+    class HeadersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    ID_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
+    TIME_LEFT_FIELD_NUMBER: _ClassVar[int]
+    PUSH_TIME_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    BODY_LOST_FIELD_NUMBER: _ClassVar[int]
+    GROUP_FIELD_NUMBER: _ClassVar[int]
+    DUE_TIME_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
+    WORKER_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    lease: int
+    queue: str
+    body: bytes
+    headers: _containers.ScalarMap[str, str]
+    attempts: int
+    last_error: str
+    time_left: _duration_pb2.Duration
+    push_time: _timestamp_pb2.Timestamp
+    state: Item.State
+    body_lost: bool
+    group: str
+    due_time: _timestamp_pb2.Timestamp
+    priority: int
+    key: str
+    expire_time: _timestamp_pb2.Timestamp
+    worker: str
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ...) -> None: ...
+
+class PushRequest(_message.Message):
+    __slots__ = ("queue", "items", "request")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    items: _containers.RepeatedCompositeFieldContainer[NewItem]
+    request: RequestName
+    def __init__(self, queue: _Optional[str] = ..., items: _Optional[_Iterable[_Union[NewItem, _Mapping]]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ...) -> None: ...
+
+class PushResponse(_message.Message):
+    __slots__ = ("ids", "sequence", "duplicate")
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    sequence: int
+    duplicate: bool
+    def __init__(self, ids: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class Batch(_message.Message):
+    __slots__ = ("queue", "items")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    items: _containers.RepeatedCompositeFieldContainer[NewItem]
+    def __init__(self, queue: _Optional[str] = ..., items: _Optional[_Iterable[_Union[NewItem, _Mapping]]] = ...) -> None: ...
+
+class CommitRequest(_message.Message):
+    __slots__ = ("acks", "pushes", "request")
+    ACKS_FIELD_NUMBER: _ClassVar[int]
+    PUSHES_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    acks: _containers.RepeatedScalarFieldContainer[int]
+    pushes: _containers.RepeatedCompositeFieldContainer[Batch]
+    request: RequestName
+    def __init__(self, acks: _Optional[_Iterable[int]] = ..., pushes: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ...) -> None: ...
+
+class CommitResponse(_message.Message):
+    __slots__ = ("skipped", "duplicate", "sequence", "ids")
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    skipped: int
+    duplicate: bool
+    sequence: int
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, skipped: _Optional[int] = ..., duplicate: _Optional[bool] = ..., sequence: _Optional[int] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class ReceiveRequest(_message.Message):
+    __slots__ = ("queues", "max_items", "lease_duration", "wait", "acks", "worker")
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
+    LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    ACKS_FIELD_NUMBER: _ClassVar[int]
+    WORKER_FIELD_NUMBER: _ClassVar[int]
+    queues: _containers.RepeatedScalarFieldContainer[str]
+    max_items: int
+    lease_duration: _duration_pb2.Duration
+    wait: _duration_pb2.Duration
+    acks: _containers.RepeatedScalarFieldContainer[int]
+    worker: str
+    def __init__(self, queues: _Optional[_Iterable[str]] = ..., max_items: _Optional[int] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., acks: _Optional[_Iterable[int]] = ..., worker: _Optional[str] = ...) -> None: ...
+
+class ReceiveResponse(_message.Message):
+    __slots__ = ("items", "sequence", "lost", "acks_done")
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    ACKS_DONE_FIELD_NUMBER: _ClassVar[int]
+    items: _containers.RepeatedCompositeFieldContainer[Item]
+    sequence: int
+    lost: _containers.RepeatedScalarFieldContainer[int]
+    acks_done: bool
+    def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., sequence: _Optional[int] = ..., lost: _Optional[_Iterable[int]] = ..., acks_done: _Optional[bool] = ...) -> None: ...
+
+class AckRequest(_message.Message):
+    __slots__ = ("leases", "request")
+    LEASES_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    leases: _containers.RepeatedScalarFieldContainer[int]
+    request: RequestName
+    def __init__(self, leases: _Optional[_Iterable[int]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ...) -> None: ...
+
+class AckResponse(_message.Message):
+    __slots__ = ("lost", "sequence", "duplicate")
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    lost: _containers.RepeatedScalarFieldContainer[int]
+    sequence: int
+    duplicate: bool
+    def __init__(self, lost: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+
+class RenewRequest(_message.Message):
+    __slots__ = ("leases", "lease_duration")
+    LEASES_FIELD_NUMBER: _ClassVar[int]
+    LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
+    leases: _containers.RepeatedScalarFieldContainer[int]
+    lease_duration: _duration_pb2.Duration
+    def __init__(self, leases: _Optional[_Iterable[int]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class RenewResponse(_message.Message):
+    __slots__ = ("lost", "sequence")
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    lost: _containers.RepeatedScalarFieldContainer[int]
+    sequence: int
+    def __init__(self, lost: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class ReleaseRequest(_message.Message):
+    __slots__ = ("leases", "error", "delay", "untried", "dead")
+    LEASES_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    DELAY_FIELD_NUMBER: _ClassVar[int]
+    UNTRIED_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
+    leases: _containers.RepeatedScalarFieldContainer[int]
+    error: str
+    delay: _duration_pb2.Duration
+    untried: bool
+    dead: bool
+    def __init__(self, leases: _Optional[_Iterable[int]] = ..., error: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., untried: _Optional[bool] = ..., dead: _Optional[bool] = ...) -> None: ...
+
+class ReleaseResponse(_message.Message):
+    __slots__ = ("lost", "sequence")
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    lost: _containers.RepeatedScalarFieldContainer[int]
+    sequence: int
+    def __init__(self, lost: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class SetQueueRequest(_message.Message):
+    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
+    MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    paused: bool
+    lease_duration: _duration_pb2.Duration
+    max_attempts: int
+    policy: Policy
+    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
+
+class Policy(_message.Message):
+    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead")
+    MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
+    MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
+    MAX_LEASED_FIELD_NUMBER: _ClassVar[int]
+    MAX_PER_HOUR_FIELD_NUMBER: _ClassVar[int]
+    MAX_LEASED_PER_GROUP_FIELD_NUMBER: _ClassVar[int]
+    RETRY_DELAY_FIELD_NUMBER: _ClassVar[int]
+    MAX_RETRY_DELAY_FIELD_NUMBER: _ClassVar[int]
+    RETRY_JITTER_FIELD_NUMBER: _ClassVar[int]
+    KEEP_KEYS_FIELD_NUMBER: _ClassVar[int]
+    KEEP_DEAD_FIELD_NUMBER: _ClassVar[int]
+    max_items: int
+    max_bytes: int
+    max_leased: int
+    max_per_hour: int
+    max_leased_per_group: int
+    retry_delay: _duration_pb2.Duration
+    max_retry_delay: _duration_pb2.Duration
+    retry_jitter: bool
+    keep_keys: _duration_pb2.Duration
+    keep_dead: _duration_pb2.Duration
+    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class SetQueueResponse(_message.Message):
+    __slots__ = ("queue", "sequence")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    queue: Queue
+    sequence: int
+    def __init__(self, queue: _Optional[_Union[Queue, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class Queue(_message.Message):
+    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
+    MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    READY_FIELD_NUMBER: _ClassVar[int]
+    LEASED_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_FIELD_NUMBER: _ClassVar[int]
+    DEAD_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    queue_id: int
+    paused: bool
+    lease_duration: _duration_pb2.Duration
+    max_attempts: int
+    ready: int
+    leased: int
+    delayed: int
+    dead: int
+    policy: Policy
+    bytes: int
+    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ...) -> None: ...
+
+class DeleteQueueRequest(_message.Message):
+    __slots__ = ("queue",)
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    def __init__(self, queue: _Optional[str] = ...) -> None: ...
+
+class DeleteQueueResponse(_message.Message):
+    __slots__ = ("sequence",)
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    sequence: int
+    def __init__(self, sequence: _Optional[int] = ...) -> None: ...
+
+class ListQueuesRequest(_message.Message):
+    __slots__ = ("prefix", "page_size", "page_token")
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    prefix: str
+    page_size: int
+    page_token: str
+    def __init__(self, prefix: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListQueuesResponse(_message.Message):
+    __slots__ = ("queues", "next_page_token", "sequence")
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    queues: _containers.RepeatedCompositeFieldContainer[Queue]
+    next_page_token: str
+    sequence: int
+    def __init__(self, queues: _Optional[_Iterable[_Union[Queue, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class ListItemsRequest(_message.Message):
+    __slots__ = ("queue", "state", "page_size", "page_token")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    state: Item.State
+    page_size: int
+    page_token: str
+    def __init__(self, queue: _Optional[str] = ..., state: _Optional[_Union[Item.State, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListItemsResponse(_message.Message):
+    __slots__ = ("items", "next_page_token", "sequence")
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    items: _containers.RepeatedCompositeFieldContainer[Item]
+    next_page_token: str
+    sequence: int
+    def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class GetItemRequest(_message.Message):
+    __slots__ = ("queue", "id", "key")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    id: int
+    key: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ...) -> None: ...
+
+class GetItemResponse(_message.Message):
+    __slots__ = ("item", "sequence")
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    item: Item
+    sequence: int
+    def __init__(self, item: _Optional[_Union[Item, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class RemoveItemsRequest(_message.Message):
+    __slots__ = ("queue", "ids", "state", "key")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    state: Item.State
+    key: str
+    def __init__(self, queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ..., state: _Optional[_Union[Item.State, str]] = ..., key: _Optional[str] = ...) -> None: ...
+
+class RemoveItemsResponse(_message.Message):
+    __slots__ = ("removed", "sequence")
+    REMOVED_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    removed: int
+    sequence: int
+    def __init__(self, removed: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class RetryItemsRequest(_message.Message):
+    __slots__ = ("queue", "ids")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class RetryItemsResponse(_message.Message):
+    __slots__ = ("retried", "sequence")
+    RETRIED_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    retried: int
+    sequence: int
+    def __init__(self, retried: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class Schedule(_message.Message):
+    __slots__ = ("queue", "name", "cron", "time_zone", "item", "next_time", "last_time")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    CRON_FIELD_NUMBER: _ClassVar[int]
+    TIME_ZONE_FIELD_NUMBER: _ClassVar[int]
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    NEXT_TIME_FIELD_NUMBER: _ClassVar[int]
+    LAST_TIME_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    name: str
+    cron: str
+    time_zone: str
+    item: NewItem
+    next_time: _timestamp_pb2.Timestamp
+    last_time: _timestamp_pb2.Timestamp
+    def __init__(self, queue: _Optional[str] = ..., name: _Optional[str] = ..., cron: _Optional[str] = ..., time_zone: _Optional[str] = ..., item: _Optional[_Union[NewItem, _Mapping]] = ..., next_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class SetScheduleRequest(_message.Message):
+    __slots__ = ("schedule",)
+    SCHEDULE_FIELD_NUMBER: _ClassVar[int]
+    schedule: Schedule
+    def __init__(self, schedule: _Optional[_Union[Schedule, _Mapping]] = ...) -> None: ...
+
+class SetScheduleResponse(_message.Message):
+    __slots__ = ("schedule", "sequence")
+    SCHEDULE_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    schedule: Schedule
+    sequence: int
+    def __init__(self, schedule: _Optional[_Union[Schedule, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class DeleteScheduleRequest(_message.Message):
+    __slots__ = ("queue", "name")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    name: str
+    def __init__(self, queue: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+
+class DeleteScheduleResponse(_message.Message):
+    __slots__ = ("sequence",)
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    sequence: int
+    def __init__(self, sequence: _Optional[int] = ...) -> None: ...
+
+class ListSchedulesRequest(_message.Message):
+    __slots__ = ("queue", "page_size", "page_token")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    page_size: int
+    page_token: str
+    def __init__(self, queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListSchedulesResponse(_message.Message):
+    __slots__ = ("schedules", "next_page_token", "sequence")
+    SCHEDULES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    schedules: _containers.RepeatedCompositeFieldContainer[Schedule]
+    next_page_token: str
+    sequence: int
+    def __init__(self, schedules: _Optional[_Iterable[_Union[Schedule, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+METHODS: dict[str, tuple[str, type[_message.Message]]]

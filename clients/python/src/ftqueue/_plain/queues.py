@@ -1,0 +1,158 @@
+"""The calls that manage queues, items and schedules. Each becomes a method of `Client` and of `AsyncClient`."""
+
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar, Unpack
+
+from google.protobuf.json_format import MessageToDict
+
+from ..errors import NotFound
+from ..values import Item, NewItem, Page, Queue, QueueSettings, Schedule, State
+from . import convert, pb
+from .items import hundreds
+from .session import Session
+from .steps import Steps
+
+T = TypeVar("T")
+# The most that one request lists, removes or retries.
+_MAX_TOUCHED = 1_000
+
+
+def set_queue(session: Session, queue: str, **settings: Unpack[QueueSettings]) -> Steps[Queue]:
+    """Changes the settings that are given, and creates the queue if needed. Returns the queue as it is now.
+
+    Raises:
+        Unsupported: The replicas know only `paused`, `lease` and `max_attempts`. They have applied those.
+    """
+    request = convert.set_queue(queue, settings)
+
+    def lacks(answer: pb.SetQueueResponse) -> str | None:
+        return "a queue's policy" if request.HasField("policy") and not answer.queue.HasField("policy") else None
+
+    return convert.queue((yield from session.call("SetQueue", request, lacks=lacks)).queue)
+
+
+def get_queue(session: Session, queue: str) -> Steps[Queue]:
+    """A queue's settings and counts. Raises `NotFound` if there is no such queue."""
+    # It is the first with this prefix, unless its name is an integer: those come last.
+    limit = None if queue.lstrip("-").isdigit() else 1
+    for found in (yield from list_queues(session, queue, limit=limit)):
+        if found.name == queue:
+            return found
+    raise NotFound(f"no queue is named {queue!r}", code="NOT_FOUND", reason="QUEUE_NOT_FOUND", outcome="executed")
+
+
+def delete_queue(session: Session, queue: str) -> Steps[None]:
+    """Deletes a queue with its schedules and all its items. A try of unknown outcome is not repeated."""
+    yield from session.call("DeleteQueue", pb.DeleteQueueRequest(queue=queue), repeatable=False)
+
+
+def list_queues(
+    session: Session, prefix: str = "", *, limit: int | None = None, page_token: str = ""
+) -> Steps[Page[Queue]]:
+    """Lists the queues whose names begin with `prefix`: all, or the first `limit`."""
+    request = pb.ListQueuesRequest(prefix=prefix, page_token=page_token)
+    return _list(session, "ListQueues", request, limit, lambda answer: map(convert.queue, answer.queues))
+
+
+def list_items(
+    session: Session, queue: str, *, state: State | None = None, limit: int | None = 100, page_token: str = ""
+) -> Steps[Page[Item]]:
+    """Lists the first `limit` items by id, with their bodies; all if it is None."""
+    request = pb.ListItemsRequest(queue=queue, state=convert.state(state), page_token=page_token)
+    return _list(session, "ListItems", request, limit, lambda answer: map(convert.item, answer.items))
+
+
+def get_item(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item]:
+    """The item with this id, or the newest one with this key. Raises `NotFound` if there is none."""
+    if (id is None) == (key is None):
+        raise TypeError("give either id or key")
+    return convert.item((yield from session.call("GetItem", pb.GetItemRequest(queue=queue, id=id, key=key))).item)
+
+
+def remove_items(
+    session: Session,
+    queue: str,
+    *,
+    ids: Iterable[int] | None = None,
+    state: State | None = None,
+    key: str | None = None,
+) -> Steps[int]:
+    """Removes all items with these ids, in this state or with this key. Returns how many.
+
+    A try of unknown outcome is not repeated.
+    """
+    if [ids, state, key].count(None) != 2:
+        raise TypeError("give exactly one of ids, state and key")
+    request = pb.RemoveItemsRequest(queue=queue, state=convert.state(state), key=key)
+    return _change(session, "RemoveItems", request, ids, lambda answer: answer.removed)
+
+
+def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = None) -> Steps[int]:
+    """Makes dead items ready again: those with these ids, or all. Returns how many.
+
+    A try of unknown outcome is not repeated.
+    """
+    return _change(session, "RetryItems", pb.RetryItemsRequest(queue=queue), ids, lambda answer: answer.retried)
+
+
+def set_schedule(
+    session: Session, queue: str, name: str, cron: str, item: NewItem | bytes | str = b"", *, time_zone: str = ""
+) -> Steps[Schedule]:
+    """Creates or replaces a schedule. With the same cron and time zone as before, its next time stays.
+
+    Args:
+        cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`.
+        item: Up to 32 KiB, without `delay` or `due_time`.
+        time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
+    """
+    schedule = pb.Schedule(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.new_item(item))
+    return convert.schedule((yield from session.call("SetSchedule", pb.SetScheduleRequest(schedule=schedule))).schedule)
+
+
+def delete_schedule(session: Session, queue: str, name: str) -> Steps[None]:
+    """Deletes a schedule. Succeeds if there is none."""
+    yield from session.call("DeleteSchedule", pb.DeleteScheduleRequest(queue=queue, name=name))
+
+
+def list_schedules(
+    session: Session, queue: str, *, limit: int | None = None, page_token: str = ""
+) -> Steps[Page[Schedule]]:
+    """Lists the schedules of a queue by name: all, or the first `limit`."""
+    request = pb.ListSchedulesRequest(queue=queue, page_token=page_token)
+    return _list(session, "ListSchedules", request, limit, lambda answer: map(convert.schedule, answer.schedules))
+
+
+def status(session: Session) -> Steps[dict[str, Any]]:
+    """The `StatusResponse` of the replica that the client calls now, in protobuf's JSON form."""
+    return MessageToDict((yield from session.call("Status", pb.StatusRequest())), preserving_proto_field_name=True)
+
+
+def _list(
+    session: Session, method: str, request: Any, limit: int | None, values: Callable[[Any], Iterable[T]]
+) -> Steps[Page[T]]:
+    if limit is not None and limit < 1:
+        raise ValueError("limit must be positive, or None for all")
+    page: Page[T] = Page()
+    while True:
+        request.page_size = min(_MAX_TOUCHED, limit - len(page)) if limit else _MAX_TOUCHED
+        answer = yield from session.call(method, request)
+        page.extend(values(answer))
+        request.page_token = page.next_page_token = answer.next_page_token
+        if not answer.next_page_token or len(page) == limit:
+            return page
+
+
+def _change(
+    session: Session, method: str, request: Any, ids: Iterable[int] | None, count: Callable[[Any], int]
+) -> Steps[int]:
+    total = 0
+    if ids is not None:
+        for some in hundreds(list(ids)):
+            request.ids[:] = some
+            total += count((yield from session.call(method, request, repeatable=False)))
+        return total
+    while True:
+        changed = count((yield from session.call(method, request, repeatable=False)))
+        total += changed
+        if changed < _MAX_TOUCHED:
+            return total

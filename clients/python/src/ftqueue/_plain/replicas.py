@@ -1,0 +1,97 @@
+"""Which replica a client calls. All its calls share one link, until a try on that link fails."""
+
+import copy
+import threading
+import time
+import weakref
+from concurrent.futures import Future
+
+from ..errors import Error
+from . import failure, search
+from .link import Link
+from .settings import Settings
+from .steps import Steps, Wait
+
+# Seconds between two questions for the cluster's present endpoints.
+_LEARN_EVERY = 10
+
+
+class Replicas:
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._lock = threading.Lock()
+        # In the order in which they are tried: the one that failed last is at the end.
+        self._endpoints = list(settings.endpoints)
+        self._link: Link | None = None
+        self._links: weakref.WeakSet[Link] = weakref.WeakSet()
+        self._search: Future[Link | Error] | None = None
+        self._next_learning = 0.0
+        self.is_closed = False
+
+    def __len__(self) -> int:
+        return len(self._endpoints)
+
+    def link(self, deadline: float) -> Steps[Link | Error]:
+        with self._lock:
+            if self.is_closed:
+                return failure.closed()
+            if self._link:
+                if time.monotonic() >= self._next_learning:
+                    self._start_learning(self._link)
+                return self._link
+            if not self._search:
+                found: Future[Link | Error] = Future()
+                threading.Thread(target=self._find, args=(found,), name="ftqueue-connect", daemon=True).start()
+                self._search = found
+            found = self._search
+        yield Wait(deadline - time.monotonic(), found)
+        if not found.done():
+            return failure.not_sent()
+        result = found.result()
+        # Several calls can wait for one search, and each sets the outcome of its own error.
+        return copy.copy(result) if isinstance(result, Error) else result
+
+    def leave(self, link: Link, why: Error) -> None:
+        """The next try goes to another replica. Calls that still wait on `link` go on."""
+        with self._lock:
+            if self._link is not link:
+                return
+            self._link = None
+            self._endpoints.sort(key=lambda endpoint: endpoint == link.endpoint)
+            if why.reason == "REMOVED":
+                # It may be the last replica that this client knows, and it answers for a few more seconds.
+                self._start_learning(link)
+
+    def close(self) -> None:
+        with self._lock:
+            self.is_closed = True
+            self._link, links = None, list(self._links)
+        for link in links:
+            link.close()
+
+    def _find(self, found: Future[Link | Error]) -> None:
+        result: Link | Error = failure.not_connected("connecting failed unexpectedly")
+        try:
+            result = search.connect(list(self._endpoints), self._settings)
+        finally:
+            with self._lock:
+                self._search = None
+                if self.is_closed:
+                    result = failure.closed()
+                elif isinstance(result, Link):
+                    self._link = result
+                    self._links.add(result)
+            found.set_result(result)
+
+    def _start_learning(self, link: Link) -> None:
+        self._next_learning = time.monotonic() + _LEARN_EVERY
+        threading.Thread(target=self._learn, args=(link,), name="ftqueue-endpoints", daemon=True).start()
+
+    def _learn(self, link: Link) -> None:
+        present = search.present_endpoints(link, list(self._endpoints), self._settings)
+        if present is None:
+            return
+        with self._lock:
+            # The given ones always stay: the replicas' own endpoints may mean nothing outside their network.
+            kept = [known for known in self._endpoints if known in present or known in self._settings.endpoints]
+            self._endpoints = list(dict.fromkeys(kept + present))

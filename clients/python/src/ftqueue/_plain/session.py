@@ -1,0 +1,156 @@
+"""One request as a series of tries."""
+
+import os
+import random
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from ..errors import Error, Unavailable, Unsupported
+from . import failure, fork, pb
+from .names import Name, Names
+from .replicas import Replicas
+from .settings import Settings
+from .steps import Steps, Try, Wait
+
+# In seconds. A shorter try would fail in most cases, and is a load.
+_LEAST_TRY = 0.25
+_FIRST_PAUSE = 0.05
+_LONGEST_PAUSE = 1.0
+# The replica's own word tells more than a failure to reach it.
+_LESS_TELLING = {"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
+
+
+class Connections:
+    """What a process must not share with its parent: sockets, locks and request names."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.replicas = Replicas(settings)
+        self.names = Names()
+
+
+class Shared:
+    """What a client shares with its views."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        # Those of parents stay: closing them here could disturb the parent's connections.
+        self._by_process: dict[int, Connections] = {}
+
+    def connections(self) -> Connections:
+        process = os.getpid()
+        if process not in self._by_process:
+            fork.check()
+            self._by_process.setdefault(process, Connections(self.settings))
+        return self._by_process[process]
+
+
+@dataclass(frozen=True)
+class Session:
+    shared: Shared
+    timeout: float
+
+    def call_once(self, method: str, request: Any, request_id: str | None = None, part: int = 0) -> Steps[Any]:
+        """Names the request, so that it is executed once."""
+        if request_id is not None:
+            if not request_id:
+                raise ValueError("request_id cannot be empty")
+            request.request.client, request.request.number = Name.chosen(request_id, part)
+            return (yield from self.call(method, request))
+
+        names, deadline = self.shared.connections().names, time.monotonic() + self.timeout
+        name = yield from names.take(deadline)
+        is_executed = False
+        try:
+            while True:
+                request.request.client, request.request.number = name
+                try:
+                    answer = yield from self.call(method, request, deadline=deadline)
+                except Error as error:
+                    if error.reason == "REQUEST_FORGOTTEN" and error.outcome == "not_executed" and name.number > 1:
+                        name = Name.random()
+                        continue
+                    is_executed = error.outcome == "executed"
+                    raise
+                is_executed = True
+                return answer
+        finally:
+            # After anything else, the replicas may not know the name.
+            names.give(Name(name.client, name.number + 1) if is_executed else Name.random())
+
+    def call(
+        self,
+        method: str,
+        request: Any,
+        *,
+        deadline: float | None = None,
+        wait: float = 0,
+        repeatable: bool = True,
+        lacks: Callable[[Any], str | None] = lambda _: None,
+    ) -> Steps[Any]:
+        """Tries the replicas in turn until one answers, or a refusal stands, or the time is over.
+
+        Args:
+            wait: How many seconds a Receive waits by its own wish.
+            repeatable: Whether another try does no harm if this one may have been executed.
+            lacks: Tells from an answer what an old replica has ignored.
+        """
+        replicas = self.shared.connections().replicas
+        path, answer_class = pb.METHODS[method]
+        wait_ends = time.monotonic() + wait
+        deadline = deadline or wait_ends + self.timeout
+        error, maybe_executed = failure.not_sent(), False
+        failures = refusals = 0
+        pause = _FIRST_PAUSE
+
+        while time.monotonic() < deadline:
+            link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
+            if not isinstance(link, Error):
+                now = time.monotonic()
+                rest = max(min(wait_ends, deadline - _LEAST_TRY) - now, 0)
+                if wait:
+                    request.wait.FromNanoseconds(int(rest * 1e9))
+                # An equal share for each replica and for what comes after, so that one that stalls costs only its own.
+                share = max((deadline - now - rest) / (min(len(replicas), 3) + 1), _LEAST_TRY)
+                patience = min(rest + share, deadline - now) if repeatable else deadline - now
+                result = yield Try(link, path, request.SerializeToString(), patience)
+                if isinstance(result, bytes):
+                    answer = answer_class.FromString(result)
+                    if not (lacking := lacks(answer)):
+                        return answer
+                    result = failure.too_old(link.endpoint, lacking)
+                elif isinstance(result, Unsupported):
+                    result = failure.too_old(link.endpoint, f"the call {method}")
+            assert isinstance(result, Error)
+
+            if result.reason == "REQUEST_FORGOTTEN":
+                # This try was not executed. Whether an earlier one was is known here alone.
+                result.outcome = "not_executed"
+            maybe_executed |= result.outcome == "unknown"
+            # Another replica may be newer, and a new link reads the token and the certificate again.
+            is_refusal = isinstance(result, Unsupported) or result.code == "UNAUTHENTICATED"
+            refusals += is_refusal
+            is_final = result.outcome == "executed" or not (isinstance(result, Unavailable) or is_refusal)
+            if not is_final and not isinstance(link, Error):
+                replicas.leave(link, result)
+            if is_final or refusals > len(replicas) or (maybe_executed and not repeatable):
+                error = result
+                break
+            if _LESS_TELLING.get(result.reason, 0) <= _LESS_TELLING.get(error.reason, 0):
+                error = result
+
+            failures += 1
+            deadline = min(deadline, time.monotonic() + self.timeout)
+            if isinstance(link, Error) or failures % len(replicas) == 0:
+                # With full jitter, so that callers that failed together do not return together.
+                left = deadline - time.monotonic()
+                yield Wait(max(min(random.uniform(0, pause), left), 0))
+                pause = min(2 * pause, _LONGEST_PAUSE)
+
+        # A request that breaks the rules breaks them at each try.
+        if maybe_executed and error.outcome == "not_executed" and error.code != "INVALID_ARGUMENT":
+            error.outcome = "unknown"
+        if "outcome" in error.metadata:
+            error.metadata["outcome"] = error.outcome
+        raise error

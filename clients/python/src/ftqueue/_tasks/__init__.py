@@ -1,0 +1,1 @@
+"""Tasks and their workers, on top of the plain client."""

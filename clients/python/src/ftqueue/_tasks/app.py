@@ -1,0 +1,123 @@
+"""An application: its tasks, queues and schedules."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Iterator
+from typing import Any, ClassVar, Concatenate, ParamSpec, Unpack, overload
+
+from .._plain.settings import ClientOptions, Endpoints
+from .._plain.steps import run, run_async
+from ..client import AsyncClient, Client
+from ..values import QueueSettings
+from .declared import Declared
+from .job import Job
+from .signals import handle_signals
+from .task import Task, TaskOptions
+from .worker import Worker, WorkOptions
+
+P = ParamSpec("P")
+
+
+class App:
+    """Declares tasks, sends them and works on them. It connects at the first call.
+
+    Args:
+        endpoints: As for `Client`, like the other options.
+        queue: The queue of tasks that name none.
+
+    Attributes:
+        tasks: By name.
+    """
+
+    _redirected: ClassVar[tuple[Client, AsyncClient] | None] = None
+
+    def __init__(self, endpoints: Endpoints = None, *, queue: str = "default", **options: Unpack[ClientOptions]):
+        self.default_queue = queue
+        self.tasks: dict[str, Task[Any]] = {}
+        self._declared = Declared()
+        self._clients = _both(Client(endpoints, **options))
+
+    @property
+    def client(self) -> Client:
+        """The plain client that the app uses."""
+        return (App._redirected or self._clients)[0]
+
+    @property
+    def async_client(self) -> AsyncClient:
+        """The same for asyncio."""
+        return (App._redirected or self._clients)[1]
+
+    @overload
+    def task(self, function: Callable[Concatenate[Job, P], object], /, **options: Unpack[TaskOptions]) -> Task[P]: ...
+
+    @overload
+    def task(self, /, **options: Unpack[TaskOptions]) -> Callable[[Callable[Concatenate[Job, P], object]], Task[P]]: ...
+
+    def task(self, function: Callable[..., object] | None = None, /, **options: Unpack[TaskOptions]) -> object:
+        """A decorator that makes a function a task. The function gets the `Job`, and then the arguments of `send`.
+
+        `async def` runs on the worker's event loop, and `def` on a thread. If it returns, the item is done. If it
+        raises, the item gets another attempt.
+        """
+
+        def add(function: Callable[..., object]) -> Task[Any]:
+            task: Task[Any] = Task(self, function, options)
+            if task.name in self.tasks:
+                raise ValueError(f"the app has a task {task.name} already: give this one another name")
+            if "cron" in options:
+                task.schedule(options["cron"], time_zone=options.get("time_zone", ""))
+            self.tasks[task.name] = task
+            return task
+
+        return add(function) if function else add
+
+    def queue(self, name: str, **settings: Unpack[QueueSettings]) -> None:
+        """Declares settings of a queue. `declare` stores them."""
+        self._declared.add_queue(name, settings)
+
+    def declare(self, *, prune: bool = False) -> None:
+        """Stores the declared settings and schedules in the cluster. Each worker does that when it starts.
+
+        Args:
+            prune: Also delete, in the app's queues, schedules that code once declared and this app does not.
+        """
+        run(self._declared.store(self.client._session, self._queues() if prune else ()))
+
+    async def work(self, *, stop: asyncio.Event | None = None, **options: Unpack[WorkOptions]) -> None:
+        """Runs jobs until it is told to stop, and then waits for those that run.
+
+        Args:
+            stop: Tells it to stop. Without one, SIGTERM and Ctrl-C do, and a second signal stops the jobs too. So does
+                cancelling this call.
+
+        Raises:
+            ftqueue.Error: The cluster refuses the worker. If the cluster is merely down, the worker keeps trying.
+        """
+        client = self.async_client
+        worker = Worker(client, self.tasks, self._queues(), options)
+        with contextlib.nullcontext() if stop else handle_signals(worker):
+            await worker.run(lambda: run_async(self._declared.store(client._session)), stop)
+
+    def run(self, **options: Unpack[WorkOptions]) -> None:
+        """`work` for a program without an event loop."""
+        asyncio.run(self.work(**options))
+
+    def _queues(self) -> list[str]:
+        return list(dict.fromkeys([*(task.queue for task in self.tasks.values()), *self._declared.queue_names()]))
+
+
+@contextlib.contextmanager
+def redirect_apps(client: Client) -> Iterator[None]:
+    """Makes all apps of this process use this client, whatever endpoints they were given."""
+    before, App._redirected = App._redirected, _both(client)
+    try:
+        yield
+    finally:
+        App._redirected = before
+
+
+def _both(client: Client) -> tuple[Client, AsyncClient]:
+    """Adds an asynchronous view, with the same connection."""
+    view = AsyncClient.__new__(AsyncClient)
+    view._session = client._session
+    return client, view

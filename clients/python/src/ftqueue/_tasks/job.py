@@ -1,0 +1,72 @@
+"""What a task's function gets, and what it can raise."""
+
+from typing import TYPE_CHECKING, ParamSpec
+
+from .._plain import convert
+from ..values import Item, NewItem, Seconds
+
+if TYPE_CHECKING:
+    from .task import Task
+
+P = ParamSpec("P")
+_MAX_QUEUES = 8
+_LONGEST_DELAY = 12 * 3600
+
+
+class Retry(Exception):
+    """Raise it to end this attempt and choose when the next one begins, up to 12 h from now.
+
+    The attempt counts. Without `delay`, the queue's policy decides, as for any other exception.
+    """
+
+    def __init__(self, why: str = "", *, delay: Seconds | None = None) -> None:
+        if delay is not None and not 0 <= convert.seconds(delay) <= _LONGEST_DELAY:
+            raise ValueError(f"the delay of a retry must be 0 to 12 h, not {delay!r}")
+        super().__init__(why)
+        self.delay = delay
+
+
+class Reject(Exception):
+    """Raise it if another attempt would not help. The item is dead at once."""
+
+
+class JobStopped(BaseException):
+    """Raised in a job's thread at its time limit, if its lease is lost, or if the worker must end at once."""
+
+
+class Job:
+    """One attempt at an item.
+
+    Attributes:
+        item: The item, with its headers, group, key, times and lease.
+        follow_ups: What `then` has noted, by queue.
+    """
+
+    def __init__(self, item: Item) -> None:
+        self.item = item
+        self.follow_ups: dict[str, list[NewItem]] = {}
+
+    @property
+    def id(self) -> int:
+        """The item's id: unique in its queue, and the same at each attempt."""
+        return self.item.id
+
+    @property
+    def attempts(self) -> int:
+        """1 at the first attempt."""
+        return self.item.attempts
+
+    def then(self, task: "Task[P]", /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
+
+        A job can have 100 follow-ups with 1 MiB in all, to 8 queues.
+        """
+        if sum(map(len, self.follow_ups.values())) == convert.MAX_ITEMS:
+            raise ValueError(f"a job can have at most {convert.MAX_ITEMS} follow-ups")
+        if len({*self.follow_ups, task.queue}) > _MAX_QUEUES:
+            raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues")
+        item = task.item(*args, **kwargs)
+        self.follow_ups.setdefault(task.queue, []).append(item)
+
+    def __repr__(self) -> str:
+        return f"item {self.id} of queue {self.item.queue!r}, attempt {self.attempts}"

@@ -1,0 +1,134 @@
+"""Running jobs: each from its item to its ack or release."""
+
+import asyncio
+import functools
+import inspect
+import json
+import logging
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ..leases import LeaseKeeper
+from ..values import Item
+from .job import Job, JobStopped, Reject, Retry
+from .pace import Pace
+from .settle import Settler
+from .task import HEADER, Task
+from .threads import Threads
+
+log = logging.getLogger("ftqueue")
+# Seconds for a stopped job to end, before its item is given back all the same.
+GRACE = 5.0
+
+
+class Runner:
+    """The jobs of one worker.
+
+    Attributes:
+        running: The jobs that hold a lease.
+        changed: Set whenever a place becomes free.
+    """
+
+    def __init__(self, tasks: Mapping[str, Task[Any]], keeper: LeaseKeeper, settler: Settler, pace: Pace) -> None:
+        self._tasks = tasks
+        self._keeper = keeper
+        self._settler = settler
+        self._pace = pace
+        self._threads = Threads()
+        # By lease: gets the reason why that job must stop.
+        self._stops: dict[int, asyncio.Future[str]] = {}
+        # The functions that still run, although their items were given back.
+        self._stuck: set[asyncio.Task[BaseException | None]] = set()
+        self.running: set[asyncio.Task[None]] = set()
+        self.changed = asyncio.Event()
+
+    def __len__(self) -> int:
+        return len(self.running) + len(self._stuck)
+
+    def start(self, item: Item) -> None:
+        self._pace.started()
+        self._stops[item.lease] = asyncio.get_running_loop().create_future()
+        self._count(asyncio.create_task(self._run(Job(item))), self.running)
+
+    def stop(self, lease: int, why: str) -> None:
+        if (stop := self._stops.get(lease)) and not stop.done():
+            stop.set_result(why)
+
+    def stop_all(self, why: str) -> None:
+        for lease in self._stops:
+            self.stop(lease, why)
+
+    def close(self) -> None:
+        for left in (*self.running, *self._stuck):
+            left.cancel()
+        self._threads.close()
+
+    def _count(self, task: asyncio.Task[Any], among: set[Any]) -> None:
+        among.add(task)
+        task.add_done_callback(among.discard)
+        task.add_done_callback(lambda _: self.changed.set())
+
+    async def _run(self, job: Job) -> None:
+        try:
+            error = await self._attempt(job)
+            if error is None:
+                self._pace.succeeded()
+                await self._settler.succeeded(job)
+                return
+            if isinstance(error, Retry | Reject):
+                log.log(logging.INFO if isinstance(error, Retry) else logging.ERROR, "%r: %r", job, error)
+            else:
+                self._pace.failed(job.item)
+                log.error("%r failed: %r", job, error, exc_info=error if error.__traceback__ else None)
+            await self._settler.failed(job, error)
+        finally:
+            del self._stops[job.item.lease]
+            self._keeper.drop([job.item])
+
+    async def _attempt(self, job: Job) -> BaseException | None:
+        if not (task := self._task_of(job.item)):
+            # Not dead at once: during a deployment, a newer worker may know it.
+            return LookupError(f"this worker has no task {job.item.headers.get(HEADER, '')!r}")
+        try:
+            arguments = json.loads(job.item.body or "{}")
+        except (ValueError, RecursionError):
+            arguments = None
+        if not isinstance(arguments, dict):
+            return Reject("the body is not a JSON object")
+
+        if task.time_limit:
+            # For a job that blocks this process, so that nothing below runs.
+            self._keeper.hold([job.item], limit=task.time_limit + GRACE)
+        call = asyncio.create_task(self._call(task.function, job, arguments))
+        stop = self._stops[job.item.lease]
+        either: list[asyncio.Future[Any]] = [call, stop]
+        try:
+            await asyncio.wait(either, timeout=task.time_limit, return_when=asyncio.FIRST_COMPLETED)
+            if call.done():
+                return call.result()
+            call.cancel()
+            await asyncio.wait([call], timeout=GRACE)
+            return JobStopped(stop.result() if stop.done() else f"stopped at its time limit of {task.time_limit:g} s")
+        finally:
+            if not call.done():
+                log.error("%r does not stop; it keeps its place in this worker", job)
+                self._count(call, self._stuck)
+            if task.time_limit:
+                self._keeper.hold([job.item])
+
+    async def _call(self, function: Callable[..., object], job: Job, arguments: dict[str, Any]) -> BaseException | None:
+        call = functools.partial(function, job, **arguments)
+        try:
+            result = call() if inspect.iscoroutinefunction(function) else await self._threads.run(call)
+            # Also from a plain function, such as a decorator's wrapper around an async one.
+            if inspect.isawaitable(result):
+                await result
+        except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
+            return error
+        return None
+
+    def _task_of(self, item: Item) -> Task[Any] | None:
+        if HEADER in item.headers:
+            return self._tasks.get(item.headers[HEADER])
+        of_queue = [task for task in self._tasks.values() if task.queue == item.queue]
+        return of_queue[0] if len(of_queue) == 1 else None

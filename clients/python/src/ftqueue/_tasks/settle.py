@@ -1,0 +1,92 @@
+"""Telling the cluster how jobs ended, however long it is down: what is done should not be done again."""
+
+import asyncio
+import logging
+import math
+import time
+import traceback
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar
+
+from ..client import AsyncClient
+from ..errors import Error, Full, LeaseLost
+from .job import Job, JobStopped, Reject, Retry
+
+log = logging.getLogger("ftqueue")
+T = TypeVar("T")
+# In seconds.
+_PAUSE = 0.5
+_WARN_EVERY = 10
+
+
+class Settler:
+    def __init__(self, client: AsyncClient, draining: asyncio.Event) -> None:
+        self._client = client
+        self._draining = draining
+        self._warned = -math.inf
+        self._acking = asyncio.Lock()
+        self._next_acks: tuple[list[int], asyncio.Task[list[int]]] | None = None
+
+    async def persist(self, call: Callable[[], Awaitable[T]]) -> T:
+        """Repeats a call while its error is temporary."""
+        while True:
+            try:
+                return await call()
+            except Error as error:
+                if not error.temporary or (isinstance(error, Full) and self._draining.is_set()):
+                    raise
+                if time.monotonic() > self._warned + _WARN_EVERY:
+                    self._warned = time.monotonic()
+                    log.warning("%s; trying again", error)
+            await asyncio.sleep(_PAUSE)
+
+    async def succeeded(self, job: Job) -> None:
+        try:
+            if job.follow_ups:
+                # After a try that was executed the lease is gone, so a repeated call cannot push again.
+                await self.persist(lambda: self._client.commit([job.item], job.follow_ups))
+                return
+            if job.item.lease not in await self._ack(job.item.lease):
+                return
+        except LeaseLost:
+            pass
+        except Error as error:
+            log.error("%r is done, but the cluster refuses its result: %s", job, error)
+            if job.follow_ups:
+                await self.release(job, f"its follow-ups were refused: {error}", untried=isinstance(error, Full))
+            return
+        log.warning("%r is done, but its lease no longer counts: it may run again", job)
+
+    async def failed(self, job: Job, error: BaseException) -> None:
+        delay = error.delay if isinstance(error, Retry) else None
+        await self.release(job, describe(error), delay=delay, dead=isinstance(error, Reject))
+
+    async def release(self, job: Job, why: str, **how: Any) -> None:
+        try:
+            await self.persist(lambda: self._client.release([job.item], error=why, **how))
+        except Error as error:
+            log.error("%r returns only when its lease ends: %s", job, error)
+
+    async def _ack(self, lease: int) -> list[int]:
+        """Jobs that end while an Ack is in flight share the next one."""
+        if not self._next_acks:
+            leases: list[int] = []
+            self._next_acks = (leases, asyncio.create_task(self._send_acks(leases)))
+        leases, sending = self._next_acks
+        leases.append(lease)
+        # Only the end of the worker cancels this, and then all who share the call.
+        return await sending
+
+    async def _send_acks(self, leases: list[int]) -> list[int]:
+        async with self._acking:
+            self._next_acks = None
+            return await self.persist(lambda: self._client.ack(leases))
+
+
+def describe(error: BaseException) -> str:
+    """An item's last error: the exception, and where it was raised. Equal failures get equal text."""
+    if isinstance(error, Retry | Reject | JobStopped):
+        return str(error) or type(error).__name__
+    text = "".join(traceback.format_exception_only(error)).strip()
+    frames = traceback.extract_tb(error.__traceback__)[-1:]
+    return text[:700] + "".join(f" (at {frame.filename}:{frame.lineno}, in {frame.name})" for frame in frames)

@@ -1,0 +1,165 @@
+"""A function that workers run, and how its arguments become an item."""
+
+import copy
+import inspect
+import json
+import re
+import string
+from collections.abc import Callable, Iterable, Mapping
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, Unpack
+
+from .._plain import convert
+from ..values import ItemOptions, NewItem, Seconds
+from .job import Job
+
+if TYPE_CHECKING:
+    from .app import App
+
+P = ParamSpec("P")
+# The header that names an item's task.
+HEADER = "task"
+
+
+class TaskOptions(ItemOptions, total=False):
+    """The options of `App.task`. Those of `NewItem` are defaults for each send.
+
+    Here `key` and `group` are templates of `str.format` for the arguments, such as `"invoice-{number}"`.
+    """
+
+    name: str
+    """How items name the task; by default the function's name."""
+    queue: str
+    """By default the app's."""
+    time_limit: Seconds | None
+    """A job is stopped after this time, and the attempt has failed. By default there is no limit."""
+    cron: str
+    """The cluster sends the task at these times, without arguments. See `Task.schedule`."""
+    time_zone: str
+
+
+class Task(Generic[P]):
+    """A function that workers run. `App.task` makes one.
+
+    Attributes:
+        function: The function itself.
+    """
+
+    def __init__(self, app: "App", function: Callable[Concatenate[Job, P], object], options: TaskOptions) -> None:
+        _check_options(options, TaskOptions)
+        self.function = function
+        self.name = options.get("name") or function.__name__
+        self.queue = options.get("queue") or app.default_queue
+        limit = options.get("time_limit")
+        self.time_limit = None if limit is None else convert.seconds(limit)
+        if self.time_limit is not None and not self.time_limit > 0:
+            raise ValueError("time_limit must be positive, or None")
+        self.__doc__ = function.__doc__
+        self._app = app
+        self._signature = _signature_without_job(function, self.name)
+        self._options: dict[str, Any] = {key: value for key, value in options.items() if key in _ITEM_OPTIONS}
+        self._templates: dict[str, str] = {key: self._options.pop(key) for key in ("key", "group") if key in options}
+        self._check_templates()
+        self._request_id: str | None = None
+
+    def using(self, *, queue: str | None = None, request_id: str | None = None, **options: Unpack[ItemOptions]) -> Self:
+        """The same task with other options, as in `remind.using(delay=60).send(user=7)`.
+
+        `NewItem` explains the options, and `Client.push` explains `request_id`. Here `key` and `group` are plain text.
+        """
+        _check_options(options, ItemOptions)
+        other = copy.copy(self)
+        replaced = ("delay", "due_time") if "delay" in options or "due_time" in options else ()
+        other._options = {key: value for key, value in self._options.items() if key not in replaced} | options
+        other.queue = queue or self.queue
+        other._request_id = self._request_id if request_id is None else request_id
+        return other
+
+    def send(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
+        """Stores an item for a worker. Returns its id, or None if it was skipped because of its key.
+
+        Raises:
+            TypeError: The arguments do not fit the function, or are not JSON.
+            ftqueue.Error: The call failed.
+        """
+        return self._app.client.push(self.queue, [self.item(*args, **kwargs)], request_id=self._request_id)[0]
+
+    async def send_async(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
+        """`send` for asyncio."""
+        items = [self.item(*args, **kwargs)]
+        return (await self._app.async_client.push(self.queue, items, request_id=self._request_id))[0]
+
+    def send_many(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
+        """Sends an item for each mapping of keyword arguments, 100 in a request. Far quicker than a loop of `send`."""
+        items = [self._item((), each) for each in arguments]
+        return self._app.client.push(self.queue, items, request_id=self._request_id)
+
+    async def send_many_async(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
+        """`send_many` for asyncio."""
+        items = [self._item((), each) for each in arguments]
+        return await self._app.async_client.push(self.queue, items, request_id=self._request_id)
+
+    def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem:
+        """The item that `send` would push."""
+        return self._item(args, kwargs)
+
+    def schedule(
+        self, cron: str, *, time_zone: str = "", name: str | None = None, arguments: Mapping[str, Any] | None = None
+    ) -> None:
+        """Declares that the cluster sends this task at fixed times. `App.declare` stores the schedule.
+
+        Args:
+            cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`.
+            time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
+            name: The schedule's name in the queue; by default the task's.
+        """
+        self._app._declared.add_schedule(
+            self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
+        )
+
+    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem:
+        try:
+            bound = self._signature.bind(*args, **kwargs)
+            body = json.dumps(_by_name(bound), separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+        except (TypeError, ValueError) as error:
+            raise TypeError(f"cannot send {self.name}: {error}") from None
+        bound.apply_defaults()
+        options: dict[str, Any] = {key: text.format_map(_by_name(bound)) for key, text in self._templates.items()}
+        options |= self._options
+        options["headers"] = {**options.get("headers", {}), HEADER: self.name}
+        # A lone surrogate, as in a file name that is not UTF-8, becomes JSON's escape for it.
+        return NewItem(body.encode(errors="backslashreplace"), **options)
+
+    def _check_templates(self) -> None:
+        parameters = self._signature.parameters
+        if any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values()):
+            return
+        for option, template in self._templates.items():
+            for _, field, _, _ in string.Formatter().parse(template):
+                if field is not None and re.split(r"[.\[]", field)[0] not in parameters:
+                    raise ValueError(f"the {option} of {self.name} has {{{field}}}, which is none of its arguments")
+
+    def __repr__(self) -> str:
+        return f"<task {self.name} of queue {self.queue!r}>"
+
+
+_ITEM_OPTIONS = ItemOptions.__annotations__.keys()
+
+
+def _check_options(options: Mapping[str, object], known: type) -> None:
+    if unknown := options.keys() - known.__annotations__.keys():
+        raise TypeError(f"a task has no option {min(unknown)!r}")
+
+
+def _signature_without_job(function: Callable[..., object], name: str) -> inspect.Signature:
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError(f"the task {name} cannot be a generator")
+    parameters = list(inspect.signature(function).parameters.values())
+    if not parameters or parameters[0].kind > inspect.Parameter.POSITIONAL_OR_KEYWORD:
+        raise TypeError(f"the first parameter of the task {name} must take the job, as in def {name}(job, ...)")
+    if any(each.kind in (each.POSITIONAL_ONLY, each.VAR_POSITIONAL) for each in parameters[1:]):
+        raise TypeError(f"arguments travel by name, so the task {name} cannot have *args or positional-only ones")
+    return inspect.Signature(parameters[1:])
+
+
+def _by_name(bound: inspect.BoundArguments) -> dict[str, Any]:
+    return dict(zip(bound.signature.parameters, bound.args, strict=False)) | bound.kwargs

@@ -1,0 +1,86 @@
+"""The threads on which plain functions run."""
+
+import asyncio
+import contextlib
+import contextvars
+import ctypes
+import queue
+import threading
+from collections.abc import Callable
+
+from .job import JobStopped
+
+
+class _Call:
+    def __init__(self, function: Callable[[], object]) -> None:
+        self._function = function
+        self._context = contextvars.copy_context()
+        self._loop = asyncio.get_running_loop()
+        self._lock = threading.Lock()
+        self._thread: int | None = None
+        self._is_stopped = False
+        self.ended = asyncio.Event()
+        self.result: object = None
+        self.error: BaseException | None = None
+
+    def run(self) -> None:
+        try:
+            try:
+                with self._lock:
+                    if self._is_stopped:
+                        raise JobStopped
+                    self._thread = threading.get_ident()
+                self.result = self._context.run(self._function)
+            finally:
+                # From here on, no exception can be sent to this thread.
+                with self._lock:
+                    self._thread = None
+        except BaseException as error:  # noqa: BLE001 - `Threads.run` raises it
+            self.error = error
+        with contextlib.suppress(RuntimeError):
+            self._loop.call_soon_threadsafe(self.ended.set)
+
+    def stop(self) -> None:
+        """Raises JobStopped in the thread when it next runs Python code. At most once."""
+        with self._lock:
+            self._is_stopped = True
+            if self._thread is not None:
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(self._thread), ctypes.py_object(JobStopped))
+
+
+class Threads:
+    """A pool, so that what a thread keeps, such as a database connection, serves many jobs.
+
+    Its threads are daemons, unlike those of `concurrent.futures`: a job that hangs must not keep the process alive.
+    """
+
+    def __init__(self) -> None:
+        self._calls: queue.SimpleQueue[_Call | None] = queue.SimpleQueue()
+        self._threads = 0
+        self._busy = 0
+
+    async def run(self, function: Callable[[], object]) -> object:
+        """If cancelled, stops the function and waits until it has ended. If cancelled again, leaves it behind."""
+        if self._busy == self._threads:
+            threading.Thread(target=self._serve, name=f"ftqueue-job-{self._threads}", daemon=True).start()
+            self._threads += 1
+        call = _Call(function)
+        self._busy += 1
+        self._calls.put(call)
+        try:
+            await call.ended.wait()
+        except asyncio.CancelledError:
+            call.stop()
+            await call.ended.wait()
+        self._busy -= 1
+        if call.error:
+            raise call.error
+        return call.result
+
+    def close(self) -> None:
+        for _ in range(self._threads):
+            self._calls.put(None)
+
+    def _serve(self) -> None:
+        while call := self._calls.get():
+            call.run()

@@ -1,0 +1,144 @@
+"""Keeping leases while jobs run."""
+
+import contextlib
+import dataclasses
+import json
+import logging
+import os
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterable
+from typing import Self
+
+from ._plain.convert import seconds
+from .client import BaseClient
+from .values import Item, Seconds
+
+log = logging.getLogger("ftqueue")
+# The child finds the same modules as this process, and imports nothing of the program.
+_PROGRAM = """
+import json, signal, sys
+for number in (signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGHUP", signal.SIGTERM)):
+    signal.signal(number, signal.SIG_IGN)
+sys.path[:] = json.loads(sys.argv[1])
+from ftqueue._renewer import main
+main()
+"""
+
+
+class LeaseKeeper:
+    """Renews leases from a child process, so that a job that holds the GIL or blocks the event loop cannot stop it.
+
+    The child ends with this process, and is started again if it dies. Threads can share a keeper.
+
+    Args:
+        client: Says where to call, and as whom.
+        on_lost: Gets each held lease that no longer counts, on a thread of the keeper.
+    """
+
+    def __init__(self, client: BaseClient, on_lost: Callable[[int], object] | None = None) -> None:
+        self._settings = client._session.shared.settings
+        self._on_lost = on_lost
+        self._lock = threading.Lock()
+        self._child: subprocess.Popen[bytes] | None = None
+        # By lease: its length, when it began, and when renewing ends. Both processes read the same monotonic clock.
+        self._held: dict[int, tuple[float, float, float | None]] = {}
+
+    def start(self) -> None:
+        """Starts the child, and waits until it runs. Raises `RuntimeError` or `OSError` if it cannot."""
+        with self._lock:
+            if not self._child:
+                self._spawn()
+
+    def hold(self, items: Iterable[Item], *, limit: Seconds | None = None) -> None:
+        """Renews the leases of items that were just received, until `drop`, or for at most `limit` from now."""
+        now = time.monotonic()
+        until = None if limit is None else now + seconds(limit)
+        with self._lock:
+            if not self._child:
+                raise RuntimeError("the lease keeper is not started")
+            held = {}
+            for item in items:
+                # A lease that is held again keeps the time of its next renewal.
+                length, began, _ = self._held.get(item.lease, (max(item.time_left, 1), now, None))
+                held[item.lease] = (length, began, until)
+            self._held |= held
+            self._write({"hold": list(held.items())})
+
+    def drop(self, leases: Iterable[Item | int]) -> None:
+        """Stops renewing these leases."""
+        numbers = [lease.lease if isinstance(lease, Item) else lease for lease in leases]
+        with self._lock:
+            self._write({"drop": [number for number in numbers if self._held.pop(number, None)]})
+
+    def close(self) -> None:
+        """Ends the child. Leases that are still held end by themselves."""
+        with self._lock:
+            child, self._child = self._child, None
+            self._held.clear()
+        if child:
+            child.kill()
+            child.wait()
+
+    def __enter__(self) -> Self:
+        self.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _spawn(self) -> None:
+        path = json.dumps([entry for entry in sys.path if isinstance(entry, str)])
+        child = subprocess.Popen(
+            [sys.executable, "-P", "-c", _PROGRAM, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
+        assert child.stdout
+        before, self._child = self._child, child
+        # The token goes through the pipe, because anyone may list a process's arguments.
+        self._write({"settings": dataclasses.asdict(self._settings), "parent": os.getpid()})
+        self._write({"hold": list(self._held.items())})
+        # Start-up code of the installation may print before that.
+        if not any(line.endswith(b'{"ready": true}\n') for line in child.stdout):
+            self._child = before
+            child.communicate()
+            raise RuntimeError(f"the process that renews leases ended at its start, with code {child.returncode}")
+        threading.Thread(target=self._listen, args=(child,), name="ftqueue-leases", daemon=True).start()
+
+    def _write(self, message: object) -> None:
+        if self._child and self._child.stdin:
+            # If the child has died, the next one gets all that is held.
+            with contextlib.suppress(OSError, ValueError):
+                self._child.stdin.write(json.dumps(message).encode() + b"\n")
+                self._child.stdin.flush()
+
+    def _listen(self, child: subprocess.Popen[bytes]) -> None:
+        assert child.stdin and child.stdout
+        with child.stdout:
+            for line in child.stdout:
+                message = json.loads(line)
+                if "warning" in message:
+                    log.warning("%s", message["warning"])
+                for lease in message.get("lost", ()):
+                    # Without the lock: its holder may wait for the child, which may wait for this thread.
+                    if self._held.pop(lease, None) and self._on_lost:
+                        self._on_lost(lease)
+        with self._lock, contextlib.suppress(OSError):
+            child.stdin.close()
+        child.wait()
+        while self._restart(child):
+            time.sleep(1)
+
+    def _restart(self, dead: subprocess.Popen[bytes]) -> bool:
+        """Returns whether it must be tried again."""
+        with self._lock:
+            if self._child is not dead:
+                return False
+            log.warning("the process that renews leases ended with code %s; starting another", dead.returncode)
+            try:
+                self._spawn()
+            except (OSError, RuntimeError) as error:
+                log.error("leases are not renewed: %s", error)
+                return True
+            return False

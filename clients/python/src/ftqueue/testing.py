@@ -1,0 +1,161 @@
+"""A real cluster for tests. The pytest fixture `ftqueue_cluster` gives each test one."""
+
+import contextlib
+import os
+import secrets
+import shutil
+import signal
+import socket
+import subprocess
+import sysconfig
+import tempfile
+import time
+from pathlib import Path
+from typing import Self, Unpack
+
+from ._plain.settings import ClientOptions
+from ._tasks.app import redirect_apps
+from .client import AsyncClient, Client
+from .errors import Unavailable
+
+__all__ = ["Cluster", "redirect_apps"]
+
+_PATIENCE = 60
+
+
+class Cluster:
+    """Replicas on free ports of 127.0.0.1, with a temporary folder. They never outlive this process.
+
+    `with` starts the cluster, waits until all replicas serve, and removes it at the end.
+
+    Args:
+        replicas: 1, 3, 5, 7 or 9.
+        program: The program `ftqueue`. By default FTQUEUE_BINARY, or that of the wheel `ftqueue-bin`, or that in PATH.
+        secure: Require TLS and a token. The files are in `folder / "certs"`.
+
+    Attributes:
+        endpoints: `HOST:PORT` of each replica.
+        options: What a client needs besides the endpoints.
+        environment: The same as FTQUEUE_* variables, for other processes.
+        folder: Has the replicas' data and logs.
+    """
+
+    def __init__(self, replicas: int = 3, *, program: str | os.PathLike[str] | None = None, secure: bool = False):
+        path = os.pathsep.join([sysconfig.get_path("scripts"), *os.get_exec_path()])
+        found = program or os.environ.get("FTQUEUE_BINARY") or shutil.which("ftqueue", path=path)
+        if not found:
+            raise FileNotFoundError("no program ftqueue: install the wheel ftqueue-bin, or set FTQUEUE_BINARY")
+        self.program = os.fspath(found)
+        self._size = replicas
+        self._secure = secure
+        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self._cleanup = contextlib.ExitStack()
+
+    def __enter__(self) -> Self:
+        with contextlib.ExitStack() as self._cleanup:
+            self.folder = Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="ftqueue-")))
+            self._cleanup.callback(lambda: [self.kill(replica) for replica in list(self._processes)])
+            self.endpoints = [self._reserve_tcp_port() for _ in range(self._size)]
+            self._ring = _free_udp_ports(self._size)
+            self._prepare_secrets()
+            for replica in range(self._size):
+                self.start(replica)
+            self.wait()
+            self._cleanup = self._cleanup.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._cleanup.close()
+
+    def client(self, **options: Unpack[ClientOptions]) -> Client:
+        """A new client of this cluster. It is closed with the cluster."""
+        return self._cleanup.enter_context(Client(self.endpoints, **(self.options | options)))
+
+    def async_client(self, **options: Unpack[ClientOptions]) -> AsyncClient:
+        """The same for asyncio."""
+        return self._cleanup.enter_context(AsyncClient(self.endpoints, **(self.options | options)))
+
+    def start(self, replica: int) -> None:
+        """Starts a replica that was killed, with its data. It does not wait."""
+        if replica in self._processes:
+            raise RuntimeError(f"replica {replica} runs already")
+        data = self.folder / f"replica-{replica}"
+        data.mkdir(exist_ok=True)
+        ring = ",".join(f"{id}={address}" for id, address in enumerate(self._ring))
+        command = [self.program, "serve", "--id", str(replica), "--cluster", ring, "--listen", self.endpoints[replica]]
+        command += ["--data", str(data), "--memory", "256MiB", "--stop-with-stdin", *self._flags]
+        with data.with_suffix(".log").open("ab") as log:
+            self._processes[replica] = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=_without_settings(), start_new_session=True
+            )
+
+    def kill(self, replica: int) -> None:
+        """Kills a replica with SIGKILL."""
+        with self._processes.pop(replica) as process:
+            process.kill()
+
+    def pause(self, replica: int) -> None:
+        """Stops a replica with SIGSTOP. Its connections stay open, as those of a machine that hangs do."""
+        self._processes[replica].send_signal(signal.SIGSTOP)
+
+    def resume(self, replica: int) -> None:
+        """Lets a paused replica go on."""
+        self._processes[replica].send_signal(signal.SIGCONT)
+
+    def wait(self) -> None:
+        """Waits until all replicas that were started serve. Raises `RuntimeError` with the log of one that does not."""
+        deadline = time.monotonic() + _PATIENCE
+        for replica, process in self._processes.items():
+            with Client(self.endpoints[replica], **(self.options | {"timeout": 1})) as client:
+                while not _serves(client):
+                    if process.poll() is not None or time.monotonic() > deadline:
+                        log = (self.folder / f"replica-{replica}.log").read_text(errors="replace")
+                        raise RuntimeError(f"replica {replica} does not serve:\n{log[-2000:]}")
+                    time.sleep(0.02)
+
+    def _reserve_tcp_port(self) -> str:
+        reserved = self._cleanup.enter_context(socket.socket())
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        endpoint = f"127.0.0.1:{reserved.getsockname()[1]}"
+        # Linux lets the replica listen beside this socket, which keeps others off the port while the replica is down.
+        if os.uname().sysname != "Linux":
+            reserved.close()
+        return endpoint
+
+    def _prepare_secrets(self) -> None:
+        certs = self.folder / "certs"
+        self.options = ClientOptions(tls_ca=None, tls_name=None, tls_cert=None, tls_key=None, token_file=None)
+        self.environment = {"FTQUEUE_ENDPOINTS": ",".join(self.endpoints)}
+        files = {"cluster-key-file": "cluster.key"}
+        if self._secure:
+            command = [self.program, "certs", str(certs), "--names", "localhost,127.0.0.1"]
+            subprocess.run(command, check=True, capture_output=True, env=_without_settings())
+            files |= {"callers": "callers.toml", "tls-cert": "replica.pem", "tls-key": "replica.key"}
+            ca, token = str(certs / "ca.pem"), str(certs / "admin.token")
+            self.options |= {"tls_ca": ca, "token_file": token}
+            self.environment |= {"FTQUEUE_TLS_CA": ca, "FTQUEUE_TOKEN_FILE": token}
+        else:
+            certs.mkdir()
+            (certs / "cluster.key").touch(0o600)
+            (certs / "cluster.key").write_text(secrets.token_hex(32))
+        self._flags = [f"--{flag}={certs / name}" for flag, name in files.items()]
+
+
+def _serves(client: Client) -> bool:
+    try:
+        return bool(client.status().get("serving"))
+    except Unavailable:
+        return False
+
+
+def _free_udp_ports(count: int) -> list[str]:
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(count)]
+        for free in sockets:
+            free.bind(("127.0.0.1", 0))
+        return [f"127.0.0.1:{free.getsockname()[1]}" for free in sockets]
+
+
+def _without_settings() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if not name.startswith("FTQUEUE_")}

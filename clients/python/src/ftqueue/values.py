@@ -1,0 +1,165 @@
+"""What calls take and return. Times that are returned are seconds, or datetimes in UTC."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import KW_ONLY, dataclass, field
+from datetime import datetime, timedelta
+from typing import Literal, TypedDict, TypeVar
+
+Seconds = float | timedelta
+State = Literal["ready", "leased", "delayed", "dead"]
+T = TypeVar("T")
+
+
+class ItemOptions(TypedDict, total=False):
+    """The options of an item. `NewItem` explains them."""
+
+    headers: Mapping[str, str]
+    group: str
+    key: str
+    priority: int
+    delay: Seconds | None
+    due_time: datetime | None
+    ttl: Seconds | None
+
+
+@dataclass(frozen=True, slots=True)
+class NewItem:
+    """An item to push.
+
+    Attributes:
+        body: At most 1 MiB. Text is sent as UTF-8.
+        headers: At most 16, with 4,096 bytes in all.
+        group: Up to 100 bytes. Groups take turns. By default a group runs one item at a time, in order.
+        key: Up to 100 bytes. The item is skipped if another one with this key waits in the queue.
+        priority: -9 to 9. Higher priorities are handed out first.
+        delay: It is handed out no sooner than this after the push: up to 366 days.
+        due_time: The same as a time, which must have a time zone. Not together with `delay`.
+        ttl: It is dead if no worker has it this long after it is due.
+    """
+
+    body: bytes | str
+    _: KW_ONLY
+    headers: Mapping[str, str] = field(default_factory=dict)
+    group: str = ""
+    key: str = ""
+    priority: int = 0
+    delay: Seconds | None = None
+    due_time: datetime | None = None
+    ttl: Seconds | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Item:
+    """An item in a queue.
+
+    Attributes:
+        id: Unique in its queue.
+        lease: For `ack`, `renew` and `release`. It rises with every hand-out, so it can serve as a fencing token.
+        attempts: How often it was handed out, including this time.
+        time_left: How many seconds its lease or delay lasted at least, when the replica answered.
+        worker: The name of the worker that got it last.
+        body_lost: Body and headers are empty, because they are damaged at all replicas.
+    """
+
+    id: int
+    lease: int
+    queue: str
+    body: bytes
+    headers: Mapping[str, str]
+    state: State
+    attempts: int
+    last_error: str
+    time_left: float
+    group: str
+    key: str
+    priority: int
+    push_time: datetime | None
+    due_time: datetime | None
+    expire_time: datetime | None
+    worker: str
+    body_lost: bool
+
+
+class QueueSettings(TypedDict, total=False):
+    """The settings of a queue. One that is left out stays as it is. 0 turns a limit off."""
+
+    paused: bool
+    lease: Seconds
+    """The lease of a `receive` that names none: 1 s to 12 h; 60 s in a new queue."""
+    max_attempts: int
+    """After how many failed attempts an item is dead; 20 in a new queue."""
+    max_items: int
+    max_bytes: int
+    max_leased: int
+    max_per_hour: int
+    """The most hand-outs in an hour. They are spread evenly."""
+    max_leased_per_group: int
+    """1 in a new queue, which keeps each group in order."""
+    retry_delay: Seconds
+    """The delay after the first failed attempt. It doubles up to `max_retry_delay`."""
+    max_retry_delay: Seconds
+    retry_jitter: bool
+    keep_keys: Seconds
+    """A key is also taken while its item runs, and for this long after its ack."""
+    keep_dead: Seconds
+    """Dead items are removed after this time."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Policy:
+    """A queue's limits, retry delays, and how long it keeps things. `QueueSettings` explains them."""
+
+    max_items: int
+    max_bytes: int
+    max_leased: int
+    max_per_hour: int
+    max_leased_per_group: int
+    retry_delay: float
+    max_retry_delay: float
+    retry_jitter: bool
+    keep_keys: float
+    keep_dead: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Queue:
+    """A queue's settings and counts. A replica of release 0.2.0 gives no `policy`, and 0 for `bytes`."""
+
+    name: str
+    queue_id: int
+    paused: bool
+    lease: float
+    max_attempts: int
+    ready: int
+    leased: int
+    delayed: int
+    dead: int
+    bytes: int
+    policy: Policy | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Schedule:
+    """An item that the cluster pushes at fixed times, once each time."""
+
+    queue: str
+    name: str
+    cron: str
+    time_zone: str
+    item: NewItem
+    next_time: datetime | None
+    last_time: datetime | None
+
+
+class Received(list[Item]):
+    """The items of a `receive`. `lost` has the leases among its `acks` that no longer count."""
+
+    def __init__(self, items: Iterable[Item] = (), lost: Iterable[int] = ()) -> None:
+        super().__init__(items)
+        self.lost = list(lost)
+
+
+class Page(list[T]):
+    """A part of a listing. Pass `next_page_token` as `page_token` for the next part; it is empty after the last."""
+
+    next_page_token = ""
