@@ -1,4 +1,4 @@
-//! Generates the gRPC code, chooses the system calls, and finds out the version.
+//! Generates the gRPC code, embeds the page, chooses the system calls, and finds out the version.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,26 @@ use std::{env, fs};
 fn main() -> Result<(), Box<dyn Error>> {
     choose_system_calls();
     set_version();
+    embed_page()?;
     generate_grpc()
+}
+
+/// Writes the list of files that `src/console/mod.rs` includes.
+fn embed_page() -> Result<(), Box<dyn Error>> {
+    const FOLDER: &str = "src/console/assets";
+    println!("cargo:rerun-if-changed={FOLDER}");
+    let mut rows = Vec::new();
+    for entry in fs::read_dir(FOLDER)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        // Editors leave hidden files.
+        if !name.starts_with('.') {
+            let path = format!("concat!(env!(\"CARGO_MANIFEST_DIR\"), \"/{FOLDER}/\", {name:?})");
+            rows.push(format!("({name:?}, include_bytes!({path})),\n"));
+        }
+    }
+    rows.sort();
+    let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
+    Ok(fs::write(out.join("assets.rs"), format!("&[\n{}]", rows.concat()))?)
 }
 
 /// Writes what `src/proto.rs` includes. protox compiles the protos, so a build needs no `protoc`.

@@ -1,7 +1,7 @@
 //! FTQueue: a replicated queue service. One operation flows through the modules like this:
 //!
 //! ```text
-//! api       a gRPC call becomes an operation
+//! api       a call by gRPC or HTTP becomes an operation
 //! callers   its caller must have the right for it
 //! runtime   the event loop hands it to the replica, carries out what comes back
 //! replica   multicast -> order -> log -> commit -> deliver: the ring; no I/O, clock or randomness of its own
@@ -33,6 +33,8 @@ mod proto;
 mod api;
 #[cfg(feature = "server")]
 mod callers;
+#[cfg(feature = "server")]
+mod console;
 #[cfg(feature = "server")]
 mod metrics;
 #[cfg(feature = "server")]

@@ -35,6 +35,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("storage", &["codec", "entry", "config", "types"]),
     ("proto", &[]),
+    ("console", &[]),
     ("callers", &["operation", "queue"]),
     ("watched", &[]),
     ("tls", &["watched"]),
@@ -60,6 +61,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     (
         "api",
         &[
+            "console",
             "runtime",
             "replica",
             "operation",

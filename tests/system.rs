@@ -6,6 +6,7 @@ mod backlog;
 mod cluster;
 mod commands;
 mod docs;
+mod http;
 mod image;
 mod operator;
 mod power;

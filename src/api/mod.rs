@@ -1,4 +1,4 @@
-//! The gRPC edge of a replica.
+//! The edge of a replica: its gRPC port and its HTTP port.
 
 mod access;
 mod bounds;
@@ -6,6 +6,7 @@ mod calls;
 mod deadline;
 mod errors;
 mod executor;
+mod http;
 mod queues;
 mod request;
 mod services;
@@ -20,27 +21,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::service::Routes;
 use tonic::transport::{Error, Server};
 use tonic_health::pb::health_server::HealthServer;
 use tower::ServiceBuilder;
-use tower::util::{BoxCloneService, MapRequestLayer, MapResponseLayer};
+use tower::util::{BoxCloneService, BoxCloneSyncService, MapRequestLayer, MapResponseLayer};
 
 use self::access::identify;
 use self::bounds::admission;
 use self::bounds::capacity::Capacity;
 use self::services::{admin, health, integers, reflection};
+use self::transport::connections::Places;
 use self::transport::{compression, connections, refusals};
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::proto::ft_queue_server::FtQueueServer;
 use crate::runtime::{Backups, Durability, Handle};
+use crate::tls::Protocol;
 
 pub(crate) use access::denial::Denial;
 pub(crate) use access::gate::{Gate, Purpose};
 pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;
+pub(crate) use http::HttpPort;
 pub(crate) use transport::origin::Origin;
 
 /// The largest request, in bytes. The largest that makes sense has less than 200.
@@ -64,13 +69,19 @@ pub(crate) struct Settings {
     pub(crate) memory: u64,
 }
 
+/// Where callers connect.
+pub(crate) struct Ports {
+    pub grpc: TcpListener,
+    pub http: Option<HttpPort>,
+}
+
 /// Serves the replica's callers, whom it counts in `calls`, until `stop` ends, and then until their connections are closed. Those that have no
 /// call under way are closed at once; nobody is cut off: the caller of this function bounds the wait.
 ///
 /// # Errors
 /// When the server cannot be built or fails as a whole.
 pub(crate) async fn serve(
-    listener: TcpListener,
+    ports: Ports,
     calls: CallStats,
     replica: Handle,
     backups: Backups,
@@ -101,7 +112,24 @@ pub(crate) async fn serve(
         .layer(MapRequestLayer::new(reflection::in_one_version))
         .layer(MapResponseLayer::new(refusals::explain))
         .service(routes.prepare());
-    Ok(run(listener, gate, capacity, BoxCloneService::new(service), Box::pin(stop)).await?)
+    let places = Places::up_to(capacity.connections);
+    let accept = |port, protocol| connections::accept(port, protocol, gate.clone(), places.clone());
+    let (tell, stopping) = watch::channel(false);
+    let mut http = None;
+    if let Some(HttpPort { listener, hosts }) = ports.http {
+        let bridge = http::Bridge::new(BoxCloneSyncService::new(service.clone()), &capacity)?;
+        let (incoming, router) = (accept(listener, Protocol::Http), http::router(bridge, hosts));
+        http = Some(tokio::spawn(http::serve(incoming, router, stopping)));
+    }
+    let stop = Box::pin(async {
+        stop.await;
+        tell.send_replace(true);
+    });
+    run(accept(ports.grpc, Protocol::Grpc), capacity, BoxCloneService::new(service), stop).await?;
+    if let Some(http) = http {
+        http.await?;
+    }
+    Ok(())
 }
 
 /// Serves these routes and nothing else, for ever: what gRPC alone costs.
@@ -110,19 +138,20 @@ pub(crate) async fn serve(
 /// When the server fails as a whole.
 pub(crate) async fn serve_bare(listener: TcpListener, routes: Routes) -> Result<(), Error> {
     let service = BoxCloneService::new(routes.prepare());
-    run(listener, Arc::default(), Capacity::of(u64::MAX), service, Box::pin(pending())).await
+    let capacity = Capacity::of(u64::MAX);
+    let places = Places::up_to(capacity.connections);
+    let incoming = connections::accept(listener, Protocol::Grpc, Arc::default(), places);
+    run(incoming, capacity, service, Box::pin(pending())).await
 }
 
 /// The HTTP/2 server. It is not generic, so it is compiled once.
 async fn run(
-    listener: TcpListener,
-    gate: Arc<Gate>,
+    incoming: connections::Incoming,
     capacity: Capacity,
     service: BoxCloneService<Request<Body>, Response<Body>, Infallible>,
     stop: Pin<Box<dyn Future<Output = ()> + Send + '_>>,
 ) -> Result<(), Error> {
     let windows = capacity.windows();
-    let incoming = connections::accept(listener, gate, capacity.connections);
     Server::builder()
         .max_concurrent_streams(capacity.calls_of_connection())
         .initial_stream_window_size(windows.0)

@@ -113,7 +113,7 @@ pub(crate) async fn serve(
 }
 
 async fn talk(stream: TcpStream, peer: SocketAddr, source: &Source) {
-    let stream = match source.security.gate.accept(stream, Protocol::Metrics).await {
+    let stream = match source.security.gate.accept(stream, Protocol::Http).await {
         Ok(stream) => stream,
         Err(error) => return debug!(%peer, %error, "a handshake for metrics failed"),
     };

@@ -13,6 +13,11 @@ pub(crate) struct Address {
 }
 
 impl Address {
+    /// The name or IP address.
+    pub(crate) fn host(&self) -> &str {
+        &self.host
+    }
+
     /// The port.
     pub(crate) fn port(&self) -> u16 {
         self.port

@@ -18,13 +18,13 @@ pub(crate) enum Protocol {
     /// HTTP/2.
     Grpc,
     /// HTTP/1.1.
-    Metrics,
+    Http,
 }
 
 /// What a replica shows to its callers.
 pub(crate) struct Identity {
     grpc: Arc<ServerConfig>,
-    metrics: Arc<ServerConfig>,
+    http: Arc<ServerConfig>,
     dates: Dates,
     /// Why callers refuse the certificate at any date.
     flaw: Option<String>,
@@ -54,14 +54,14 @@ impl Identity {
             config.alpn_protocols = vec![protocol.into()];
             Arc::new(config)
         };
-        let (grpc, metrics) = (speaking("h2"), speaking("http/1.1"));
-        Ok(Self { grpc, metrics, dates, flaw })
+        let (grpc, http) = (speaking("h2"), speaking("http/1.1"));
+        Ok(Self { grpc, http, dates, flaw })
     }
 
     pub(super) fn config(&self, protocol: Protocol) -> Arc<ServerConfig> {
         Arc::clone(match protocol {
             Protocol::Grpc => &self.grpc,
-            Protocol::Metrics => &self.metrics,
+            Protocol::Http => &self.http,
         })
     }
 

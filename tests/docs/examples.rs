@@ -20,7 +20,7 @@ pub(crate) fn run(page: &Page) -> (usize, Vec<String>) {
             Some("run") => examples.push((block, false)),
             Some("run: numbers differ") => examples.push((block, true)),
             Some(
-                "run: the cluster" | "run: grpcurl" | "run: python" | "run: secured"
+                "run: the cluster" | "run: curl" | "run: grpcurl" | "run: python" | "run: secured"
                 | "test command",
             ) => {}
             Some(marker) if marker.starts_with("not run: ") => {}

@@ -108,3 +108,18 @@ async fn start_lose_and_return() -> Result<(), Vec<String>> {
         Err(told)
     }
 }
+
+#[tokio::test]
+async fn every_line_can_be_json() {
+    let mut cluster = Cluster::start_with(1, &[("FTQUEUE_LOG_FORMAT", "json")]).await;
+    let replica = &mut cluster.replicas[0];
+    replica.signal(Signal::TERM);
+    assert_eq!(replica.exit_code().await, Some(0));
+    replica.start_with(&[("FTQUEUE_LOG_FORMAT", "json"), ("FTQUEUE_CLUSTER_NAME", "other")]);
+    assert_eq!(replica.exit_code().await, Some(3));
+    let parse = |line: &str| serde_json::from_str(line).expect(line);
+    let lines: Vec<serde_json::Value> = replica.log().lines().map(parse).collect();
+    assert!(lines.iter().all(|it| it["timestamp"].is_string() && it["message"].is_string()));
+    assert!(lines.iter().any(|it| it["message"] == "replica starting" && it["replica"] == "r0"));
+    assert_eq!(lines.last().unwrap()["level"], "ERROR");
+}

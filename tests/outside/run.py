@@ -6,6 +6,7 @@ from pathlib import Path
 import lines_to_paste
 import with_client
 import with_grpcurl
+import with_http
 import with_pages
 import with_retries
 import with_tls
@@ -21,6 +22,7 @@ def main(binary: str, work: Path) -> int:
             checks.part(part.__doc__, lambda part=part: part.run(checks, cluster))
         checks.part("Ctrl-C ends the cluster", lambda: end(checks, cluster))
     checks.part(with_pages.__doc__, lambda: with_pages.run(checks, binary, work / "pages"))
+    checks.part(with_http.__doc__, lambda: with_http.run(checks, binary, work / "http"))
     checks.part(with_retries.__doc__, lambda: with_retries.run(checks, binary, work / "retries"))
     checks.part(with_tls.__doc__, lambda: with_tls.run(checks, binary, work / "tls"))
     print(f"{checks.passed} passed, {checks.failed} failed")

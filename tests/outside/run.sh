@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Uses a cluster from outside, as its users do: with grpcurl and with a Python client generated from proto/.
+# Uses a cluster from outside, as its users do: with grpcurl, curl, buf curl, and with a Python client generated from proto/.
 #
 #   tests/outside/run.sh [BINARY]        BINARY is target/release/ftqueue unless given
 #
-# Installs both into target/outside. Prints each check that fails, then `N passed, N failed`.
+# Needs curl. Installs the others into target/outside. Prints each check that fails, then `N passed, N failed`.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)

@@ -12,6 +12,6 @@ mod mounts;
 mod pki;
 mod recipes;
 mod rights;
-mod site;
+pub(crate) mod site;
 mod table;
 mod text;

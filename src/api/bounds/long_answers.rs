@@ -12,7 +12,7 @@ use tonic::body::Body;
 use tonic::codegen::http::Response;
 
 use super::capacity::Capacity;
-use super::unread::{Answer, Unread};
+use super::unread::Unread;
 
 /// An answer of up to so many bytes needs no room.
 pub(in crate::api) const SHORT: usize = 4 << 10;
@@ -69,19 +69,22 @@ pub(in crate::api) fn hold(mut response: Response<Body>) -> Response<Body> {
     };
     response.map(|body| {
         Body::new(body.map_frame(move |frame| {
-            let with_room = |bytes| Held { bytes, _room: room.clone(), _unread: room.unread.add() };
-            frame.map_data(|bytes| Bytes::from_owner(with_room(bytes)))
+            frame.map_data(|bytes| owning(bytes, (room.clone(), room.unread.add())))
         }))
     })
 }
 
-struct Held {
-    bytes: Bytes,
-    _room: Room,
-    _unread: Answer,
+/// The same bytes, which keep `held` until the last of them is dropped.
+pub(in crate::api) fn owning(bytes: Bytes, held: impl Send + 'static) -> Bytes {
+    Bytes::from_owner(Held { bytes, _held: held })
 }
 
-impl AsRef<[u8]> for Held {
+struct Held<T> {
+    bytes: Bytes,
+    _held: T,
+}
+
+impl<T> AsRef<[u8]> for Held<T> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

@@ -65,7 +65,7 @@ impl Edge {
             let stop = async move { drop(stopping.wait_for(|stop| *stop).await) };
             let calls = super::CallStats::new();
             super::serve(
-                listener,
+                super::Ports { grpc: listener, http: None },
                 calls,
                 handle,
                 backups,

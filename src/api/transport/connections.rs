@@ -42,10 +42,21 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How often the log says that callers speak TLS to a port without it.
 const HINT_EVERY: Duration = Duration::from_secs(60);
 
-/// The bounds on connections.
+/// The places for connections. The gRPC port and the HTTP port share them.
+#[derive(Clone)]
+pub(in crate::api) struct Places(Arc<Semaphore>);
+
+impl Places {
+    /// So many, or as many as the limit on open files allows.
+    pub(in crate::api) fn up_to(most: usize) -> Self {
+        Self(Arc::new(Semaphore::new(room(most))))
+    }
+}
+
+/// What the connections of a port must speak, and how soon.
 #[derive(Clone, Copy)]
 struct Limits {
-    connections: usize,
+    protocol: Protocol,
     begin_within: Duration,
     read_within: Duration,
 }
@@ -62,19 +73,27 @@ pub(in crate::api) struct Connection {
     _place: OwnedSemaphorePermit,
 }
 
-/// The connections that are ready for HTTP/2. Each holds a place, which bounds their number.
-type Incoming = UnboundedReceiverStream<io::Result<Connection>>;
+/// The connections that are ready for HTTP. Each holds a place, which bounds their number.
+pub(in crate::api) type Incoming = UnboundedReceiverStream<io::Result<Connection>>;
 
 /// The connections that arrive, as far as there is room: one too many is closed at once, so that its caller can try
 /// another replica instead of waiting.
-pub(in crate::api) fn accept(listener: TcpListener, gate: Arc<Gate>, most: usize) -> Incoming {
-    let limits =
-        Limits { connections: room(most), begin_within: BEGIN_WITHIN, read_within: READ_WITHIN };
-    accept_within(limits, listener, gate)
+pub(in crate::api) fn accept(
+    listener: TcpListener,
+    protocol: Protocol,
+    gate: Arc<Gate>,
+    places: Places,
+) -> Incoming {
+    let limits = Limits { protocol, begin_within: BEGIN_WITHIN, read_within: READ_WITHIN };
+    accept_within(limits, listener, gate, places)
 }
 
-fn accept_within(limits: Limits, listener: TcpListener, gate: Arc<Gate>) -> Incoming {
-    let places = Arc::new(Semaphore::new(limits.connections));
+fn accept_within(
+    limits: Limits,
+    listener: TcpListener,
+    gate: Arc<Gate>,
+    Places(places): Places,
+) -> Incoming {
     let (ready, incoming) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         loop {
@@ -124,7 +143,7 @@ async fn begin(
 ) -> io::Result<Connection> {
     let deadline = Instant::now() + limits.begin_within;
     stream.set_nodelay(true)?;
-    let stream = timeout_at(deadline, gate.accept(stream, Protocol::Grpc)).await??;
+    let stream = timeout_at(deadline, gate.accept(stream, limits.protocol)).await??;
     Ok(Connection {
         origin: Arc::new(Origin::of(&stream, peer)),
         stream,
@@ -272,15 +291,17 @@ mod tests {
         (listener, address)
     }
 
-    fn limits(connections: usize) -> Limits {
-        let soon = Duration::from_millis(20);
-        Limits { connections, begin_within: soon, read_within: soon }
+    const SOON: Duration = Duration::from_millis(20);
+
+    fn accept_one(listener: TcpListener) -> Incoming {
+        let limits = Limits { protocol: Protocol::Grpc, begin_within: SOON, read_within: SOON };
+        accept_within(limits, listener, Arc::default(), Places::up_to(1))
     }
 
     /// A caller, and his connection, which has begun.
     async fn begun() -> (TcpStream, Connection) {
         let (listener, address) = bind().await;
-        let mut connections = pin!(accept_within(limits(1), listener, Arc::default()));
+        let mut connections = pin!(accept_one(listener));
         let mut caller = TcpStream::connect(address).await.unwrap();
         let mut connection = connections.next().await.unwrap().unwrap();
         caller.write_all(&[7; BEGINNING]).await.unwrap();
@@ -291,7 +312,7 @@ mod tests {
     #[tokio::test]
     async fn one_too_many_is_closed_until_there_is_room() {
         let (listener, address) = bind().await;
-        let mut connections = pin!(accept_within(limits(1), listener, Arc::default()));
+        let mut connections = pin!(accept_one(listener));
 
         let _first_caller = TcpStream::connect(address).await.unwrap();
         let first = connections.next().await.unwrap().unwrap();
@@ -312,7 +333,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_does_not_begin_is_cut() {
         let (listener, address) = bind().await;
-        let mut connections = pin!(accept_within(limits(1), listener, Arc::default()));
+        let mut connections = pin!(accept_one(listener));
 
         let mut slow_caller = TcpStream::connect(address).await.unwrap();
         let mut slow = connections.next().await.unwrap().unwrap();
@@ -326,7 +347,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_began_may_be_silent() {
         let (_caller, mut connection) = begun().await;
-        let silence = 5 * limits(1).begin_within;
+        let silence = 5 * SOON;
         let read = tokio::time::timeout(silence, connection.read(&mut [0; 64])).await;
         assert!(read.is_err(), "{read:?}");
     }

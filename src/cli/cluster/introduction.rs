@@ -33,10 +33,18 @@ pub(super) fn introduction(
             format!("Metrics: {scheme}://{first}/metrics, and so on up to port {}\n", last.port())
         }
     };
+    let others: Vec<_> =
+        layout.ids().skip(1).map(|id| layout.page(id).port().to_string()).collect();
+    let also = match others.is_empty() {
+        true => String::new(),
+        false => format!(" (also at ports {})", others.join(", ")),
+    };
+    let page = layout.page(0);
     let fate =
         if directory.is_temporary() { " (removed at the end; --data DIR keeps them)" } else { "" };
     format!(
-        "{count} on this machine, until Ctrl-C.\n\n\
+        "The page: {scheme}://{page}{also}\n\n\
+         {count} on this machine, until Ctrl-C.\n\n\
          Call the queues from another terminal{place}:\n{calls}\n\
          Kill a replica, and see that calls go on. It comes back by itself:\n{kills}\n\
          {metrics}Data and logs{fate}:\n  {}\n",

@@ -12,10 +12,14 @@ pub(super) struct Layout {
     base_port: u16,
     /// Where each replica serves metrics; none where they do not.
     metrics: Vec<Address>,
+    /// The port of each replica's page.
+    pages: Vec<u16>,
 }
 
 /// Replica i serves gRPC on base + this + i …
 const GRPC_OFFSET: u16 = 1;
+/// … its page on base + this + i …
+const PAGE_OFFSET: u16 = 81;
 /// … and the ring on base + this + i.
 const RING_OFFSET: u16 = 101;
 
@@ -39,7 +43,10 @@ impl Layout {
             .checked_add(RING_OFFSET)
             .and_then(|first| first.checked_add(u16::from(replicas)));
         match last {
-            Some(_) => Ok(Self { replicas, base_port, metrics }),
+            Some(_) => {
+                let pages = (0..replicas).map(|id| base_port + PAGE_OFFSET + u16::from(id));
+                Ok(Self { replicas, base_port, metrics, pages: pages.collect() })
+            }
             None => Err(format!(
                 "--base-port {base_port} is too high: ports up to {RING_OFFSET} + {replicas} above it are used"
             )),
@@ -54,6 +61,27 @@ impl Layout {
     /// Where the replicas serve metrics, by id; empty where they do not.
     pub(super) fn metrics(&self) -> &[Address] {
         &self.metrics
+    }
+
+    /// Where a replica serves its page.
+    pub(super) fn page(&self, id: u8) -> SocketAddrV4 {
+        SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.pages[usize::from(id)])
+    }
+
+    /// Moves each page whose port is taken to a free one. Nobody has asked for these ports, so they must not stop a start.
+    ///
+    /// # Errors
+    /// If the system has no free port.
+    pub(super) fn move_pages_to_free_ports(&mut self) -> std::io::Result<()> {
+        let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+        let mut listeners = Vec::new();
+        for port in &mut self.pages {
+            let is_of_metrics = self.metrics.iter().any(|metrics| metrics.port() == *port);
+            let listener = bind(if is_of_metrics { 0 } else { *port }).or_else(|_| bind(0))?;
+            *port = listener.local_addr()?.port();
+            listeners.push(listener);
+        }
+        Ok(())
     }
 
     /// Where a replica serves gRPC.

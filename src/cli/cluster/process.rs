@@ -72,6 +72,7 @@ impl Starter {
             .args(["--id", &id.to_string()])
             .args(["--cluster", &self.layout.cluster()])
             .args(["--listen", &self.layout.grpc(id).to_string()])
+            .args(["--http", &self.layout.page(id).to_string()])
             .arg("--data")
             .arg(&data)
             .args(["--memory", &self.memory.to_string()])
@@ -82,6 +83,8 @@ impl Starter {
             .env_remove("FTQUEUE_CLUSTER_KEY_FILE")
             .env_remove("FTQUEUE_RING_LISTEN")
             .env_remove("FTQUEUE_METRICS")
+            // Warnings are found by how their lines begin.
+            .env_remove("FTQUEUE_LOG_FORMAT")
             .stdin(Stdio::piped())
             .stdout(output.try_clone()?)
             .stderr(output)

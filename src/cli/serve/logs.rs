@@ -4,8 +4,10 @@
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use clap::ValueEnum;
+use serde_json::json;
 use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
@@ -25,6 +27,29 @@ const OTHER_NAMES: [(&str, &str); 2] = [("warning", "warn"), ("err", "error")];
 
 /// The crates that log something. A filter may have their modules without a level, which means all levels.
 const CRATES: [&str; 5] = ["ftqueue", "h2", "hyper_util", "tonic", "tower"];
+
+/// How a line of the log is written.
+#[derive(Clone, Copy, Debug, Default, ValueEnum)]
+pub(super) enum Format {
+    /// For people
+    #[default]
+    Text,
+    /// One JSON object, with timestamp, level, message and the other fields as keys
+    Json,
+}
+
+impl Format {
+    /// The line that says why the process ends.
+    pub(super) fn error(self, message: &str) -> String {
+        let timestamp = humantime::format_rfc3339_micros(SystemTime::now()).to_string();
+        match self {
+            Self::Text => format!("error: {message}"),
+            Self::Json => {
+                json!({ "timestamp": timestamp, "level": "ERROR", "message": message }).to_string()
+            }
+        }
+    }
+}
 
 /// Reads a filter: levels, with or without a module, separated by commas.
 ///
@@ -65,7 +90,7 @@ fn names_span(part: &str) -> bool {
 ///
 /// # Errors
 /// Says what is wrong with the filter, or that there is a log already.
-pub(in crate::cli) fn begin(filter: &str) -> Result<(), String> {
+pub(super) fn begin(filter: &str, format: Format) -> Result<(), String> {
     let parts: Vec<&str> = filter.split(',').filter(|part| !names_span(part)).collect();
     let filter: Targets = parts.join(",").parse().map_err(|error| format!("{error}"))?;
     let builder = NonBlockingBuilder::default().buffered_lines_limit(MOST_LINES).lossy(true);
@@ -75,8 +100,11 @@ pub(in crate::cli) fn begin(filter: &str) -> Result<(), String> {
         .with_writer(lines)
         // Which module wrote a line helps nobody who operates a replica.
         .with_target(false)
-        .with_ansi(io::stderr().is_terminal())
         .log_internal_errors(false);
+    let lines = match format {
+        Format::Text => lines.with_ansi(io::stderr().is_terminal()).boxed(),
+        Format::Json => lines.json().flatten_event(true).boxed(),
+    };
     tracing_subscriber::registry()
         .with(lines.with_filter(filter))
         .try_init()

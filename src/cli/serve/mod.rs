@@ -1,5 +1,6 @@
 //! `ftqueue serve`: one replica.
 
+mod http;
 pub(super) mod logs;
 pub(super) mod members;
 pub(super) mod secret;
@@ -18,6 +19,7 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinHandle};
 use tracing::{debug, info, warn};
 
+use self::http::HttpArguments;
 use self::members::Members;
 use self::security::{Keys, SecurityArguments};
 use super::exit::Exit;
@@ -98,6 +100,9 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_LISTEN", value_name = "HOST:PORT")]
     listen: Address,
 
+    #[command(flatten)]
+    http: HttpArguments,
+
     /// Serve metrics for Prometheus at this address, at /metrics (HTTPS with --tls-cert); off by default
     #[arg(long, env = "FTQUEUE_METRICS", value_name = "HOST:PORT")]
     metrics: Option<Address>,
@@ -151,6 +156,10 @@ pub(crate) struct ServeArguments {
     #[arg(value_parser = logs::filter)]
     log: String,
 
+    /// How each line of the log is written
+    #[arg(long, env = "FTQUEUE_LOG_FORMAT", value_enum, ignore_case = true, default_value_t)]
+    log_format: logs::Format,
+
     /// Stop when standard input ends: whoever started this replica is gone
     #[arg(long, hide = true)]
     stop_with_stdin: bool,
@@ -174,6 +183,7 @@ enum Failure {
 /// the replica, and gave them itself.
 pub(crate) fn run(arguments: ServeArguments, warnings: &[String]) -> Exit {
     let warnings = if arguments.stop_with_stdin { &[] } else { warnings };
+    let log_format = arguments.log_format;
     let ended = serve(arguments, warnings);
     logs::end();
     match ended {
@@ -195,7 +205,7 @@ pub(crate) fn run(arguments: ServeArguments, warnings: &[String]) -> Exit {
                     )
                 }
             };
-            logs::say_last(format!("error: {message}"));
+            logs::say_last(log_format.error(&message));
             exit
         }
     }
@@ -214,7 +224,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let limits = SystemLimits::read();
     let memory = limits.choose(arguments.memory);
     memory::arenas::share_one_arena(memory.bytes);
-    logs::begin(&arguments.log).map_err(Failure::Start)?;
+    logs::begin(&arguments.log, arguments.log_format).map_err(Failure::Start)?;
     warnings.iter().for_each(|warning| warn!("{warning}"));
     limits.warning(&memory).iter().for_each(|warning| warn!("{warning}"));
     config.set_memory(memory.bytes);
@@ -230,6 +240,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         tokio::spawn(read_at_hangups(hangups, security.files.clone()));
         let sockets = Sockets {
             grpc: bind("gRPC", &arguments.listen).await?,
+            http: match &arguments.http.http {
+                Some(address) => Some((bind("HTTP", address).await?, arguments.http.hosts())),
+                None => None,
+            },
             metrics: match &arguments.metrics {
                 Some(address) => Some(bind("metrics", address).await?),
                 None => None,
@@ -317,6 +331,8 @@ async fn read_at_hangups(mut hangups: Signal, files: Option<Watching>) {
 /// Where the process is called. Until it can answer, those who connect are refused, and try another replica at once.
 struct Sockets {
     grpc: Socket,
+    /// With the names by which it is called.
+    http: Option<(Socket, Vec<String>)>,
     metrics: Option<Socket>,
 }
 
@@ -350,9 +366,11 @@ async fn run_until_told(
     stop_with_stdin: bool,
 ) -> Result<(), Failure> {
     let mut signals = Signals::new().map_err(no_signals)?;
+    let http = sockets.http.as_ref().map(|(socket, _)| socket);
     info!(
         replica = %start.config.id, version = %env!("FTQUEUE_VERSION"), incarnation = %start.incarnation,
         grpc = %sockets.grpc.local(), metrics = sockets.metrics.as_ref().map(|metrics| display(metrics.local())),
+        http = http.map(|http| display(http.local())),
         data = %start.directory.display(), memory = ByteSize(memory.bytes).to_string(), memory_from = memory.source,
         "replica starting"
     );
@@ -374,10 +392,14 @@ async fn run_until_told(
         Err(NotStarted::Storage(error)) => return Err(error.into()),
     };
     security.ring_exposed = !event_loop.address().to_canonical().is_loopback();
-    security.ports_exposed = sockets.metrics.iter().chain([&sockets.grpc]).any(Socket::is_exposed);
+    security.ports_exposed =
+        sockets.metrics.iter().chain(http).chain([&sockets.grpc]).any(Socket::is_exposed);
     security.open_doors().for_each(|warning| warn!("{warning}"));
     tokio::spawn(handle.clone().follow(key));
-    let grpc = listen(sockets.grpc)?;
+    let http = sockets
+        .http
+        .map(|(it, hosts)| listen(it).map(|listener| api::HttpPort { listener, hosts }));
+    let ports = api::Ports { grpc: listen(sockets.grpc)?, http: http.transpose()? };
     let metrics = sockets.metrics.map(listen).transpose()?;
     let mut ring = tokio::spawn(event_loop.run());
     let calls = api::CallStats::new();
@@ -390,7 +412,7 @@ async fn run_until_told(
             security.clone(),
         ));
     }
-    let api = api::serve(grpc, calls, handle, backups, settings, security, told_to_stop(stopping));
+    let api = api::serve(ports, calls, handle, backups, settings, security, told_to_stop(stopping));
     let mut api = tokio::spawn(api);
 
     tokio::select! {

@@ -1,0 +1,182 @@
+//! The unary calls of the Connect protocol (connectrpc.com/docs/protocol), in JSON or protobuf.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse as _, Response};
+use bytes::{Buf as _, Bytes};
+use http_body_util::{BodyExt as _, StreamBody};
+use hyper::body::Frame;
+use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderName, HeaderValue};
+use hyper::http::request::Parts;
+use hyper::{HeaderMap, Method};
+use prost_reflect::{
+    DescriptorError, DescriptorPool, DynamicMessage, MethodDescriptor, SerializeOptions,
+};
+use tokio_stream::StreamExt as _;
+use tonic::body::Body;
+use tonic::{Code, Status};
+use tower::ServiceExt as _;
+use tower::util::BoxCloneSyncService;
+
+use super::refusal::Refusal;
+use super::request::{LONGEST_OTHER, LONGEST_PUSH, Room, from_json, malformed};
+use crate::api::bounds::capacity::Capacity;
+use crate::api::bounds::long_answers::owning;
+use crate::api::deadline;
+use crate::api::errors::{Failure, Unread};
+use crate::proto;
+
+const JSON: &str = "application/json";
+const PROTOBUF: &str = "application/proto";
+/// What gRPC puts before a message: a flag, and four bytes for its length.
+const PREFIX: usize = 5;
+
+/// The gRPC services, behind all their layers.
+type Grpc = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
+
+/// Leads requests to the gRPC services.
+pub(in crate::api) struct Bridge {
+    grpc: Grpc,
+    /// The unary methods, by path.
+    methods: BTreeMap<String, MethodDescriptor>,
+    room: Room,
+}
+
+/// How an answer is written.
+pub(super) enum Format {
+    Protobuf,
+    Json(SerializeOptions),
+}
+
+impl Bridge {
+    /// # Errors
+    /// If the descriptors cannot be read.
+    pub(in crate::api) fn new(grpc: Grpc, capacity: &Capacity) -> Result<Self, DescriptorError> {
+        let mut pool = DescriptorPool::decode(proto::DESCRIPTORS)?;
+        pool.decode_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)?;
+        let mut methods = BTreeMap::new();
+        for service in pool.services() {
+            let unary =
+                |it: &MethodDescriptor| !it.is_client_streaming() && !it.is_server_streaming();
+            for method in service.methods().filter(unary) {
+                methods.insert(format!("/{}/{}", service.full_name(), method.name()), method);
+            }
+        }
+        Ok(Self { grpc, methods, room: Room::new(capacity) })
+    }
+
+    /// The unary method at this path.
+    pub(super) fn method(&self, path: &str) -> Option<&MethodDescriptor> {
+        self.methods.get(path)
+    }
+
+    /// Calls the method that `head` names. `message` is awaited only once the caller is known and the call has a place.
+    pub(super) async fn pass(
+        &self,
+        mut head: Parts,
+        message: impl Future<Output = Result<Vec<u8>, Failure>> + Send + 'static,
+        format: Format,
+    ) -> Result<Response, Refusal> {
+        let method = self.method(head.uri.path()).ok_or_else(Refusal::unknown_path)?;
+        let timeout = timeout(&head.headers)?;
+        head.method = Method::POST;
+        head.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+        head.headers.extend(timeout.map(|it| (HeaderName::from_static(deadline::HEADER), it)));
+        let frames = tokio_stream::once(()).then({
+            let mut message = Some(message);
+            move |()| framed(message.take().expect("the stream has one item"))
+        });
+        let request = Request::from_parts(head, Body::new(StreamBody::new(frames)));
+        let Ok(response) = self.grpc.clone().oneshot(request).await;
+        let (head, mut body) = response.into_parts();
+        failed(&head.headers)?;
+        let collected = (&mut body).collect().await?;
+        collected.trailers().map(failed).transpose()?;
+        let mut answer = collected.to_bytes();
+        answer.advance(PREFIX.min(answer.len()));
+        let (content_type, bytes) = match format {
+            Format::Protobuf => (PROTOBUF, answer.clone()),
+            Format::Json(options) => (JSON, to_json(method, answer.clone(), &options)?.into()),
+        };
+        // These two hold the call's place and the answer's room, until the caller has read it.
+        Ok(([(CONTENT_TYPE, content_type)], owning(bytes, (body, answer))).into_response())
+    }
+}
+
+/// Answers `POST /SERVICE/METHOD`.
+pub(super) async fn call(
+    State(bridge): State<Arc<Bridge>>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let (head, body) = request.into_parts();
+    let method = bridge.method(head.uri.path()).ok_or_else(Refusal::unknown_path)?;
+    if head.method != Method::POST {
+        return Err(Refusal::wrong_method("POST"));
+    }
+    let format = format(&head.headers).ok_or_else(Refusal::wrong_content_type)?;
+    if head.headers.get(CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
+        return Err(Failure::Unread(Unread::Compressed).into());
+    }
+    if head.headers.get("connect-protocol-version").is_some_and(|version| version != "1") {
+        return Err(malformed(&"Connect-Protocol-Version must be 1").into());
+    }
+    let has_items = ["Push", "Commit"].contains(&method.name());
+    let limit = if has_items { LONGEST_PUSH } else { LONGEST_OTHER };
+    let (room, kind, is_json) =
+        (bridge.room.clone(), method.input(), matches!(format, Format::Json(_)));
+    let message = async move {
+        let body = room.read(body, limit).await?;
+        if is_json { from_json(kind, &body) } else { Ok(body) }
+    };
+    bridge.pass(head, message, format).await
+}
+
+/// A form of another site can send neither of these types, and its scripts only with a permission that is never given.
+fn format(headers: &HeaderMap) -> Option<Format> {
+    let content_type = headers.get(CONTENT_TYPE)?.to_str().ok()?.split(';').next()?;
+    match &*content_type.trim().to_ascii_lowercase() {
+        JSON => Some(Format::Json(SerializeOptions::new())),
+        PROTOBUF => Some(Format::Protobuf),
+        _ => None,
+    }
+}
+
+/// The caller's timeout, as gRPC writes it.
+fn timeout(headers: &HeaderMap) -> Result<Option<HeaderValue>, Failure> {
+    let Some(header) = headers.get("connect-timeout-ms") else { return Ok(None) };
+    let milliseconds = header.to_str().ok().and_then(|text| text.parse::<u64>().ok());
+    let milliseconds =
+        milliseconds.ok_or_else(|| malformed(&"Connect-Timeout-Ms must be a whole number"))?;
+    // gRPC has eight digits, and no call waits for that long.
+    Ok(format!("{}m", milliseconds.min(99_999_999)).parse().ok())
+}
+
+async fn framed(
+    message: impl Future<Output = Result<Vec<u8>, Failure>>,
+) -> Result<Frame<Bytes>, Status> {
+    let message = message.await?;
+    let length = u32::try_from(message.len()).expect("requests are bounded");
+    Ok(Frame::data([&[0][..], &length.to_be_bytes(), &message].concat().into()))
+}
+
+fn failed(headers: &HeaderMap) -> Result<(), Status> {
+    Status::from_header_map(headers).filter(|status| status.code() != Code::Ok).map_or(Ok(()), Err)
+}
+
+fn to_json(
+    method: &MethodDescriptor,
+    answer: Bytes,
+    options: &SerializeOptions,
+) -> Result<Vec<u8>, Status> {
+    let failed = |why: String| Status::internal(format!("the answer has no form in JSON: {why}"));
+    let message = DynamicMessage::decode(method.output(), answer);
+    let message = message.map_err(|error| failed(error.to_string()))?;
+    let mut json = serde_json::Serializer::new(Vec::new());
+    message.serialize_with_options(&mut json, options).map_err(|it| failed(it.to_string()))?;
+    let mut json = json.into_inner();
+    json.push(b'\n');
+    Ok(json)
+}

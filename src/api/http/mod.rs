@@ -1,0 +1,46 @@
+//! The HTTP port: the page, and every unary call as JSON. A request becomes a gRPC call within this process, so both ports
+//! share one code path for limits, deadlines, rights and the audit log.
+//!
+//! ```text
+//! server    connections
+//! guard     keeps other web sites out
+//! connect   the Connect protocol: a request becomes a gRPC call, and its answer a response
+//! request   reads a request's body within bounds
+//! refusal   errors as JSON
+//! page      the page's files
+//! ```
+
+mod connect;
+mod guard;
+mod page;
+mod refusal;
+mod request;
+mod server;
+
+use std::sync::Arc;
+
+use axum::routing::get;
+use axum::{Router, middleware};
+use tokio::net::TcpListener;
+
+pub(super) use self::connect::Bridge;
+use self::guard::Hosts;
+use self::refusal::Refusal;
+pub(super) use self::server::serve;
+
+/// Where HTTP is served.
+pub(crate) struct HttpPort {
+    pub listener: TcpListener,
+    /// The names by which it can be called, besides `localhost` and IP addresses.
+    pub hosts: Vec<String>,
+}
+
+pub(super) fn router(bridge: Bridge, hosts: Vec<String>) -> Router {
+    Router::new()
+        .route("/", get(page::index))
+        .route("/assets/{name}", get(page::asset))
+        .method_not_allowed_fallback(async || Refusal::wrong_method("GET, HEAD"))
+        .fallback(connect::call)
+        .with_state(Arc::new(bridge))
+        .layer(middleware::from_fn_with_state(Arc::new(Hosts(hosts)), guard::guard))
+}

@@ -1,0 +1,95 @@
+//! HTTP/1.1 on the connections of the HTTP port. A connection has one request at a time, which keeps its bounds simple.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_stream::StreamExt as _;
+use tonic::transport::server::Connected as _;
+use tower::ServiceExt as _;
+use tracing::debug;
+
+use crate::api::MAX_HEADERS;
+use crate::api::bounds::long_answers::owning;
+use crate::api::transport::connections::{self, Connection};
+use crate::api::transport::origin::Origin;
+
+/// A connection is closed if the headers of its next request have not arrived by then.
+const IDLE: Duration = Duration::from_secs(30);
+/// How long the rest of a refused request is read and discarded.
+const LINGER: Duration = Duration::from_secs(2);
+
+/// Serves connections until `stopping` is true, and then until their requests are answered.
+pub(in crate::api) async fn serve(
+    mut incoming: connections::Incoming,
+    router: Router,
+    stopping: watch::Receiver<bool>,
+) {
+    let mut open = JoinSet::new();
+    let mut stop = pin!(stopped(stopping.clone()));
+    loop {
+        tokio::select! {
+            Some(Ok(connection)) = incoming.next() => {
+                open.spawn(talk(connection, router.clone(), stopping.clone()));
+            }
+            Some(_) = open.join_next() => {}
+            () = &mut stop => break,
+        }
+    }
+    drop(incoming);
+    while open.join_next().await.is_some() {}
+}
+
+async fn stopped(mut stopping: watch::Receiver<bool>) {
+    // An error means that nobody is left to tell: that is a stop too.
+    stopping.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
+}
+
+async fn talk(mut connection: Connection, router: Router, stopping: watch::Receiver<bool>) {
+    let origin = connection.connect_info();
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        let origin = Arc::clone(&origin);
+        request.extensions_mut().insert(Arc::clone(&origin));
+        let response = router.clone().oneshot(request);
+        async move { response.await.map(|response| unread_until_sent(response, origin)) }
+    });
+    {
+        let mut served = pin!(
+            http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(IDLE)
+                .max_buf_size(MAX_HEADERS as usize)
+                .writev(true)
+                .serve_connection(TokioIo::new(&mut connection), service)
+        );
+        tokio::select! {
+            ended = &mut served => if let Err(error) = ended {
+                debug!(%error, "an HTTP connection failed");
+            },
+            () = stopped(stopping) => {
+                served.as_mut().graceful_shutdown();
+                return drop(served.await);
+            }
+        }
+    }
+    // To close a socket with unread bytes resets it, and a caller that is still sending would not see why it was refused.
+    drop(timeout(LINGER, tokio::io::copy(&mut connection, &mut tokio::io::sink())).await);
+}
+
+/// Counts a response as unread until the socket has taken it. A connection that leaves one unread for long is closed.
+fn unread_until_sent(response: Response<Body>, origin: Arc<Origin>) -> Response<Body> {
+    let counted = move |bytes: Bytes| owning(bytes, origin.unread.add());
+    response.map(|body| Body::new(body.map_frame(move |frame| frame.map_data(&counted))))
+}

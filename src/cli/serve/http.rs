@@ -1,0 +1,38 @@
+//! The flags of the HTTP port.
+
+use clap::Args;
+
+use crate::runtime::Address;
+
+/// Where the page and the JSON API are served.
+#[derive(Args, Debug)]
+pub(super) struct HttpArguments {
+    /// Serve the page and the JSON API at this address (HTTPS with --tls-cert); off by default
+    #[arg(long, env = "FTQUEUE_HTTP", value_name = "HOST:PORT")]
+    pub http: Option<Address>,
+
+    /// The names by which --http is called without TLS, besides its own host, localhost and IP addresses
+    ///
+    /// Requests for other names are refused. Otherwise a web site could point its name at this replica, and use the browser
+    /// of a visitor to call it.
+    #[arg(long, env = "FTQUEUE_HTTP_HOST", value_name = "NAME,…", value_delimiter = ',')]
+    #[arg(value_parser = host)]
+    http_host: Vec<String>,
+}
+
+impl HttpArguments {
+    /// The names that requests can have as their host.
+    pub(super) fn hosts(&self) -> Vec<String> {
+        let own = self.http.iter().map(|address| address.host().to_owned());
+        own.chain(self.http_host.iter().cloned()).collect()
+    }
+}
+
+fn host(text: &str) -> Result<String, String> {
+    let name = text.trim();
+    let is_of_name = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    match !name.is_empty() && name.chars().all(is_of_name) {
+        true => Ok(name.to_owned()),
+        false => Err("expected a name without scheme or port, such as q0.example.com".to_owned()),
+    }
+}

@@ -1,0 +1,5 @@
+//! `serve --http`: calls as JSON, what is refused, and what the page reads.
+
+mod calls;
+mod port;
+mod refusals;

@@ -1,0 +1,93 @@
+//! A replica's HTTP port, spoken to by hand.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use serde_json::Value;
+
+use crate::cluster::{Cluster, LIMIT, free_ports};
+
+pub(super) const JSON: &str = "Content-Type: application/json\r\n";
+
+/// An address, and the headers of every request to it.
+#[derive(Clone)]
+pub(super) struct Port {
+    pub(super) address: String,
+    pub(super) headers: String,
+}
+
+#[derive(Debug)]
+pub(super) struct Said {
+    pub(super) status: u16,
+    pub(super) head: String,
+    pub(super) body: String,
+}
+
+/// A cluster that serves, and its HTTP ports.
+pub(super) async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<Port>) {
+    let mut cluster = Cluster::start_some(size, &[]);
+    let port =
+        |port| Port { address: format!("127.0.0.1:{port}"), headers: "Host: localhost\r\n".into() };
+    let ports: Vec<_> = free_ports(size).into_iter().map(port).collect();
+    for (replica, port) in cluster.replicas.iter_mut().zip(&ports) {
+        replica.start_with(&[&[("FTQUEUE_HTTP", port.address.as_str())], settings].concat());
+    }
+    assert!(cluster.all_serve().await, "another program has a port");
+    (cluster, ports)
+}
+
+impl Port {
+    pub(super) fn with(&self, header: &str) -> Self {
+        Self { headers: format!("{}{header}\r\n", self.headers), ..self.clone() }
+    }
+
+    /// Sends a request, and leaves the response to the caller.
+    pub(super) fn begin(&self, line: &str, headers: &str, body: &str) -> TcpStream {
+        let mut stream = TcpStream::connect(&self.address).unwrap();
+        stream.set_read_timeout(Some(LIMIT)).unwrap();
+        let head = format!("{line} HTTP/1.1\r\nConnection: close\r\n{}{headers}\r\n", self.headers);
+        stream.write_all((head + body).as_bytes()).unwrap();
+        stream
+    }
+
+    pub(super) fn get(&self, path: &str) -> Said {
+        Said::read(self.begin(&format!("GET {path}"), "", ""))
+    }
+
+    pub(super) fn begin_post(&self, method: &str, headers: &str, body: &str) -> TcpStream {
+        let headers = format!("{headers}Content-Length: {}\r\n", body.len());
+        self.begin(&format!("POST /ftqueue.v1.{method}"), &headers, body)
+    }
+
+    pub(super) fn post(&self, method: &str, body: &str) -> Said {
+        Said::read(self.begin_post(method, JSON, body))
+    }
+
+    /// The answer of a call that must succeed.
+    pub(super) fn call(&self, method: &str, request: Value) -> Value {
+        self.post(method, &request.to_string()).ok()
+    }
+}
+
+impl Said {
+    pub(super) fn read(mut stream: TcpStream) -> Self {
+        let mut said = String::new();
+        stream.read_to_string(&mut said).unwrap();
+        let (head, body) = said.split_once("\r\n\r\n").expect("a head and a body");
+        Self { status: head[9..12].parse().unwrap(), head: head.into(), body: body.into() }
+    }
+
+    pub(super) fn json(&self) -> Value {
+        serde_json::from_str(&self.body).unwrap_or_else(|why| panic!("{why}: {self:?}"))
+    }
+
+    pub(super) fn ok(&self) -> Value {
+        assert_eq!(self.status, 200, "{self:?}");
+        self.json()
+    }
+
+    /// The status and the reason.
+    pub(super) fn refusal(&self) -> String {
+        format!("{} {}", self.status, self.json()["reason"].as_str().unwrap_or_default())
+    }
+}
