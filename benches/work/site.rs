@@ -111,6 +111,7 @@ impl Caller {
             max_items: items.try_into().unwrap(),
             lease_duration: seconds(3_600),
             wait: None,
+            ..Default::default()
         };
         let received = self.service.receive(receive).await.unwrap().into_inner().items;
         assert_eq!(received.len(), items);

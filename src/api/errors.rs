@@ -8,6 +8,7 @@ use tonic_types::{ErrorDetails, FieldViolation, StatusExt as _};
 
 use super::access::denial::Denial;
 use super::request::Violation;
+use crate::operation::work::limits::MAX_SCHEDULES;
 use crate::operation::{Rejection, RequestName};
 use crate::runtime::{Refusal, Unavailable};
 
@@ -79,18 +80,29 @@ struct Row {
 
 impl From<Failure> for Status {
     fn from(failure: Failure) -> Self {
-        let fields = match &failure {
-            Failure::Invalid(violations) => violations.iter().map(field).collect(),
+        failure.about(None)
+    }
+}
+
+impl Failure {
+    /// Its status. `subject` says which of the call's queues or leases it is about: a key of the metadata, and its value.
+    pub(super) fn about(self, subject: Option<(&'static str, String)>) -> Status {
+        let fields = match &self {
+            Self::Invalid(violations) => violations.iter().map(field).collect(),
             _ => Vec::new(),
         };
-        let Row { code, reason, message, metadata } = row(failure);
+        let Row { code, reason, mut message, mut metadata } = row(self);
+        if let Some((what, name)) = subject {
+            message = format!("{message} ({what} {})", crate::text::shown_apart(&name));
+            metadata.push((what, name));
+        }
         let metadata: HashMap<String, String> =
             metadata.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
         let mut details = ErrorDetails::with_error_info(reason, DOMAIN, metadata);
         if !fields.is_empty() {
             details.set_bad_request(fields);
         }
-        Self::with_error_details(code, message, details)
+        Status::with_error_details(code, message, details)
     }
 }
 
@@ -290,6 +302,27 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             );
             (Code::FailedPrecondition, "ITEM_NOT_INTEGER", message)
         }
+        Rejection::QueueAtLimit { of_bytes, limit, batch: _ } => {
+            let (key, setting) =
+                if of_bytes { ("limit_bytes", "max_bytes") } else { ("limit", "max_items") };
+            metadata.push((key, limit.to_string()));
+            let message = format!(
+                "the queue would exceed its {setting} of {limit}: add workers, remove items, or raise the limit"
+            );
+            (Code::ResourceExhausted, "QUEUE_AT_LIMIT", message)
+        }
+        Rejection::LeaseLost { .. } => {
+            let message = "the lease no longer counts, so nothing was acked or pushed".to_owned();
+            (Code::Aborted, "LEASE_LOST", message)
+        }
+        Rejection::ItemNotFound => {
+            (Code::NotFound, "ITEM_NOT_FOUND", "the queue has no such item".to_owned())
+        }
+        Rejection::SchedulesFull => {
+            metadata.push(("limit", MAX_SCHEDULES.to_string()));
+            let message = format!("there are already {MAX_SCHEDULES} schedules, the limit");
+            (Code::ResourceExhausted, "SCHEDULES_FULL", message)
+        }
         Rejection::RequestReused => {
             let message = "the request's name was executed before, with another operation; this one \
                            was not executed";
@@ -392,6 +425,31 @@ mod tests {
             })
         };
         vec![
+            (
+                rejected(Rejection::QueueAtLimit { batch: 0, of_bytes: false, limit: 5 }),
+                (Code::ResourceExhausted, "QUEUE_AT_LIMIT", "limit=5 sequence=12"),
+                "the queue would exceed its max_items of 5: add workers, remove items, or raise the limit",
+            ),
+            (
+                rejected(Rejection::QueueAtLimit { batch: 0, of_bytes: true, limit: 5 }),
+                (Code::ResourceExhausted, "QUEUE_AT_LIMIT", "limit_bytes=5 sequence=12"),
+                "the queue would exceed its max_bytes of 5: add workers, remove items, or raise the limit",
+            ),
+            (
+                rejected(Rejection::LeaseLost { place: 0 }),
+                (Code::Aborted, "LEASE_LOST", "sequence=12"),
+                "the lease no longer counts, so nothing was acked or pushed",
+            ),
+            (
+                rejected(Rejection::ItemNotFound),
+                (Code::NotFound, "ITEM_NOT_FOUND", "sequence=12"),
+                "the queue has no such item",
+            ),
+            (
+                rejected(Rejection::SchedulesFull),
+                (Code::ResourceExhausted, "SCHEDULES_FULL", "limit=10000 sequence=12"),
+                "there are already 10000 schedules, the limit",
+            ),
             (
                 Failure::Denied(Denial::Busy),
                 (Code::ResourceExhausted, "OVERLOADED", "outcome=not_executed"),

@@ -4,7 +4,7 @@ use std::slice;
 
 use super::caller::Caller;
 use super::rights::{Digits, Missing, Right, text_of};
-use crate::operation::work::Work;
+use crate::operation::work::{Batch, Riders, Work};
 use crate::operation::{Action, Command, Name, QueueId};
 
 /// What an operation needs.
@@ -13,12 +13,15 @@ pub(crate) struct Needs<'a> {
     pub call: &'static str,
     pub right: Right,
     pub(super) on: Target<'a>,
+    /// A second right, on queues that the operation names.
+    also: Option<(Right, Target<'a>)>,
 }
 
 /// How an operation says which queues it is about.
 #[derive(Clone, Copy)]
 pub(super) enum Target<'a> {
     Names(&'a [Box<str>]),
+    Batches(&'a [Batch]),
     Label(i64),
     Id(QueueId),
     Leases(&'a [u64]),
@@ -38,8 +41,9 @@ pub(crate) enum Decision {
 /// decided what it needs.
 pub(crate) fn needs(command: &Command) -> Needs<'_> {
     use Right::{Any, Manage, Push, Read};
-    use Target::{Id, Label, Leases, Names, Page};
+    use Target::{Batches, Id, Label, Leases, Names, Page};
     let name = |queue| Names(slice::from_ref(queue));
+    let mut also = None;
     let (call, right, on) = match command {
         Command::Action(action) => match *action {
             Action::Create { label } => ("QCreate", Push, Label(label)),
@@ -52,7 +56,15 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
         },
         Command::Work(work) => match &**work {
             Work::Push { queue, items: _ } => ("Push", Push, name(queue)),
-            Work::Receive { queues, most: _, lease: _ } => ("Receive", Right::Work, Names(queues)),
+            Work::Commit { acks, pushes } if acks.is_empty() => ("Commit", Push, Batches(pushes)),
+            Work::Commit { acks, pushes } => {
+                also = Some((Push, Batches(pushes)));
+                ("Commit", Right::Work, Leases(acks))
+            }
+            Work::Receive { queues, most: _, lease: _, riders: Riders { acks, worker: _ } } => {
+                also = (!acks.is_empty()).then_some((Right::Work, Names(queues)));
+                ("Receive", Right::Work, if acks.is_empty() { Names(queues) } else { Leases(acks) })
+            }
             Work::Ack { leases } => ("Ack", Right::Work, Leases(leases)),
             Work::Renew { leases, lease: _ } => ("Renew", Right::Work, Leases(leases)),
             Work::Release { leases, as_what: _, error: _ } => {
@@ -68,26 +80,29 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
             }
             Work::Remove { queue, which: _ } => ("RemoveItems", Manage, name(queue)),
             Work::Retry { queue, ids: _ } => ("RetryItems", Manage, name(queue)),
+            Work::GetItem { queue, by: _ } => ("GetItem", Read, name(queue)),
+            Work::SetSchedule { queue, schedule: _ } => {
+                also = Some((Push, name(queue)));
+                ("SetSchedule", Manage, name(queue))
+            }
+            Work::DeleteSchedule { queue, name: _ } => ("DeleteSchedule", Manage, name(queue)),
+            Work::ListSchedules { queue, after: _, most: _ } => {
+                ("ListSchedules", Read, name(queue))
+            }
         },
         Command::Upkeep(_) => unreachable!("no request becomes upkeep"),
     };
-    Needs { call, right, on }
+    Needs { call, right, on, also }
 }
 
 impl Needs<'_> {
     /// Decides as far as that is possible without the state of the queues.
     pub(crate) fn decide(&self, caller: &Caller) -> Decision {
-        if caller.has_on_all(self.right) {
-            return Decision::Allowed;
+        let first = decide(caller, self.right, self.on);
+        match (first, self.also.map(|(right, on)| decide(caller, right, on))) {
+            (denied @ Decision::Denied(_), _) | (_, Some(denied @ Decision::Denied(_))) => denied,
+            (first, _) => first,
         }
-        let lacks =
-            |queue: &str| (!caller.has(self.right, queue)).then(|| Missing::on(queue, self.right));
-        let missing = match self.on {
-            Target::Names(names) => names.iter().find_map(|name| lacks(name)),
-            Target::Label(label) => lacks(text_of(&Name::Label(label), &mut Digits::default())),
-            Target::Id(_) | Target::Leases(_) | Target::Page { .. } => return Decision::LookUp,
-        };
-        missing.map_or(Decision::Allowed, Decision::Denied)
     }
 
     /// The queue's name, if the operation gives exactly one.
@@ -99,4 +114,18 @@ impl Needs<'_> {
     pub(crate) fn queue_id(&self) -> Option<QueueId> {
         if let Target::Id(id) = self.on { Some(id) } else { None }
     }
+}
+
+fn decide(caller: &Caller, right: Right, on: Target<'_>) -> Decision {
+    if caller.has_on_all(right) {
+        return Decision::Allowed;
+    }
+    let lacks = |queue: &str| (!caller.has(right, queue)).then(|| Missing::on(queue, right));
+    let missing = match on {
+        Target::Names(names) => names.iter().find_map(|name| lacks(name)),
+        Target::Batches(batches) => batches.iter().find_map(|batch| lacks(&batch.queue)),
+        Target::Label(label) => lacks(text_of(&Name::Label(label), &mut Digits::default())),
+        Target::Id(_) | Target::Leases(_) | Target::Page { .. } => return Decision::LookUp,
+    };
+    missing.map_or(Decision::Allowed, Decision::Denied)
 }

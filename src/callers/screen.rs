@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::caller::Caller;
 use super::needs::{Needs, Target, needs};
 use super::rights::{Digits, Missing, Right, text_of};
-use crate::operation::work::{Done, Work};
+use crate::operation::work::{Done, Riders, Work};
 use crate::operation::{Action, Command, QueueId};
 use crate::queue::{Lookup, Queues};
 
@@ -68,7 +68,9 @@ impl Screen {
                 let patterns = self.caller.patterns(right);
                 return Err(Held::Listed(queues.list_among(patterns, prefix, after, most)));
             }
-            Target::Names(_) | Target::Label(_) => unreachable!("the name alone decides"),
+            Target::Names(_) | Target::Batches(_) | Target::Label(_) => {
+                unreachable!("the name alone decides")
+            }
         }
         Ok(())
     }
@@ -118,8 +120,11 @@ fn without_queue(command: &Command) -> Command {
 fn without_leases(command: &Command, hidden: &[u64]) -> Command {
     let Command::Work(work) = command else { unreachable!("it has leases") };
     let mut work = Work::clone(work);
-    let (Work::Ack { leases } | Work::Renew { leases, .. } | Work::Release { leases, .. }) =
-        &mut work
+    let (Work::Ack { leases }
+    | Work::Renew { leases, .. }
+    | Work::Release { leases, .. }
+    | Work::Commit { acks: leases, .. }
+    | Work::Receive { riders: Riders { acks: leases, .. }, .. }) = &mut work
     else {
         unreachable!("it has leases")
     };

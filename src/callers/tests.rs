@@ -112,7 +112,15 @@ fn ids_and_leases_are_judged_by_their_queue() {
     // Each gets the next id and the next lease, from 1.
     for queue in ["own", "seen", "foreign", "deleted"] {
         apply(&mut queues, push(queue));
-        apply(&mut queues, Work::Receive { queues: vec![queue.into()], most: 1, lease: None });
+        apply(
+            &mut queues,
+            Work::Receive {
+                queues: vec![queue.into()],
+                most: 1,
+                lease: None,
+                riders: Default::default(),
+            },
+        );
     }
     apply(&mut queues, Work::Delete { queue: "deleted".into() });
     let caller = caller("work = ['own']\nread = ['seen']");

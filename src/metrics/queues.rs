@@ -70,9 +70,26 @@ pub(super) fn of_queues(
 
 /// Writes what happened to items.
 pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt::Result {
-    let ItemEvents { pushed, done, failed, leases_ended, died } = *events;
+    let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, fired } =
+        *events;
     let pushed_help = "Items pushed through this replica. Of this and the other counts of items, use the sum over replicas";
     families.counter("items_pushed", pushed_help, pushed)?;
+    families.counter(
+        "items_skipped",
+        "Items that were not stored, because their keys were taken",
+        skipped,
+    )?;
+    families.counter(
+        "items_refused",
+        "Items that were refused, because their queue was at max_items or max_bytes",
+        refused,
+    )?;
+    families.counter(
+        "items_expired",
+        "Items whose time to live ended while they waited",
+        expired,
+    )?;
+    families.counter("schedules_fired", "Times that a schedule fired", fired)?;
     families.counter("items_done", "Items that workers acked, or that QPop took", done)?;
     families.counter(
         "attempts_failed",

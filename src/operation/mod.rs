@@ -183,6 +183,24 @@ pub enum Rejection {
         /// The queue.
         queue: QueueId,
     },
+    /// A queue would have more than its settings allow.
+    QueueAtLimit {
+        /// The first batch for that queue, from 0; always 0 unless this answers a commit.
+        batch: u8,
+        /// Whether that is `max_bytes` and not `max_items`.
+        of_bytes: bool,
+        /// The setting's value.
+        limit: u64,
+    },
+    /// A lease of a commit no longer counts.
+    LeaseLost {
+        /// The place of the first such lease in the commit, from 0.
+        place: u8,
+    },
+    /// The queue has no such item.
+    ItemNotFound,
+    /// The limit of schedules is reached.
+    SchedulesFull,
     /// The request's name was executed, with another action.
     RequestReused,
     /// Whether the request's name was executed is not known any more; it will not be, or not again.
@@ -207,13 +225,15 @@ pub struct Executed {
 impl Executed {
     /// Whether it tells how long leases or delays last.
     pub(crate) fn tells_times(&self) -> bool {
-        matches!(&self.result, Ok(Reply::Done(Done::Received(items) | Done::Items(items, _))) if !items.is_empty())
+        matches!(&self.result, Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items) | Done::Items(items, _))) if !items.is_empty())
     }
 
     /// The items that it hands out or lists.
     pub fn items_mut(&mut self) -> &mut [work::Item] {
         match &mut self.result {
-            Ok(Reply::Done(Done::Received(items) | Done::Items(items, _))) => items,
+            Ok(Reply::Done(
+                Done::Received(items) | Done::Exchanged(_, items) | Done::Items(items, _),
+            )) => items,
             _ => &mut [],
         }
     }
@@ -228,7 +248,7 @@ impl Executed {
     /// The leases of the items that it hands out.
     pub(crate) fn leases(&self) -> Vec<u64> {
         match &self.result {
-            Ok(Reply::Done(Done::Received(items))) => items.iter().map(|item| item.lease).collect(),
+            Ok(Reply::Done(done)) => done.handed_out().iter().map(|item| item.lease).collect(),
             _ => Vec::new(),
         }
     }
@@ -285,7 +305,7 @@ impl Operation {
         }
     }
 
-    /// The length of its bytes, where that is known without making them: of the seven calls, and of a push within its limits.
+    /// The length of its bytes, where that is known without making them: of the seven calls, and of a push or a commit within its limits.
     pub fn known_len(&self) -> Option<usize> {
         let fields = match &self.command {
             Command::Action(action) => {

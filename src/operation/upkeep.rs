@@ -1,9 +1,9 @@
-//! What replicas ask of the state machine by themselves: the replicated clock, items of callers that are gone,
+//! What replicas ask of the state machine by themselves: the replicated clock, the calendar, items of callers that are gone,
 //! operations that are longer than a message, the level, and the limit of memory.
 
 use bytes::Bytes;
 
-use super::work::{limits::MAX_IDS, list_of_numbers, number_list};
+use super::work::{Occurrence, limits::MAX_IDS, list_of_numbers, number_list, time};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::Level;
 
@@ -51,6 +51,22 @@ pub enum Upkeep {
         /// What a majority of the replicas has, in bytes; at least 1.
         memory: u64,
     },
+    /// The calendar shows this: the first items that are due get ready, and those that have expired are dead.
+    Due {
+        /// In milliseconds since 1970.
+        now: u64,
+    },
+    /// A schedule's time has come. All times are milliseconds since 1970, with `at` ≤ `now` < `next.time`.
+    Fire {
+        /// The schedule, as it was when these times were found. No two schedules ever have the same version.
+        version: u64,
+        /// What the calendar shows.
+        now: u64,
+        /// The latest occurrence up to now: the item's due time.
+        at: u64,
+        /// The first occurrence after now.
+        next: Occurrence,
+    },
 }
 
 const TICK: u8 = 32;
@@ -60,6 +76,8 @@ const PIECE: u8 = 35;
 const WHOLE: u8 = 36;
 const RAISE: u8 = Level::RAISE_TAG;
 const LIMIT: u8 = 38;
+const DUE: u8 = 39;
+const FIRE: u8 = 40;
 
 impl Upkeep {
     /// How many bytes a piece takes besides its own.
@@ -68,7 +86,7 @@ impl Upkeep {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=LIMIT).contains(&tag)
+        (TICK..=FIRE).contains(&tag)
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -80,13 +98,15 @@ impl Upkeep {
             Self::Whole { .. } => WHOLE,
             Self::Raise { .. } => RAISE,
             Self::Limit { .. } => LIMIT,
+            Self::Due { .. } => DUE,
+            Self::Fire { .. } => FIRE,
         }
     }
 
     pub(super) fn level(&self) -> Level {
         match self {
             Self::Raise { level } => *level,
-            Self::Limit { .. } => Level::WIDE,
+            Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::WIDE,
             _ => Level::WORK,
         }
     }
@@ -94,7 +114,13 @@ impl Upkeep {
     /// Appends all but the tag.
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
         match self {
-            Self::Tick { from: time } | Self::Sweep { at: time } => writer.varint(*time),
+            Self::Tick { from: time } | Self::Sweep { at: time } | Self::Due { now: time } => {
+                writer.varint(*time);
+            }
+            Self::Fire { version, now, at, next } => {
+                [version, now, at].into_iter().for_each(|number| writer.varint(*number));
+                next.encode(writer);
+            }
             Self::GiveBack { leases } => number_list(leases, writer),
             Self::Piece { upload, bytes } => {
                 writer.varint(*upload);
@@ -120,6 +146,15 @@ impl Upkeep {
         Ok(match tag {
             TICK => Self::Tick { from: reader.varint()? },
             SWEEP => Self::Sweep { at: reader.varint()? },
+            DUE => Self::Due { now: time(reader)? },
+            FIRE => {
+                let (version, now, at) = (reader.varint()?, time(reader)?, time(reader)?);
+                let next = Occurrence::decode(reader)?;
+                if !(at..next.time).contains(&now) {
+                    return Err(Malformed("a schedule's times are out of order"));
+                }
+                Self::Fire { version, now, at, next }
+            }
             GIVE_BACK => Self::GiveBack { leases: list_of_numbers(reader, MAX_IDS)? },
             PIECE => {
                 let upload = reader.varint()?;

@@ -57,16 +57,22 @@ impl Queues {
         if more > 0 && used + more > limit { Err(self.full()) } else { Ok(()) }
     }
 
-    /// Whether another queue fits.
-    pub(super) fn admits_queue(&self) -> bool {
-        self.admit(Size { prepaid: 0, memory: QUEUE }).is_ok()
+    /// Refuses so many new queues if they do not fit.
+    pub(super) fn admit_queues(&self, new: u64) -> Result<(), Rejection> {
+        let count = self.queues.len() as u64;
+        if new > 0
+            && (count + new > self.limits.queues || self.admit(Size::memory(new * QUEUE)).is_err())
+        {
+            return Err(Rejection::QueuesFull { limit: count.min(self.limits.queues) });
+        }
+        Ok(())
     }
 
     pub(super) fn full(&self) -> Rejection {
         Rejection::BytesFull { limit: self.fill().1 }
     }
 
-    /// How many more bytes errors can take.
+    /// How many more bytes errors and the names of workers can take.
     pub(super) fn room(&self) -> u64 {
         let (used, limit) = self.fill();
         self.memory.map_or(limit, |memory| memory / FOR_WORKERS).saturating_sub(used)
@@ -79,6 +85,6 @@ impl Queues {
     }
 
     fn items_memory(&self) -> u64 {
-        self.size.memory + self.queues.len() as u64 * QUEUE
+        self.size.memory + self.schedules.size().memory + self.queues.len() as u64 * QUEUE
     }
 }

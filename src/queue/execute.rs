@@ -1,11 +1,8 @@
-//! Executes one operation. A push goes through the first five functions, in their order.
+//! Executes one operation. A push goes through the first four functions, in their order, and then to `store.rs`.
 
 use super::Queues;
-use super::bodies::Bodies;
-use super::fresh::Value;
 use super::requests::{Asked, Judgement};
-use super::size::Size;
-use crate::operation::work::{Content, Done, Work};
+use crate::operation::work::{Done, Work};
 use crate::operation::{
     Command, Executed, Name, Operation, Rejection, Reply, Upkeep, decode_operations,
 };
@@ -72,11 +69,15 @@ impl Queues {
 
     fn work(&mut self, work: &Work) -> Result<Done, Rejection> {
         match work {
-            Work::Push { queue, items } => self.store_items(queue, items),
-            Work::Receive { queues, most, lease } => self.receive(queues, *most, *lease),
-            Work::Ack { leases } => Ok(self.ack(leases)),
-            Work::Renew { leases, lease } => Ok(self.renew(leases, *lease)),
-            Work::Release { leases, as_what, error } => Ok(self.release(leases, *as_what, error)),
+            Work::Push { .. } | Work::Commit { .. } => self.store(work.leases(), work.batches()),
+            Work::Receive { queues, most, lease, riders } => {
+                self.receive(queues, (*most, *lease), riders)
+            }
+            Work::Ack { leases } => Ok(Done::Lost(self.ack(leases))),
+            Work::Renew { leases, lease } => Ok(Done::Lost(self.renew(leases, *lease))),
+            Work::Release { leases, as_what, error } => {
+                Ok(Done::Lost(self.release(leases, *as_what, error)))
+            }
             Work::Set { queue, changes } => {
                 let id = self.find_or_make(Name::from(&**queue))?;
                 self.set(id, changes)
@@ -95,42 +96,11 @@ impl Queues {
             }
             Work::Remove { queue, which } => self.remove(queue, which),
             Work::Retry { queue, ids } => self.retry(queue, ids),
+            Work::GetItem { queue, by } => self.get_item(queue, by),
+            Work::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
+            Work::DeleteSchedule { queue, name } => Ok(self.delete_schedule(queue, name)),
+            Work::ListSchedules { queue, after, most } => self.list_schedules(queue, after, *most),
         }
-    }
-
-    fn store_items(&mut self, name: &str, items: &[Content]) -> Result<Done, Rejection> {
-        if self.items + items.len() as u64 > self.limits.items {
-            return Err(Rejection::ItemsFull { limit: self.limits.items });
-        }
-        let kept = self.reduce(items);
-        self.admit(kept.iter().map(Size::of).sum())?;
-        let id = self.find_or_make(Name::from(name))?;
-        for (kept, item) in kept.iter().zip(items) {
-            if let Some(stub) = kept.stub() {
-                self.bodies.add(stub, item.clone());
-            }
-        }
-        let least_id = self.least_id;
-        let first = self.change(id, |queue, _| {
-            kept.into_iter().map(|kept| queue.push(Value::Content(kept), least_id)).min()
-        });
-        let first = first.flatten().ok_or(Rejection::NameNotFound)?;
-        self.events.pushed += items.len() as u64;
-        Ok(Done::Pushed { first })
-    }
-
-    /// What the state would keep of these items. Stubs begin with the first limit.
-    fn reduce(&self, items: &[Content]) -> Vec<Content> {
-        if self.memory.is_none() {
-            return items.to_vec();
-        }
-        let mut last = self.bodies.last();
-        let reduce = |item| {
-            let kept = Bodies::reduce(item, last + 1);
-            last += u64::from(kept.stub().is_some());
-            kept
-        };
-        items.iter().map(reduce).collect()
     }
 
     /// An operation that replicas send by themselves. Only the end of an upload has an answer, and only if no piece is missing.
@@ -138,6 +108,8 @@ impl Queues {
         match upkeep {
             Upkeep::Tick { from } => self.tick(*from),
             Upkeep::Sweep { at } => self.sweep(*at),
+            Upkeep::Due { now } => self.reach(*now),
+            Upkeep::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
             Upkeep::Raise { level } => self.level = self.level.max(*level),
             Upkeep::Limit { memory } => {
                 self.level = self.level.max(Level::WIDE);

@@ -1,4 +1,4 @@
-//! The items of a queue that were never handed out, by their ids. Integers take eight bytes each: only the first of a run of
+//! The items of a queue that have no options and were never handed out, by their ids. Integers take eight bytes each: only the first of a run of
 //! ids is written down.
 
 use std::collections::BTreeMap;
@@ -33,14 +33,6 @@ impl Value {
         match self {
             Self::Integer(item) => Content::new(0, Vec::new(), item.to_string().as_bytes()),
             Self::Content(content) => content.clone(),
-        }
-    }
-
-    /// When it was pushed, as [`Content::push_time`].
-    pub(super) fn push_time(&self) -> u64 {
-        match self {
-            Self::Integer(_) => 0,
-            Self::Content(content) => content.push_time(),
         }
     }
 
@@ -181,6 +173,11 @@ impl Fresh {
     /// How many there are.
     pub(super) fn len(&self) -> u64 {
         self.count
+    }
+
+    /// How many runs there are after the first.
+    pub(super) fn further_runs(&self) -> u64 {
+        self.more.as_ref().map_or(0, |more| more.len() as u64)
     }
 
     /// The ids of the first run begin with 1: the only one, where no item ever left but the first.

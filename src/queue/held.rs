@@ -4,7 +4,8 @@
 
 use std::ops::Bound::{Excluded, Unbounded};
 
-use super::records::{Records, Stand, short};
+use super::record::{Stand, short};
+use super::records::Records;
 
 /// A search that goes on in steps, because a queue can have millions of leases.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +21,9 @@ impl HeldSearch {
     /// Looks at up to `budget` more leases, and subtracts them from it. True once the search is over.
     pub(super) fn go_on(&mut self, records: &Records, clock: u64, budget: &mut usize) -> bool {
         // A renewed lease comes up again further on. That must not keep the search going for ever.
-        let most = (2 * records.leased.len()).saturating_sub(self.seen);
-        for &(until, id) in records.leased.range((Excluded(self.last), Unbounded)).take(most) {
+        let most = (2 * records.lists.leased.len()).saturating_sub(self.seen);
+        for &(until, id) in records.lists.leased.range((Excluded(self.last), Unbounded)).take(most)
+        {
             if *budget == 0 {
                 return false;
             }

@@ -1,20 +1,24 @@
 //! One queue: its items, and where each of them stands.
 //!
-//! Items that were never handed out stand in the line by their ids, and are nowhere else. Any other has a record until it is
-//! done, removed or deleted. So a queue of integers that the seven calls use has no records.
+//! Items that have no options and were never handed out stand in the line by their ids, and are nowhere else. Any other has a
+//! record until it is done, removed or deleted. So a queue of integers that the seven calls use has no records.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::bodies::Bodies;
+use super::details::Details;
 use super::digest::Digest;
 use super::fresh::Value;
+use super::groups::Groups;
 use super::line::{Line, NO_PLACE};
-use super::records::{Error, Record, Records, Stand, Wait, end_of, short};
-use super::size::{FIRST_RECORD, RECORD, Size};
+use super::lists::Position;
+use super::record::{Error, Record, Stand, end_of, short};
+use super::records::Records;
+use super::size::{RUN, Size};
 use crate::codec::{Malformed, Writer};
 use crate::operation::options::Options as _;
-use crate::operation::work::limits::{LONGEST_DEFAULT_DELAY, MAX_TOUCHED};
-use crate::operation::work::{Item, Released, Settings, State};
+use crate::operation::work::{Content, Item, Released, Settings};
 use crate::operation::{Name, QueueId};
 use crate::types::Stub;
 
@@ -26,8 +30,17 @@ pub(super) type Leases = BTreeMap<u64, (QueueId, u64)>;
 pub(super) struct StoredQueue {
     pub(super) name: Name,
     line: Line,
+    /// Of the items without a record.
     size: Size,
     work: Option<Box<Records>>,
+}
+
+/// The terms of a hand-out.
+pub(super) struct Lease<'a> {
+    pub(super) number: u64,
+    /// None for the queue's.
+    pub(super) seconds: Option<u32>,
+    pub(super) worker: Option<&'a Arc<str>>,
 }
 
 impl StoredQueue {
@@ -42,7 +55,29 @@ impl StoredQueue {
         self.line.push(value, least_id)
     }
 
-    /// The ready items.
+    /// As [`Self::push`]. An item with `options` gets a record, and can wait for the due time that comes with them.
+    pub(super) fn push_content(
+        &mut self,
+        content: Content,
+        options: Option<(Box<Details>, Option<u64>)>,
+        least_id: u64,
+    ) -> u64 {
+        let value = Value::Content(content);
+        let Some((details, due)) = options else { return self.push(value, least_id) };
+        let id = self.line.new_id(least_id);
+        let (stand, place) = match due {
+            Some(due) => (Stand::NotDue { due }, NO_PLACE),
+            None => (Stand::Ready { claimed: false }, (id, 0)),
+        };
+        let (error, details) = (Error::None, Some(details));
+        self.add_record(
+            id,
+            Record { value, lease: 0, seconds: 0, attempts: 0, place, stand, error, details },
+        );
+        id
+    }
+
+    /// The ready items that have no group.
     pub(super) fn line(&self) -> &Line {
         &self.line
     }
@@ -52,19 +87,25 @@ impl StoredQueue {
         self.work.as_deref()
     }
 
-    /// What all its items count for towards the limits.
+    /// Changes the records, if there are any.
+    pub(super) fn with_records<T>(
+        &mut self,
+        change: impl FnOnce(&mut Records, &mut Line) -> T,
+    ) -> Option<T> {
+        let changed = change(self.work.as_mut()?, &mut self.line);
+        self.tidy();
+        Some(changed)
+    }
+
+    /// Its groups, if it has any.
+    pub(super) fn groups(&self) -> Option<&Groups> {
+        self.records()?.lists.groups()
+    }
+
+    /// What all that it holds counts for towards the limits.
     pub(super) fn size(&self) -> Size {
-        let memory = if self.record_count() > 0 { FIRST_RECORD } else { 0 };
-        self.size + Size { prepaid: 0, memory }
-    }
-
-    /// What its records take of that memory, without their items.
-    pub(super) fn records_memory(&self) -> u64 {
-        self.record_count() * RECORD + self.size().memory - self.size.memory
-    }
-
-    fn record_count(&self) -> u64 {
-        self.records().map_or(0, |work| work.records.len() as u64)
+        let runs = Size::memory(RUN * self.line.fresh().further_runs());
+        self.size + runs + self.records().map(Records::size).unwrap_or_default()
     }
 
     /// The stubs of its long bodies.
@@ -73,41 +114,32 @@ impl StoredQueue {
         records.filter_map(|record| record.value.stub()).chain(self.line.fresh().stubs())
     }
 
-    pub(super) fn settings(&self) -> Settings {
-        self.work.as_ref().map_or_else(Settings::default, |work| work.settings)
+    pub(super) fn settings(&self) -> &Settings {
+        self.work.as_ref().map_or(&Settings::DEFAULT, |work| &work.settings)
     }
 
     /// Changes the settings.
-    pub(super) fn set(&mut self, settings: Settings) {
-        self.work.get_or_insert_default().settings = settings;
+    pub(super) fn set(&mut self, settings: Settings, clock: u64) {
+        self.work.get_or_insert_default().set(settings, clock);
         self.tidy();
     }
 
     /// How many items are ready, leased, delayed and dead.
     pub(super) fn counts(&self) -> [u64; 4] {
         let ready = self.line.len();
-        self.work.as_ref().map_or([ready, 0, 0, 0], |work| {
-            let [leased, delayed] = [&work.leased, &work.delayed].map(|set| set.len() as u64);
-            [ready, leased, delayed, work.dead.len() as u64]
+        self.records().map_or([ready, 0, 0, 0], |Records { lists, .. }| {
+            let indexes = lists.indexes.as_ref();
+            let (grouped, not_due) =
+                indexes.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
+            let [leased, delayed] = [lists.leased.len(), lists.delayed.len() + not_due];
+            [ready + grouped, leased as u64, delayed as u64, lists.dead.len()]
         })
     }
 
-    /// How many items can be handed out now.
-    pub(super) fn available(&self) -> u64 {
-        if self.settings().paused { 0 } else { self.line.len() }
-    }
-
-    /// The id of the line's first item, and what it holds.
-    pub(super) fn first(&self) -> Option<(u64, Value)> {
-        let id = self.line.first()?;
-        let value = self.line.fresh().get(id).or_else(|| Some(self.record(id)?.value.clone()))?;
-        Some((id, value))
-    }
-
-    /// The same for the first item that was handed out before.
-    pub(super) fn first_returned(&self) -> Option<(u64, Value)> {
-        let id = self.line.first_returned()?;
-        Some((id, self.record(id)?.value.clone()))
+    /// Whether a new item with this key is skipped.
+    pub(super) fn is_taken(&self, key: &Arc<str>) -> bool {
+        let keys = self.records().and_then(|work| work.lists.keys());
+        keys.is_some_and(|keys| keys.is_taken(key, self.settings().keep_keys > 0))
     }
 
     /// What a ready item counts for once it is handed out, besides what it counts for now.
@@ -115,69 +147,112 @@ impl StoredQueue {
         if self.record(id).is_none() { Record::overhead(value) } else { Size::default() }
     }
 
-    /// Takes any item of a deleted queue, whichever is the least work. None if none is left.
-    pub(super) fn free_any(&mut self, leases: &mut Leases) -> Option<Value> {
-        if let Some((_, record)) = self.work.as_mut().and_then(|work| work.records.pop_first()) {
-            leases.remove(&record.lease);
-            return Some(record.value);
+    /// Frees any item or kept key of a deleted queue. False if none is left.
+    pub(super) fn free_any(&mut self, leases: &mut Leases, bodies: &mut Bodies) -> bool {
+        let with_record = self.records().and_then(|work| work.records.keys().next().copied());
+        let id = with_record.or_else(|| self.line.fresh().first_id());
+        match id.and_then(|id| self.remove(id, leases)) {
+            Some(value) => bodies.leave(&value),
+            None => return self.work.as_mut().is_some_and(|work| work.lists.forget_key()),
         }
-        self.line.take_fresh(self.line.fresh().first_id()?).map(|(_, value)| value)
+        true
     }
 
     /// Hands out a ready item. The lease of its hand-out before no longer counts.
     pub(super) fn hand_out(
         &mut self,
-        (id, lease): (u64, u64),
-        seconds: Option<u32>,
+        id: u64,
+        lease: &Lease<'_>,
         clock: u64,
         leases: &mut Leases,
     ) -> Option<Item> {
-        let seconds = seconds.unwrap_or_else(|| self.settings().lease);
-        let until = end_of(clock, seconds);
-        let stand = Stand::Leased { until, since: short(clock) };
+        let work = self.work.get_or_insert_default();
+        work.serve(id, clock);
+        let seconds = lease.seconds.unwrap_or(work.settings.lease);
+        let stand = Stand::Leased { until: end_of(clock, seconds), since: short(clock) };
         let Some((place, value)) = self.line.take_fresh(id) else {
-            let work = self.work.as_mut()?;
-            work.put(&mut self.line, id, stand);
-            let record = work.records.get_mut(&id)?;
-            leases.remove(&std::mem::replace(&mut record.lease, lease));
-            record.seconds = seconds;
-            record.attempts = record.attempts.saturating_add(1);
-            return Some(record.item(self.name.clone(), id, clock));
+            work.change(&mut self.line, id, |record| {
+                leases.remove(&std::mem::replace(&mut record.lease, lease.number));
+                (record.stand, record.seconds) = (stand, seconds);
+                record.attempts = record.attempts.saturating_add(1);
+                record.set_worker(lease.worker.cloned());
+            });
+            return self.item(id, clock);
         };
         self.size -= value.size();
-        let record =
-            Record { value, lease, seconds, attempts: 1, place, stand, error: Error::None };
+        let (error, details) = (Error::None, None);
+        let mut record = Record {
+            value,
+            lease: lease.number,
+            seconds,
+            attempts: 1,
+            place,
+            stand,
+            error,
+            details,
+        };
+        record.set_worker(lease.worker.cloned());
         let item = record.item(self.name.clone(), id, clock);
         self.add_record(id, record).then_some(item)
     }
 
     /// Adds an item with a record. False if another item has its id or its place.
     pub(super) fn add_record(&mut self, id: u64, record: Record) -> bool {
-        self.size += record.size();
-        let work = self.work.get_or_insert_default();
-        work.records.insert(id, record).is_none() && work.enter(&mut self.line, id)
+        self.work.get_or_insert_default().add(&mut self.line, id, record)
+    }
+
+    /// By how much the ack of this lease would undo the push of its item. None if the lease does not count any more.
+    ///
+    /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
+    pub(super) fn freed_by_ack(&self, id: u64, lease: u64) -> Option<Size> {
+        let record = self.record(id).filter(|record| record.is_claimed_by(lease))?;
+        let kept = record.key().filter(|_| self.settings().keep_keys > 0);
+        Some(
+            record.pushed_size().beyond(kept.map(|key| Size::of_kept_key(key)).unwrap_or_default()),
+        )
     }
 
     /// An item is done. Gives what it held, unless the lease does not count any more.
-    pub(super) fn ack(&mut self, id: u64, lease: u64, leases: &mut Leases) -> Option<Value> {
-        if self.claimed(id, lease) { self.remove(id, leases) } else { None }
+    pub(super) fn ack(
+        &mut self,
+        (id, lease): (u64, u64),
+        clock: u64,
+        leases: &mut Leases,
+    ) -> Option<Value> {
+        if self.claimed(id, lease) { self.finish(id, clock, leases) } else { None }
     }
 
-    /// A lease starts again. False where it does not count any more.
-    pub(super) fn renew(&mut self, id: u64, lease: u64, seconds: Option<u32>, clock: u64) -> bool {
-        let claimed = self.claimed(id, lease);
-        if let Some(work) = self.work.as_mut().filter(|_| claimed)
-            && let Some(record) = work.records.get_mut(&id)
+    /// A ready item is handed out and acked in one step.
+    pub(super) fn pop(&mut self, id: u64, clock: u64, leases: &mut Leases) -> Option<Value> {
+        self.work.iter_mut().for_each(|work| work.serve(id, clock));
+        self.finish(id, clock, leases)
+    }
+
+    fn finish(&mut self, id: u64, clock: u64, leases: &mut Leases) -> Option<Value> {
+        if let Some(work) = self.work.as_mut().filter(|work| work.settings.keep_keys > 0)
+            && let Some(key) = work.records.get(&id).and_then(Record::key)
         {
-            record.seconds = seconds.unwrap_or(record.seconds);
-            let until = end_of(clock, record.seconds);
-            let since = match record.stand {
-                Stand::Leased { since, .. } => since,
-                _ => short(clock),
-            };
-            work.put(&mut self.line, id, Stand::Leased { until, since });
+            work.lists.indexes.get_or_insert_default().keys.keep(key, clock);
         }
-        claimed
+        self.remove(id, leases)
+    }
+
+    /// A lease starts again. False if it does not count any more, or has ended and lost its room.
+    pub(super) fn renew(&mut self, id: u64, lease: u64, seconds: Option<u32>, clock: u64) -> bool {
+        let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {
+            return false;
+        };
+        let since = match record.stand {
+            Stand::Leased { since, .. } => since,
+            _ if self.admits_late_renewal(id, record) => short(clock),
+            _ => return false,
+        };
+        let seconds = seconds.unwrap_or(record.seconds);
+        let stand = Stand::Leased { until: end_of(clock, seconds), since };
+        self.with_records(|work, line| {
+            work.change(line, id, |it| (it.stand, it.seconds) = (stand, seconds))
+        });
+        true
     }
 
     /// A leased item is given back, and its error is kept if it takes `room` at most. False where the lease does not count
@@ -190,76 +265,20 @@ impl StoredQueue {
         clock: u64,
     ) -> bool {
         let claimed = self.claimed(id, lease);
-        let Some(work) = self.work.as_mut().filter(|_| claimed) else {
-            return false;
-        };
-        let Some(record) = work.records.get_mut(&id) else {
-            return false;
-        };
-        if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
-            let before = record.error.size();
-            record.error = Error::told(error, room + before.memory);
-            self.size = self.size - before + record.error.size();
+        if let Some(work) = self.work.as_mut().filter(|_| claimed) {
+            if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
+                work.change(&mut self.line, id, |record| {
+                    record.error = Error::told(error, room + record.error.size().memory);
+                });
+            }
+            work.release(&mut self.line, id, as_what, clock);
         }
-        match as_what {
-            Released::Untried(0) => {
-                record.attempts = record.attempts.saturating_sub(1);
-                work.put(&mut self.line, id, Stand::Ready { claimed: false });
-            }
-            Released::Untried(delay) => {
-                record.attempts = record.attempts.saturating_sub(1);
-                work.put(&mut self.line, id, Stand::Delayed { until: end_of(clock, delay) });
-            }
-            Released::Dead => work.put(&mut self.line, id, Stand::Dead),
-            Released::Failed(Some(0)) => {
-                work.fail(&mut self.line, id, Wait::Not { claimed: false })
-            }
-            Released::Failed(delay) => {
-                let doubled = 1 << record.attempts.saturating_sub(1).min(30);
-                let delay = delay.unwrap_or_else(|| LONGEST_DEFAULT_DELAY.min(doubled));
-                work.fail(&mut self.line, id, Wait::Until(end_of(clock, delay)));
-            }
-        }
-        true
-    }
-
-    /// When the next lease or delay ends.
-    pub(super) fn next_due(&self) -> Option<u64> {
-        let work = self.work.as_ref()?;
-        let firsts = [&work.leased, &work.delayed].map(|set| set.first().map(|(until, _)| *until));
-        firsts.into_iter().flatten().min()
-    }
-
-    /// Ends the lease or delay that ends next.
-    pub(super) fn end_next(&mut self) {
-        let Some(work) = &mut self.work else {
-            return;
-        };
-        let (leased, delayed) = (work.leased.first().copied(), work.delayed.first().copied());
-        match (leased, delayed) {
-            (Some((until, id)), other) if other.is_none_or(|(other, _)| until <= other) => {
-                if let Some(record) = work.records.get_mut(&id) {
-                    self.size -= record.error.size();
-                    record.error = Error::LeaseEnded;
-                }
-                work.fail(&mut self.line, id, Wait::Not { claimed: true });
-            }
-            (_, Some((_, id))) => {
-                let place = work.records.get(&id).map(|record| record.place);
-                if place == Some(NO_PLACE) {
-                    work.join(&mut self.line, id, false);
-                } else {
-                    work.put(&mut self.line, id, Stand::Ready { claimed: false });
-                }
-            }
-            _ => {}
-        }
+        claimed
     }
 
     /// Takes an item away, wherever it stands. Gives what it held, if there is one.
     pub(super) fn remove(&mut self, id: u64, leases: &mut Leases) -> Option<Value> {
         if let Some(record) = self.work.as_mut().and_then(|work| work.take(&mut self.line, id)) {
-            self.size -= record.size();
             leases.remove(&record.lease);
             self.tidy();
             return Some(record.value);
@@ -269,81 +288,19 @@ impl StoredQueue {
         Some(value)
     }
 
-    /// A dead item gets ready, and its attempts count from 0 again. False where it is not dead.
+    /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires. False if it is not dead.
     pub(super) fn retry(&mut self, id: u64) -> bool {
-        let Some(work) = self.work.as_mut().filter(|work| work.dead.contains(&id)) else {
-            return false;
-        };
-        if let Some(record) = work.records.get_mut(&id) {
-            record.attempts = 0;
-        }
-        work.join(&mut self.line, id, false);
-        true
-    }
-
-    /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones
-    /// those that are due first, of dead ones the lowest.
-    pub(super) fn first_in(&self, state: State) -> Vec<u64> {
-        let work = self.work.as_ref();
-        let of = |set: &BTreeSet<(u64, u64)>| {
-            set.iter().map(|(_, id)| *id).take(MAX_TOUCHED).collect::<Vec<_>>()
-        };
-        match state {
-            State::Ready => self.line.ids().take(MAX_TOUCHED).collect(),
-            State::Leased => work.map(|work| of(&work.leased)).unwrap_or_default(),
-            State::Delayed => work.map(|work| of(&work.delayed)).unwrap_or_default(),
-            State::Dead => work
-                .map(|work| work.dead.iter().copied().take(MAX_TOUCHED).collect())
-                .unwrap_or_default(),
-        }
-    }
-
-    /// The ids above `after` of items in a state, or in any, as far as one operation looks; and whether that was to the end.
-    pub(super) fn ids_after(&self, after: u64, state: Option<State>) -> (Vec<u64>, Option<u64>) {
-        let from = after.saturating_add(1);
-        let work = self.work.as_ref();
-        let records = work.into_iter().flat_map(|work| work.records.range(from..));
-        let records = records.map(|(id, record)| (*id, record.state()));
-        let fresh = self.line.fresh().after(after).map(|(id, _)| (id, State::Ready));
-        let mut seen: Vec<(u64, State)> = match state {
-            // There may be many others before the next dead one.
-            Some(State::Dead) => {
-                let dead = work.into_iter().flat_map(|work| work.dead.range(from..));
-                dead.map(|id| (*id, State::Dead)).take(MAX_TOUCHED + 1).collect()
-            }
-            Some(State::Leased | State::Delayed) => records.take(MAX_TOUCHED + 1).collect(),
-            Some(State::Ready) | None => {
-                let records = records.take(MAX_TOUCHED + 1);
-                let mut both: Vec<_> = records.chain(fresh.take(MAX_TOUCHED + 1)).collect();
-                both.sort_unstable_by_key(|(id, _)| *id);
-                both
-            }
-        };
-        let is_more = seen.len() > MAX_TOUCHED;
-        seen.truncate(MAX_TOUCHED);
-        let looked_through = seen.last().map(|(id, _)| *id).filter(|_| is_more);
-        seen.retain(|(_, its)| state.is_none_or(|state| state == *its));
-        (seen.into_iter().map(|(id, _)| id).collect(), looked_through)
-    }
-
-    /// An item as callers see it.
-    pub(super) fn item(&self, id: u64, clock: u64) -> Option<Item> {
-        let queue = self.name.clone();
-        let Some(record) = self.record(id) else {
-            let content = self.line.fresh().get(id)?.content();
-            let (lease, attempts, last_error, state) = (0, 0, None, State::Ready);
-            return Some(Item {
-                queue,
-                id,
-                lease,
-                content,
-                attempts,
-                last_error,
-                state,
-                time_left: Duration::ZERO,
+        let is_dead = self.record(id).is_some_and(|it| matches!(it.stand, Stand::Dead { .. }));
+        if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
+            work.change(&mut self.line, id, |record| {
+                record.attempts = 0;
+                if let Some(details) = &mut record.details {
+                    (details.expires, details.has_expired) = (None, false);
+                }
             });
-        };
-        Some(record.item(queue, id, clock))
+            work.join(&mut self.line, id, false);
+        }
+        is_dead
     }
 
     /// The items, which are integers that were never handed out, get the ids from 1 on.
@@ -352,13 +309,8 @@ impl StoredQueue {
     }
 
     /// A queue from a snapshot that workers use. Its items follow.
-    pub(super) fn restored(name: Name, line: Line, settings: Settings) -> Self {
-        Self {
-            name,
-            line,
-            size: Size::default(),
-            work: Some(Box::new(Records { settings, ..Records::default() })),
-        }
+    pub(super) fn restored(name: Name, line: Line, work: Records) -> Self {
+        Self { name, line, size: Size::default(), work: Some(Box::new(work)) }
     }
 
     /// Appends an item from a snapshot that was never handed out.
@@ -368,6 +320,15 @@ impl StoredQueue {
     pub(super) fn restore(&mut self, id: u64, value: Value) -> Result<(), Malformed> {
         self.size += value.size();
         self.line.restore(id, value)
+    }
+
+    /// As [`Self::add_record`], for an item from a snapshot whose group has this turn.
+    pub(super) fn restore_record(&mut self, id: u64, record: Record, turn: u64) -> bool {
+        if let Some(name) = record.group().filter(|_| Position::of(&record).role().is_some()) {
+            let lists = &mut self.work.get_or_insert_default().lists;
+            lists.indexes.get_or_insert_default().groups.restore(name, turn);
+        }
+        self.add_record(id, record)
     }
 
     /// Adds all of it; `with_ids`: also the items' ids.
@@ -400,13 +361,10 @@ impl StoredQueue {
             work.settings.untagged().into_iter().for_each(|word| digest.add(word));
         }
         digest.add(self.line.joined());
-        for (id, record) in &work.records {
-            digest.add(*id);
-            record.add_to(digest);
-        }
+        work.add_to(digest);
     }
 
-    fn record(&self, id: u64) -> Option<&Record> {
+    pub(super) fn record(&self, id: u64) -> Option<&Record> {
         self.work.as_ref()?.records.get(&id)
     }
 

@@ -2,6 +2,7 @@
 
 use super::fresh::Value;
 use super::size::Size;
+use super::store::Load;
 use super::{Queues, StoredQueue};
 use crate::operation::{Action, Answer, Name, QueueId, Rejection};
 
@@ -26,29 +27,31 @@ impl Queues {
     }
 
     fn push_integer(&mut self, id: QueueId, item: i64) -> Result<Answer, Rejection> {
+        let load = Load { items: 1, size: Size::INTEGER };
+        if let Err(refusal) = self.queue(id)?.admit(load, Load::default(), 0) {
+            self.note(id, |events| events.refused += 1);
+            return Err(refusal);
+        }
         if self.items >= self.limits.items {
-            self.queue(id)?;
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        if let Err(full) = self.admit(Size::INTEGER) {
-            self.queue(id)?;
-            return Err(full);
-        }
+        self.admit(load.size)?;
         let least_id = self.least_id;
         self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))
             .ok_or(Rejection::QueueNotFound { queue: id })?;
-        self.events.pushed += 1;
+        self.note(id, |events| events.pushed += 1);
         Ok(Answer::Pushed)
     }
 
     fn pop_integer(&mut self, id: QueueId) -> Result<Answer, Rejection> {
         let queue = self.queue(id)?;
-        let Some((first, value)) = queue.first().filter(|_| queue.available() > 0) else {
+        let Some((first, value)) = queue.first().filter(|_| queue.allowance() > 0) else {
             return Ok(Answer::Item(None));
         };
         let item = integer(id, &value)?;
-        self.change(id, |queue, leases| queue.remove(first, leases));
-        self.events.done += 1;
+        let clock = self.clock;
+        self.change(id, |queue, leases| queue.pop(first, clock, leases));
+        self.note(id, |events| events.done += 1);
         Ok(Answer::Item(Some(item)))
     }
 

@@ -1,27 +1,43 @@
-//! What happens to items after their push: they are handed out on leases, and done. The clock ends leases and delays.
+//! What happens to items after their push: they are handed out on leases, and done.
 
 use super::Queues;
-use crate::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use crate::operation::work::{Done, Released, SettingChanges, State, Which};
+use super::items::Lease;
+use super::size::Size;
+use crate::operation::work::limits::MAX_ANSWER;
+use crate::operation::work::{Done, Item, Released, Riders, SettingChanges, State, Which};
 use crate::operation::{QueueId, Rejection};
 use crate::planted::planted;
 
+/// The answer to a receive, while it is filled.
+struct HandOut<'a> {
+    /// That of the last item.
+    lease: Lease<'a>,
+    most: usize,
+    items: Vec<Item>,
+    bytes: usize,
+    /// Whether an item had no room for its record.
+    is_full: bool,
+}
+
 impl Queues {
-    pub(super) fn ack(&mut self, leases: &[u64]) -> Done {
+    /// Gives the leases that do not count, by bit. So do [`Self::renew`] and [`Self::release`].
+    pub(super) fn ack(&mut self, leases: &[u64]) -> u128 {
         self.each_lease(leases, |state, lease, (queue, id)| {
             if planted!(in state.planted, EndedLeaseIsLost)
                 && state.queues.get(&queue)?.item(id, state.clock)?.state != State::Leased
             {
                 return None;
             }
-            let value = state.change(queue, |queue, leases| queue.ack(id, lease, leases))??;
+            let clock = state.clock;
+            let value =
+                state.change(queue, |queue, leases| queue.ack((id, lease), clock, leases))??;
             state.bodies.leave(&value);
-            state.events.done += 1;
+            state.note(queue, |events| events.done += 1);
             Some(())
         })
     }
 
-    pub(super) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> Done {
+    pub(super) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> u128 {
         self.each_lease(leases, |state, lease, (queue, id)| {
             let (clock, skips) = (state.clock, planted!(in state.planted, RenewKeepsTimer));
             state
@@ -30,59 +46,67 @@ impl Queues {
         })
     }
 
+    /// Acks what rides on a receive, and then hands out items.
     pub(super) fn receive(
         &mut self,
         names: &[Box<str>],
-        most: u32,
-        seconds: Option<u32>,
+        (most, seconds): (u32, Option<u32>),
+        Riders { acks, worker }: &Riders,
     ) -> Result<Done, Rejection> {
-        let (mut handed, mut bytes, mut is_full) = (Vec::new(), 0, false);
-        for name in names {
-            let Some(id) = self.find(name) else {
-                continue;
-            };
-            let (clock, mut room, mut lease) =
-                (self.clock, self.room_for_records(), self.last_lease);
-            let counts_memory = self.memory.is_some();
-            self.change(id, |queue, leases| {
-                while handed.len() < most as usize
-                    && queue.available() > 0
-                    && let Some((mut first, mut value)) = queue.first()
-                {
-                    // An item takes far more memory once it was handed out.
-                    let needs = queue.needs(first, &value);
-                    let needs = if counts_memory { needs.memory } else { needs.prepaid };
-                    let left = room.checked_sub(needs);
-                    if left.is_none() {
-                        is_full = true;
-                        // Items that came back need no room, and finishing them makes some.
-                        let Some(returned) = queue.first_returned().filter(|_| counts_memory)
-                        else {
-                            bytes += value.content().full_len();
-                            break;
-                        };
-                        (first, value) = returned;
-                    }
-                    bytes += value.content().full_len();
-                    if bytes > MAX_ANSWER && !handed.is_empty() {
-                        break;
-                    }
-                    let Some(item) = queue.hand_out((first, lease + 1), seconds, clock, leases)
-                    else {
-                        break;
-                    };
-                    (room, lease) = (left.unwrap_or(room), lease + 1);
-                    leases.insert(lease, (id, first));
-                    handed.push(item);
-                }
-            });
-            self.last_lease = lease;
+        let lost = self.ack(acks);
+        let room = self.room();
+        let worker =
+            worker.as_ref().filter(|name| u64::from(most) * Size::of_worker(name).memory <= room);
+        let lease = Lease { number: self.last_lease, seconds, worker };
+        let mut batch =
+            HandOut { lease, most: most as usize, items: Vec::new(), bytes: 0, is_full: false };
+        for id in names.iter().filter_map(|name| self.find(name)).collect::<Vec<_>>() {
+            self.hand_out(id, &mut batch);
         }
-        // Not an empty answer: who waits would be told at once that there are items.
-        if is_full && handed.is_empty() {
+        self.last_lease = batch.lease.number;
+        if !acks.is_empty() {
+            return Ok(Done::Exchanged(lost, batch.items));
+        }
+        // Not an empty answer: a caller that waits would be told at once that there are items.
+        if batch.is_full && batch.items.is_empty() {
             return Err(self.full());
         }
-        Ok(Done::Received(handed))
+        Ok(Done::Received(batch.items))
+    }
+
+    /// Adds items of one queue to an answer.
+    fn hand_out(&mut self, id: QueueId, batch: &mut HandOut<'_>) {
+        let (clock, mut room, counts_memory) =
+            (self.clock, self.room_for_records(), self.memory.is_some());
+        self.change(id, |queue, leases| {
+            while batch.items.len() < batch.most
+                && queue.allowance() > 0
+                && let Some((mut first, mut value)) = queue.first()
+            {
+                // An item takes far more memory once it was handed out.
+                let needs = queue.needs(first, &value);
+                let left =
+                    room.checked_sub(if counts_memory { needs.memory } else { needs.prepaid });
+                if left.is_none() {
+                    batch.is_full = true;
+                    // Items with a record need no room, and finishing them makes some.
+                    let Some(other) = queue.first_with_record().filter(|_| counts_memory) else {
+                        batch.bytes += value.content().full_len();
+                        break;
+                    };
+                    (first, value) = other;
+                }
+                batch.bytes += value.content().full_len();
+                if batch.bytes > MAX_ANSWER && !batch.items.is_empty() {
+                    break;
+                }
+                batch.lease.number += 1;
+                let Some(item) = queue.hand_out(first, &batch.lease, clock, leases) else { break };
+                room = left.unwrap_or(room);
+                leases.insert(item.lease, (id, first));
+                batch.items.push(item);
+            }
+        });
     }
 
     /// Does something with the item of each lease that counts; gives which do not, by bit.
@@ -90,7 +114,7 @@ impl Queues {
         &mut self,
         leases: &[u64],
         mut each: impl FnMut(&mut Self, u64, (QueueId, u64)) -> Option<()>,
-    ) -> Done {
+    ) -> u128 {
         let mut lost = 0;
         for (place, lease) in leases.iter().enumerate() {
             let item = self.leases.get(lease).copied();
@@ -98,16 +122,18 @@ impl Queues {
                 lost |= 1 << place;
             }
         }
-        Done::Lost(lost)
+        lost
     }
 
-    pub(super) fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> Done {
+    pub(super) fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (clock, room) = (state.clock, state.room());
             let released = state.change(id, |queue, _| {
                 queue.release((item, lease), as_what, (error, room), clock)
             })?;
-            state.events.failed += u64::from(released && !matches!(as_what, Released::Untried(_)));
+            if released && !matches!(as_what, Released::Untried(_)) {
+                state.note(id, |events| events.failed += 1);
+            }
             released.then_some(())
         })
     }
@@ -118,8 +144,9 @@ impl Queues {
     }
 
     pub(super) fn set(&mut self, id: QueueId, changes: &SettingChanges) -> Result<Done, Rejection> {
+        let clock = self.clock;
         let report = self.change(id, |queue, _| {
-            queue.set(queue.settings().with(changes));
+            queue.set(queue.settings().with(changes), clock);
             queue.report(id)
         });
         report.map(Done::Settings).ok_or(Rejection::NameNotFound)
@@ -127,15 +154,21 @@ impl Queues {
 
     pub(super) fn remove(&mut self, name: &str, which: &Which) -> Result<Done, Rejection> {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
+        let ids = self.queues.get(&id).map(|queue| match which {
+            Which::Ids(ids) => ids.clone(),
+            Which::State(state) => queue.first_in(*state),
+            Which::Key(key) => queue.with_key(key),
+        });
+        changed(ids.map(|ids| self.remove_items(id, &ids)))
+    }
+
+    /// Gives how many of them the queue had.
+    pub(super) fn remove_items(&mut self, id: QueueId, items: &[u64]) -> usize {
         let removed = self.change(id, |queue, leases| {
-            let ids = match which {
-                Which::Ids(ids) => ids.clone(),
-                Which::State(state) => queue.first_in(*state),
-            };
-            ids.into_iter().filter_map(|item| queue.remove(item, leases)).collect::<Vec<_>>()
+            items.iter().filter_map(|item| queue.remove(*item, leases)).collect::<Vec<_>>()
         });
         removed.iter().flatten().for_each(|value| self.bodies.leave(value));
-        changed(removed.map(|removed| removed.len()))
+        removed.map_or(0, |removed| removed.len())
     }
 
     pub(super) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<Done, Rejection> {
@@ -150,53 +183,4 @@ impl Queues {
 fn changed(count: Option<usize>) -> Result<Done, Rejection> {
     let count = count.ok_or(Rejection::NameNotFound)?;
     Ok(Done::Changed(u32::try_from(count).unwrap_or(u32::MAX)))
-}
-
-impl Queues {
-    /// A second is over: the clock goes on, unless it has done so already.
-    pub(super) fn tick(&mut self, from: u64) {
-        if from == self.clock || planted!(in self.planted, LateTickCounts) {
-            self.clock += 1;
-            self.end_due();
-        }
-    }
-
-    /// Ends some more of what has ended by now.
-    pub(super) fn sweep(&mut self, at: u64) {
-        if at == self.clock {
-            self.end_due();
-        }
-    }
-
-    /// Ends leases and delays whose time has come: as many as an operation may touch.
-    fn end_due(&mut self) {
-        let clock = self.clock + u64::from(planted!(in self.planted, LeaseEndsEarly));
-        for _ in 0..MAX_TOUCHED {
-            let Some((_, id)) = self.due.first().copied().filter(|(due, _)| *due <= clock) else {
-                return;
-            };
-            let ended = self.change(id, |queue, _| {
-                let [_, leased, ..] = queue.counts();
-                queue.end_next();
-                let [_, leased_now, ..] = queue.counts();
-                leased - leased_now
-            });
-            self.events.leases_ended += ended.unwrap_or(0);
-        }
-    }
-
-    /// What the replicated clock shows, in seconds.
-    pub(crate) fn clock(&self) -> u64 {
-        self.clock
-    }
-
-    /// Whether any lease or delay runs: only then does the clock go on.
-    pub(crate) fn needs_clock(&self) -> bool {
-        !self.due.is_empty()
-    }
-
-    /// Whether leases or delays have ended that no operation has ended yet.
-    pub(crate) fn is_overdue(&self) -> bool {
-        self.due.first().is_some_and(|(due, _)| *due <= self.clock)
-    }
 }

@@ -1,6 +1,6 @@
-//! The order in which a queue hands out its ready items. Nothing else decides it.
+//! The order of a queue's ready items that have no group: by priority, then by place.
 //!
-//! The line has two stores. Items that were never handed out stand in [`Fresh`], by their ids. Items that came back have
+//! The line has two stores. Plain items that were never handed out stand in [`Fresh`], by their ids. All others have
 //! a record, so the line keeps only their places. [`Line::ids`] merges the two.
 
 use std::collections::BTreeMap;
@@ -12,10 +12,13 @@ use crate::codec::Malformed;
 /// and a number that rises.
 pub(super) type Place = (u64, u64);
 
+/// The opposite of a priority: the lowest one is handed out first.
+pub(super) type Rank = i8;
+
 /// The place of a delayed item that will join the end of the line.
 pub(super) const NO_PLACE: Place = (0, 0);
 
-/// The ready items of a queue.
+/// The ready items of a queue that have no group. It also gives out the ids and places of those that have one.
 #[derive(Debug)]
 pub(super) struct Line {
     /// Ids below this one were given out.
@@ -27,7 +30,9 @@ pub(super) struct Line {
 
 #[derive(Debug, Default)]
 struct Returned {
+    /// Those of rank 0, and the others.
     ids: BTreeMap<Place, u64>,
+    ranked: BTreeMap<(Rank, Place), u64>,
     /// How many items have joined the end again.
     joined: u64,
 }
@@ -35,40 +40,56 @@ struct Returned {
 impl Line {
     /// An empty line. Its next item gets this id, and so many items have joined its end again.
     pub(super) fn new(next_id: u64, joined: u64) -> Self {
-        let returned = (joined > 0).then(|| Box::new(Returned { ids: BTreeMap::new(), joined }));
+        let returned = (joined > 0).then(|| Box::new(Returned { joined, ..Returned::default() }));
         Self { next_id, fresh: Fresh::default(), returned }
     }
 
     /// How many items stand in it.
     pub(super) fn len(&self) -> u64 {
-        self.fresh.len() + self.returned.as_ref().map_or(0, |returned| returned.ids.len() as u64)
+        self.fresh.len()
+            + self.returned.as_ref().map_or(0, |it| (it.ids.len() + it.ranked.len()) as u64)
     }
 
-    /// The ids of its items, in the order in which they are handed out.
-    pub(super) fn ids(&self) -> impl Iterator<Item = u64> {
+    /// The ranks and ids of its items, in their order.
+    pub(super) fn ids(&self) -> impl Iterator<Item = (Rank, u64)> {
+        self.merged(self.fresh.ids())
+    }
+
+    /// Its first item.
+    pub(super) fn first(&self) -> Option<(Rank, u64)> {
+        if self.returned.is_none() { Some((0, self.fresh.first_id()?)) } else { self.ids().next() }
+    }
+
+    /// Its first item that has a record.
+    pub(super) fn first_returned(&self) -> Option<(Rank, u64)> {
+        self.merged(std::iter::empty()).next()
+    }
+
+    fn merged(&self, fresh: impl Iterator<Item = u64>) -> impl Iterator<Item = (Rank, u64)> {
         let mut returned = self.returned.iter().flat_map(|returned| &returned.ids).peekable();
-        let mut fresh = self.fresh.ids().peekable();
+        let mut ranked = self.returned.iter().flat_map(|returned| &returned.ranked).peekable();
+        let mut fresh = fresh.peekable();
         std::iter::from_fn(move || {
+            if let Some(((rank, _), id)) = ranked.next_if(|((rank, _), _)| *rank < 0) {
+                return Some((*rank, *id));
+            }
             let earlier =
                 returned.next_if(|(place, _)| fresh.peek().is_none_or(|id| **place < (*id, 0)));
-            earlier.map(|(_, id)| *id).or_else(|| fresh.next())
+            let usual = earlier.map(|(_, id)| *id).or_else(|| fresh.next());
+            usual.map(|id| (0, id)).or_else(|| ranked.next().map(|((rank, _), id)| (*rank, *id)))
         })
     }
 
-    /// The id of the item that is handed out next.
-    pub(super) fn first(&self) -> Option<u64> {
-        if self.returned.is_none() { self.fresh.first_id() } else { self.ids().next() }
-    }
-
-    /// The id of the first item that has a record.
-    pub(super) fn first_returned(&self) -> Option<u64> {
-        self.returned.as_ref()?.ids.values().next().copied()
-    }
-
-    /// Appends a new item. Gives its id, which is at least `least_id`.
-    pub(super) fn push(&mut self, value: Value, least_id: u64) -> u64 {
+    /// Gives out an id, which is at least `least_id`.
+    pub(super) fn new_id(&mut self, least_id: u64) -> u64 {
         let id = self.next_id.max(least_id);
         self.next_id = id + 1;
+        id
+    }
+
+    /// Appends a new item without options. Gives its id, which is at least `least_id`.
+    pub(super) fn push(&mut self, value: Value, least_id: u64) -> u64 {
+        let id = self.new_id(least_id);
         self.fresh.push(id, value);
         id
     }
@@ -86,14 +107,20 @@ impl Line {
     }
 
     /// An item with a record takes a place. False if another item had it.
-    pub(super) fn enter(&mut self, place: Place, id: u64) -> bool {
-        self.returned.get_or_insert_default().ids.insert(place, id).is_none()
+    pub(super) fn enter(&mut self, rank: Rank, place: Place, id: u64) -> bool {
+        let returned = self.returned.get_or_insert_default();
+        match rank {
+            0 => returned.ids.insert(place, id).is_none(),
+            _ => returned.ranked.insert((rank, place), id).is_none(),
+        }
     }
 
     /// An item with a record leaves its place.
-    pub(super) fn leave(&mut self, place: Place) {
-        if let Some(returned) = &mut self.returned {
-            returned.ids.remove(&place);
+    pub(super) fn leave(&mut self, rank: Rank, place: Place) {
+        match (&mut self.returned, rank) {
+            (Some(returned), 0) => drop(returned.ids.remove(&place)),
+            (Some(returned), _) => drop(returned.ranked.remove(&(rank, place))),
+            (None, _) => {}
         }
     }
 

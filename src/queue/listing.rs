@@ -2,14 +2,14 @@
 
 use super::{Queues, StoredQueue};
 use crate::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use crate::operation::work::{self, Done, State};
+use crate::operation::work::{self, By, Done, State};
 use crate::operation::{Name, QueueId, Rejection};
 
 impl StoredQueue {
     /// The queue as callers see it.
     pub(super) fn report(&self, id: QueueId) -> work::QueueSummary {
-        let (name, settings, counts) = (self.name.clone(), self.settings(), self.counts());
-        work::QueueSummary { name, id, settings, counts }
+        let (name, settings, counts) = (self.name.clone(), *self.settings(), self.counts());
+        work::QueueSummary { name, id, settings, counts, bytes: self.size().payload }
     }
 }
 
@@ -57,6 +57,13 @@ impl Queues {
                     || last_label.is_some()
             }
         }
+    }
+
+    /// One item, as a page.
+    pub(super) fn get_item(&self, name: &str, by: &By) -> Result<Done, Rejection> {
+        let queue = self.find(name).and_then(|id| self.queues.get(&id));
+        let item = queue.ok_or(Rejection::NameNotFound)?.find(by, self.clock);
+        Ok(Done::Items(vec![item.ok_or(Rejection::ItemNotFound)?], None))
     }
 
     /// A page of a queue's items: in a state, or in any.

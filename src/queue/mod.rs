@@ -5,22 +5,34 @@
 
 mod bodies;
 mod budget;
+mod dead;
+mod details;
 mod digest;
 mod execute;
 mod fresh;
+mod groups;
 mod held;
 mod items;
+mod keys;
 mod labelled;
 mod leases;
 mod line;
 mod listing;
+mod lists;
 mod lookup;
 mod numbers;
+mod order;
 mod parts;
+mod rate;
+mod record;
 mod records;
 mod requests;
+mod schedules;
+mod search;
 mod size;
 mod stats;
+mod store;
+mod timers;
 mod totals;
 mod uploads;
 
@@ -33,12 +45,13 @@ use items::{Leases, StoredQueue};
 pub(crate) use lookup::{Lookup, Pattern};
 pub(crate) use parts::{MAX_STATE_PART, body_part};
 use requests::Requests;
+use schedules::Schedules;
 use size::Size;
 use totals::Tally;
 pub(crate) use uploads::check_of;
 
 use crate::codec::Malformed;
-use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, work};
+use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, integer, work};
 use crate::planted::PlantedBug;
 use crate::types::{Level, Member, ViewNumber};
 
@@ -94,14 +107,16 @@ pub struct Queues {
     labels: BTreeMap<i64, QueueId>,
     names: BTreeMap<Arc<str>, QueueId>,
 
-    /// The replicated clock, in seconds. It stands still while nothing has a lease or a delay.
+    /// The replicated clock, in seconds. It stands still while nothing waits for a tick.
     clock: u64,
     /// The number of the last hand-out.
     last_lease: u64,
     /// The leases of a deleted queue go in steps.
     leases: Leases,
-    /// When the next lease or delay ends of each queue that has any.
+    /// The next tick that each queue waits for, and its next time of the calendar.
     due: BTreeSet<(u64, QueueId)>,
+    timers: BTreeSet<(u64, QueueId)>,
+    schedules: Schedules,
     /// The items of a new queue have ids from here on: no deleted queue had these. And those of any queue, from here on:
     /// the cluster that a backup is of may have given out all below since.
     first_id: u64,
@@ -149,6 +164,8 @@ impl Queues {
             last_lease: 0,
             leases: BTreeMap::new(),
             due: BTreeSet::new(),
+            timers: BTreeSet::new(),
+            schedules: Schedules::default(),
             first_id: 1,
             least_id: 1,
             level: Level::INTEGERS,
@@ -240,34 +257,39 @@ impl Queues {
         if let Some(memory) = self.memory {
             [memory, self.bodies.last()].into_iter().for_each(|word| digest.add(word));
         }
+        self.schedules.add_to(&mut digest);
         digest.finish()
     }
 
     /// The queue of a name.
     fn find(&self, name: &str) -> Option<QueueId> {
-        match Name::from(name) {
-            Name::Label(label) => self.labels.get(&label).copied(),
-            Name::Text(text) => self.names.get(&text).copied(),
+        match integer(name.as_bytes()) {
+            Some(label) => self.labels.get(&label).copied(),
+            None => self.names.get(name).copied(),
+        }
+    }
+
+    fn id_of(&self, name: &Name) -> Option<QueueId> {
+        match name {
+            Name::Label(label) => self.labels.get(label).copied(),
+            Name::Text(text) => self.names.get(text).copied(),
         }
     }
 
     /// The queue of a name, made if there is none.
     fn find_or_make(&mut self, name: Name) -> Result<QueueId, Rejection> {
-        let known = match &name {
-            Name::Label(label) => self.labels.get(label),
-            Name::Text(text) => self.names.get(text),
-        };
-        if let Some(id) = known {
-            return Ok(*id);
+        match self.id_of(&name) {
+            Some(id) => Ok(id),
+            None => self.admit_queues(1).map(|()| self.make(name)),
         }
-        let count = self.queues.len() as u64;
-        if count >= self.limits.queues || !self.admits_queue() {
-            return Err(Rejection::QueuesFull { limit: count.min(self.limits.queues) });
-        }
+    }
+
+    /// Makes a queue that was admitted.
+    fn make(&mut self, name: Name) -> QueueId {
         self.last_id += 1;
         self.enter(self.last_id, &name);
         self.queues.insert(self.last_id, StoredQueue::new(name, self.first_id.max(self.least_id)));
-        Ok(self.last_id)
+        self.last_id
     }
 
     /// Notes a queue's name. False where another one has it.
@@ -289,6 +311,7 @@ impl Queues {
         };
         assert_eq!(named, Some(id), "{} named another queue", queue.name);
         self.settle(id, Tally::of(&queue), Tally::default());
+        self.schedules.remove_all_of(id);
         self.first_id = self.first_id.max(queue.line().next_id());
         self.deleted.push(queue);
         true
@@ -298,9 +321,8 @@ impl Queues {
     pub(crate) fn free_deleted(&mut self) -> bool {
         for _ in 0..work::limits::MAX_TOUCHED {
             let Some(queue) = self.deleted.last_mut() else { break };
-            match queue.free_any(&mut self.leases) {
-                Some(value) => self.bodies.leave(&value),
-                None => drop(self.deleted.pop()),
+            if !queue.free_any(&mut self.leases, &mut self.bodies) {
+                self.deleted.pop();
             }
         }
         !self.deleted.is_empty()

@@ -78,7 +78,12 @@ mod tests {
     fn hand_out(queues: &mut Queues) -> (u64, u64) {
         let items = vec![Content::new(1, Vec::new(), b"a")];
         let push = Operation::new(Work::Push { queue: "mail".into(), items }, None);
-        let receive = Work::Receive { queues: vec!["mail".into()], most: 1, lease: None };
+        let receive = Work::Receive {
+            queues: vec!["mail".into()],
+            most: 1,
+            lease: None,
+            riders: Default::default(),
+        };
         queues.deliver(ORIGIN, &push);
         let executed = queues.deliver(ORIGIN, &Operation::new(receive, None)).unwrap();
         match executed.result {

@@ -1,234 +1,26 @@
-//! The items of a queue that were handed out, and where each of them stands until it is done, removed or deleted.
+//! What a queue has only while workers use it: its settings, its records, and the moves that these make.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use super::digest::Digest;
-use super::fresh::Value;
-use super::line::{Line, NO_PLACE, Place};
-use super::size::{PREPAID, RECORD, Size};
-use crate::operation::Name;
-use crate::operation::work::{Item, Settings, State};
+use super::groups::Turns;
+use super::line::{Line, NO_PLACE};
+use super::lists::{Lists, Position};
+use super::rate::Debt;
+use super::record::{Error, Record, Stand, end_of};
+use super::size::{FIRST_INDEX, FIRST_RECORD, RECORD, Size};
+use crate::operation::work::{Released, Settings};
 
-/// What a queue has only while workers use it.
 #[derive(Debug, Default)]
 pub(super) struct Records {
     pub(super) settings: Settings,
-    /// The items that were handed out, by id. Those that are ready again have their places in the [`Line`].
+    /// By id. Change one only through [`Self::change`].
     pub(super) records: BTreeMap<u64, Record>,
-    /// Those that are leased, and those whose retry is delayed: by the time at which that ends, and id.
-    pub(super) leased: BTreeSet<(u64, u64)>,
-    pub(super) delayed: BTreeSet<(u64, u64)>,
-    pub(super) dead: BTreeSet<u64>,
-}
-
-/// An item that was handed out.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Record {
-    pub(super) value: Value,
-    /// Its last hand-out.
-    pub(super) lease: u64,
-    /// How long that lease was, in seconds.
-    pub(super) seconds: u32,
-    /// How many hand-outs count.
-    pub(super) attempts: u32,
-    /// Its place in the line, or the last one that it had.
-    pub(super) place: Place,
-    pub(super) stand: Stand,
-    pub(super) error: Error,
-}
-
-/// Where a record's item stands.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Stand {
-    /// In the line. Where its lease ended by itself, whoever has it may still ack or renew it.
-    Ready { claimed: bool },
-    /// With a worker, until the clock shows `until`. Renewals keep `since`, the [`short`] time of the hand-out. That is
-    /// for the metrics alone: it is in no snapshot or digest, so replicas can differ in it.
-    Leased { until: u64, since: u32 },
-    /// It joins the line when the clock shows this.
-    Delayed { until: u64 },
-    /// It stays until somebody retries or removes it.
-    Dead,
-}
-
-/// Why the last attempt failed.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Error {
-    None,
-    LeaseEnded,
-    Told(Arc<str>),
-    /// There was no room for what was told.
-    NotKept,
-}
-
-/// What is said of an attempt that nobody reported on.
-pub(super) const LEASE_ENDED: &str = "lease ended";
-/// And of one whose error had no room.
-pub(super) const NOT_KEPT: &str = "the error was not kept: the queues are full";
-
-impl Error {
-    /// What a worker said, if there is room for so many bytes.
-    pub(super) fn told(error: &str, room: u64) -> Self {
-        match error.len() as u64 {
-            0 => Self::None,
-            length if length > room => Self::NotKept,
-            _ => Self::Told(error.into()),
-        }
-    }
-
-    /// What it counts for towards the limits.
-    pub(super) fn size(&self) -> Size {
-        match self {
-            Self::Told(error) => Size::of_text(error),
-            Self::None | Self::LeaseEnded | Self::NotKept => Size::default(),
-        }
-    }
-}
-
-impl Record {
-    /// What it counts for towards the limits.
-    pub(super) fn size(&self) -> Size {
-        Self::overhead(&self.value) + self.value.size() + self.error.size()
-    }
-
-    /// What a record adds to the size of this value.
-    pub(super) fn overhead(value: &Value) -> Size {
-        let prepaid = if let Value::Integer(_) = value { PREPAID } else { 0 };
-        Size { prepaid, memory: RECORD }
-    }
-
-    /// Whether a worker that has this lease may still finish.
-    pub(super) fn is_claimed_by(&self, lease: u64) -> bool {
-        self.lease == lease
-            && matches!(self.stand, Stand::Leased { .. } | Stand::Ready { claimed: true })
-    }
-
-    pub(super) fn add_to(&self, digest: &mut Digest) {
-        let Self { value, lease, seconds, attempts, place, stand, error } = self;
-        value.add_to(digest);
-        let (kind, until) = match stand {
-            Stand::Ready { claimed } => (u64::from(*claimed), 0),
-            Stand::Leased { until, .. } => (2, *until),
-            Stand::Delayed { until } => (3, *until),
-            Stand::Dead => (4, 0),
-        };
-        let words = [*lease, (*seconds).into(), (*attempts).into(), place.0, place.1, kind, until];
-        words.into_iter().for_each(|word| digest.add(word));
-        match error {
-            Error::None => digest.add(0),
-            Error::LeaseEnded => digest.add(1),
-            Error::Told(error) => digest.add_bytes(error.as_bytes()),
-            Error::NotKept => digest.add(2),
-        }
-    }
-
-    /// Its item as callers see it.
-    pub(super) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
-        let until = match self.stand {
-            Stand::Leased { until, .. } | Stand::Delayed { until } => until,
-            Stand::Ready { .. } | Stand::Dead => 0,
-        };
-        Item {
-            queue,
-            id,
-            lease: self.lease,
-            content: self.value.content(),
-            attempts: self.attempts,
-            last_error: match &self.error {
-                Error::None => None,
-                Error::LeaseEnded => Some(LEASE_ENDED.into()),
-                Error::Told(error) => Some(Arc::clone(error)),
-                Error::NotKept => Some(NOT_KEPT.into()),
-            },
-            state: self.state(),
-            time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
-        }
-    }
-
-    pub(super) fn state(&self) -> State {
-        match self.stand {
-            Stand::Ready { .. } => State::Ready,
-            Stand::Leased { .. } => State::Leased,
-            Stand::Delayed { .. } => State::Delayed,
-            Stand::Dead => State::Dead,
-        }
-    }
-}
-
-impl Records {
-    /// Moves an item to where it stands now.
-    pub(super) fn put(&mut self, line: &mut Line, id: u64, stand: Stand) {
-        let Some(record) = self.records.get_mut(&id) else {
-            return;
-        };
-        let (before, place) = (std::mem::replace(&mut record.stand, stand), record.place);
-        self.leave(line, id, before, place);
-        self.enter(line, id);
-    }
-
-    /// Takes an item out of the list in which it stood.
-    fn leave(&mut self, line: &mut Line, id: u64, stand: Stand, place: Place) {
-        match stand {
-            Stand::Ready { .. } => line.leave(place),
-            Stand::Leased { until, .. } => drop(self.leased.remove(&(until, id))),
-            Stand::Delayed { until } => drop(self.delayed.remove(&(until, id))),
-            Stand::Dead => drop(self.dead.remove(&id)),
-        }
-    }
-
-    /// Notes where a record's item stands. False where another one has its place.
-    pub(super) fn enter(&mut self, line: &mut Line, id: u64) -> bool {
-        let Some(record) = self.records.get(&id) else {
-            return false;
-        };
-        match record.stand {
-            Stand::Ready { .. } => line.enter(record.place, id),
-            Stand::Leased { until, .. } => self.leased.insert((until, id)),
-            Stand::Delayed { until } => self.delayed.insert((until, id)),
-            Stand::Dead => self.dead.insert(id),
-        }
-    }
-
-    /// Takes an item away.
-    pub(super) fn take(&mut self, line: &mut Line, id: u64) -> Option<Record> {
-        let record = self.records.remove(&id)?;
-        self.leave(line, id, record.stand, record.place);
-        Some(record)
-    }
-
-    /// The item joins the end of the line.
-    pub(super) fn join(&mut self, line: &mut Line, id: u64, claimed: bool) {
-        // Out of the line first, by the old place.
-        self.put(line, id, Stand::Dead);
-        if let Some(record) = self.records.get_mut(&id) {
-            record.place = line.place_at_end();
-        }
-        self.put(line, id, Stand::Ready { claimed });
-    }
-
-    /// An attempt has failed: the item is dead after its last one, waits, or joins the line.
-    pub(super) fn fail(&mut self, line: &mut Line, id: u64, wait: Wait) {
-        let Some(record) = self.records.get(&id) else {
-            return;
-        };
-        let most = self.settings.max_attempts;
-        match wait {
-            _ if most > 0 && record.attempts >= most => self.put(line, id, Stand::Dead),
-            Wait::Until(until) => {
-                self.put(line, id, Stand::Delayed { until });
-                if let Some(record) = self.records.get_mut(&id) {
-                    record.place = NO_PLACE;
-                }
-            }
-            Wait::Not { claimed } => self.join(line, id, claimed),
-        }
-    }
-
-    pub(super) fn is_unused(&self) -> bool {
-        self.records.is_empty() && self.settings == Settings::default()
-    }
+    pub(super) lists: Lists,
+    pub(super) debt: Debt,
+    /// The tick at which `keep_dead` was switched on; 0 while it is off.
+    pub(super) keeps_dead_since: u64,
+    size: Size,
 }
 
 /// Whether the next attempt has to wait.
@@ -237,12 +29,177 @@ pub(super) enum Wait {
     Not { claimed: bool },
 }
 
-/// When something ends that lasts for so many seconds from now on: the next tick may follow at once, so one more.
-pub(super) fn end_of(clock: u64, seconds: u32) -> u64 {
-    clock + u64::from(seconds) + 1
+impl Records {
+    /// Those of a snapshot, before its items: with these settings, and what [`Self::counters`] gave.
+    pub(super) fn restored(settings: Settings, counters: [u64; 5]) -> Self {
+        let [owed, at, keeps_dead_since, last, ungrouped] = counters;
+        let mut work =
+            Self { settings, debt: Debt { owed, at }, keeps_dead_since, ..Self::default() };
+        if last > 0 {
+            work.lists.indexes.get_or_insert_default().groups.turns = Turns { last, ungrouped };
+        }
+        work
+    }
+
+    /// The numbers that follow from no record. All are 0 in a queue that release 0.2.0 could have.
+    pub(super) fn counters(&self) -> [u64; 5] {
+        let turns = self.lists.groups().map(|groups| groups.turns).unwrap_or_default();
+        [self.debt.owed, self.debt.at, self.keeps_dead_since, turns.last, turns.ungrouped]
+    }
+
+    pub(super) fn set(&mut self, settings: Settings, clock: u64) {
+        if settings.max_per_hour != self.settings.max_per_hour {
+            self.debt = Debt::default();
+        }
+        match (self.settings.keep_dead, settings.keep_dead) {
+            (_, 0) => self.keeps_dead_since = 0,
+            (0, _) => self.keeps_dead_since = clock,
+            _ => {}
+        }
+        self.settings = settings;
+    }
+
+    /// What the records, their items and the kept keys count for.
+    pub(super) fn size(&self) -> Size {
+        let records = Size::memory(if self.records.is_empty() { 0 } else { FIRST_RECORD });
+        let indexes = self.lists.keys().map(|keys| Size::memory(FIRST_INDEX) + keys.kept_size());
+        self.size + records + indexes.unwrap_or_default()
+    }
+
+    /// The memory of the records that hand-outs made, without their items.
+    pub(super) fn handed_out_memory(&self) -> u64 {
+        let with_options = self.lists.indexes.as_ref().map_or(0, |indexes| indexes.items);
+        match self.records.len() as u64 - with_options {
+            0 => 0,
+            count => FIRST_RECORD + count * RECORD,
+        }
+    }
+
+    /// Adds an item. False if another item has its id or its place.
+    pub(super) fn add(&mut self, line: &mut Line, id: u64, record: Record) -> bool {
+        self.size += record.size();
+        let has_place = self.lists.shift(line, (id, &record), [None, Some(Position::of(&record))]);
+        self.records.insert(id, record).is_none() && has_place
+    }
+
+    /// Takes an item away.
+    pub(super) fn take(&mut self, line: &mut Line, id: u64) -> Option<Record> {
+        let record = self.records.remove(&id)?;
+        self.size -= record.size();
+        self.lists.shift(line, (id, &record), [Some(Position::of(&record)), None]);
+        Some(record)
+    }
+
+    /// Changes a record, and its size and lists with it.
+    pub(super) fn change(&mut self, line: &mut Line, id: u64, change: impl FnOnce(&mut Record)) {
+        let Some(record) = self.records.get_mut(&id) else { return };
+        let (before, notes) = (Position::of(record), record.notes_size());
+        change(record);
+        self.size = self.size - notes + record.notes_size();
+        self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
+    }
+
+    /// Moves an item to where it stands now.
+    pub(super) fn put(&mut self, line: &mut Line, id: u64, stand: Stand) {
+        self.change(line, id, |record| record.stand = stand);
+    }
+
+    /// The item joins the end of its line.
+    pub(super) fn join(&mut self, line: &mut Line, id: u64, claimed: bool) {
+        let place = line.place_at_end();
+        self.change(line, id, |record| {
+            (record.stand, record.place) = (Stand::Ready { claimed }, place)
+        });
+    }
+
+    /// An item is served: it takes its share of the rate, and its group's turn.
+    pub(super) fn serve(&mut self, id: u64, clock: u64) {
+        self.debt.charge(self.settings.max_per_hour, clock);
+        if let Some(indexes) = &mut self.lists.indexes {
+            indexes.groups.serve(self.records.get(&id).and_then(Record::group));
+        }
+    }
+
+    /// A worker gives an item back.
+    pub(super) fn release(&mut self, line: &mut Line, id: u64, as_what: Released, clock: u64) {
+        let Some(record) = self.records.get_mut(&id) else { return };
+        let delay = match as_what {
+            Released::Dead => return self.bury(line, id, clock),
+            Released::Failed(Some(0)) => {
+                return self.fail(line, id, Wait::Not { claimed: false }, clock);
+            }
+            Released::Failed(delay) => {
+                let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, record));
+                return self.fail(line, id, Wait::Until(end_of(clock, delay)), clock);
+            }
+            Released::Untried(delay) => delay,
+        };
+        record.attempts = record.attempts.saturating_sub(1);
+        match delay {
+            _ if record.has_expired() => self.bury_expired(line, id, clock),
+            0 => self.put(line, id, Stand::Ready { claimed: false }),
+            _ => self.put(line, id, Stand::Delayed { until: end_of(clock, delay) }),
+        }
+    }
+
+    /// An attempt has failed: the item is dead after its last one, waits, or is ready. Only in a group does it keep its place.
+    pub(super) fn fail(&mut self, line: &mut Line, id: u64, wait: Wait, clock: u64) {
+        let Some(record) = self.records.get(&id) else { return };
+        let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
+        match wait {
+            _ if record.has_expired() => self.bury_expired(line, id, clock),
+            _ if most > 0 && record.attempts >= most => self.bury(line, id, clock),
+            Wait::Until(until) => self.change(line, id, |record| {
+                record.stand = Stand::Delayed { until };
+                record.place = if keeps_place { record.place } else { NO_PLACE };
+            }),
+            Wait::Not { claimed } if keeps_place => self.put(line, id, Stand::Ready { claimed }),
+            Wait::Not { claimed } => self.join(line, id, claimed),
+        }
+    }
+
+    pub(super) fn bury_expired(&mut self, line: &mut Line, id: u64, clock: u64) {
+        self.change(line, id, |record| record.error = Error::Expired);
+        self.bury(line, id, clock);
+    }
+
+    fn bury(&mut self, line: &mut Line, id: u64, clock: u64) {
+        let since = if self.settings.keep_dead > 0 { clock } else { 0 };
+        self.put(line, id, Stand::Dead { since });
+    }
+
+    pub(super) fn is_unused(&self) -> bool {
+        self.records.is_empty()
+            && self.lists.indexes.is_none()
+            && self.settings == Settings::DEFAULT
+    }
+
+    /// Adds all but the settings.
+    pub(super) fn add_to(&self, digest: &mut Digest) {
+        for (id, record) in &self.records {
+            digest.add(*id);
+            record.add_to(digest);
+        }
+        if self.counters() != [0; 5] {
+            self.counters().into_iter().for_each(|word| digest.add(word));
+        }
+        if let Some(indexes) = &self.lists.indexes {
+            indexes.groups.add_to(digest);
+            indexes.keys.add_to(digest);
+        }
+    }
 }
 
-/// The low bits of the clock. They fit into a record's padding, and are enough for differences of 136 years.
-pub(super) fn short(clock: u64) -> u32 {
-    u32::try_from(clock & u64::from(u32::MAX)).unwrap_or_default()
+/// How many seconds an item waits after a failed attempt, unless its worker says so.
+fn retry_delay(settings: &Settings, record: &Record) -> u32 {
+    let doubled =
+        settings.retry_delay.saturating_mul(1 << record.attempts.saturating_sub(1).min(30));
+    // A long first delay is meant as it is, also if the maximum was left at its default.
+    let delay = doubled.min(settings.max_retry_delay).max(settings.retry_delay);
+    if !settings.retry_jitter {
+        return delay;
+    }
+    let mut hash = Digest::new();
+    hash.add(record.lease);
+    delay + u32::try_from(hash.finish() % u64::from(delay.div_ceil(2) + 1)).unwrap_or(0)
 }

@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::fresh::Value;
 use super::held::HeldSearch;
 use super::{Queues, StoredQueue};
 use crate::operation::{Name, QueueId};
@@ -29,17 +30,30 @@ pub struct ItemEvents {
     pub leases_ended: u64,
     /// They became dead.
     pub died: u64,
+    /// Their time to live ended while they waited. They count as dead, too.
+    pub expired: u64,
+    /// They were not stored, because their keys were taken.
+    pub skipped: u64,
+    /// They were not stored, because their queue was at a limit.
+    pub refused: u64,
+    /// A schedule fired them.
+    pub fired: u64,
 }
 
 impl ItemEvents {
     /// Adds what happened since.
     pub fn add(&mut self, since: Self) {
-        let Self { pushed, done, failed, leases_ended, died } = since;
+        let Self { pushed, done, failed, leases_ended, died, expired, skipped, refused, fired } =
+            since;
         self.pushed += pushed;
         self.done += done;
         self.failed += failed;
         self.leases_ended += leases_ended;
         self.died += died;
+        self.expired += expired;
+        self.skipped += skipped;
+        self.refused += refused;
+        self.fired += fired;
     }
 }
 
@@ -76,7 +90,7 @@ pub struct QueueLength {
     pub name: Name,
     /// How many items are ready, leased, delayed and dead.
     pub items: [u64; 4],
-    /// When the item was pushed that is handed out next, in milliseconds since 1970 by the clock of the replica that was
+    /// When the item was pushed, or due, that is handed out next, in milliseconds since 1970 by the clock of the replica that was
     /// called. None where no item is ready, or nobody knows: `QPush` notes no time, and that clock may never have been set.
     pub pushed_at: Option<u64>,
     /// The longest time for which a worker has held one of the leased items, in seconds. An item that was read from a
@@ -127,7 +141,12 @@ impl QueueStats {
 impl StoredQueue {
     /// See [`QueueLength::pushed_at`].
     fn next_pushed_at(&self) -> Option<u64> {
-        self.first().map(|(_, value)| value.push_time()).filter(|time| *time >= FIRST_TIME)
+        // An item has waited for a worker only since it was due.
+        let since = |value: Value| match value {
+            Value::Integer(_) => 0,
+            Value::Content(it) => it.options().due(it.push_time()).unwrap_or(0).max(it.push_time()),
+        };
+        self.first().map(|(_, value)| since(value)).filter(|time| *time >= FIRST_TIME)
     }
 }
 
@@ -179,7 +198,12 @@ mod tests {
     }
 
     fn receive(queues: &mut Queues, queue: &str, lease: u32) -> u64 {
-        let receive = Work::Receive { queues: vec![queue.into()], most: 1, lease: Some(lease) };
+        let receive = Work::Receive {
+            queues: vec![queue.into()],
+            most: 1,
+            lease: Some(lease),
+            riders: Default::default(),
+        };
         match work(queues, receive) {
             Done::Received(items) => items[0].lease,
             other => panic!("{other:?}"),
@@ -285,7 +309,14 @@ mod tests {
         (0..2).for_each(|from| queues.tick(from));
         receive(&mut queues, "mail", 1);
         (2..4).for_each(|from| queues.tick(from));
-        let expected = ItemEvents { pushed: 3, done: 1, failed: 1, leases_ended: 2, died: 2 };
+        let expected = ItemEvents {
+            pushed: 3,
+            done: 1,
+            failed: 1,
+            leases_ended: 2,
+            died: 2,
+            ..ItemEvents::default()
+        };
         assert_eq!(queues.take_events(), expected);
         assert_eq!(queues.take_events(), ItemEvents::default());
 

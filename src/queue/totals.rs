@@ -3,8 +3,10 @@
 //! Operations do not update these. They reach a queue through [`Queues::change`], which compares it before and after.
 
 use super::items::Leases;
+use super::lists::shift_timer;
+use super::records::Records;
 use super::size::Size;
-use super::{Queues, StoredQueue};
+use super::{ItemEvents, Queues, StoredQueue};
 use crate::operation::{Name, QueueId};
 
 /// What one queue adds to the totals. The default is that of a queue that does not exist.
@@ -15,15 +17,23 @@ pub(super) struct Tally {
     records: u64,
     size: Size,
     due: Option<u64>,
-    available: u64,
+    timer: Option<u64>,
+    /// None if counting would take a look at groups.
+    available: Option<u64>,
 }
 
 impl Tally {
     pub(super) fn of(queue: &StoredQueue) -> Self {
-        let counts @ [.., dead] = queue.counts();
-        let (size, due, available) = (queue.size(), queue.next_due(), queue.available());
-        let records = queue.records_memory();
-        Self { items: counts.iter().sum(), dead, records, size, due, available }
+        let (counts @ [.., dead], work) = (queue.counts(), queue.records());
+        Self {
+            items: counts.iter().sum(),
+            dead,
+            records: work.map_or(0, Records::handed_out_memory),
+            size: queue.size(),
+            due: work.and_then(Records::next_end).map(|(tick, _)| tick),
+            timer: work.and_then(Records::next_timer).map(|(time, ..)| time),
+            available: queue.available_at_a_glance(),
+        }
     }
 }
 
@@ -47,16 +57,16 @@ impl Queues {
         self.items = self.items - before.items + after.items;
         self.records = self.records - before.records + after.records;
         self.size = self.size - before.size + after.size;
-        self.events.died += after.dead.saturating_sub(before.dead);
-        if before.due != after.due {
-            if let Some(due) = before.due {
-                self.due.remove(&(due, id));
-            }
-            if let Some(due) = after.due {
-                self.due.insert((due, id));
-            }
+        if after.dead > before.dead {
+            self.note(id, |events| events.died += after.dead - before.dead);
         }
-        if after.available > before.available
+        shift_timer(&mut self.due, id, [before.due, after.due]);
+        shift_timer(&mut self.timers, id, [before.timer, after.timer]);
+        let may_have_more = match after.available {
+            Some(available) => available > before.available.unwrap_or(0),
+            None => after.items > 0,
+        };
+        if may_have_more
             && let Some(stirred) = &mut self.stirred
             && stirred.last() != Some(&id)
         {
@@ -64,26 +74,30 @@ impl Queues {
         }
     }
 
+    /// Counts what happened to items of a queue.
+    pub(super) fn note(&mut self, _queue: QueueId, count: impl Fn(&mut ItemEvents)) {
+        count(&mut self.events);
+    }
+
     /// From now on [`Self::take_stirred`] tells which queues may have more to hand out.
-    pub(crate) fn watch(&mut self) {
+    pub fn watch(&mut self) {
         self.stirred.get_or_insert_default();
     }
 
-    /// The names of the queues that may have more to hand out than the last time, and how many items that is now.
-    pub(crate) fn take_stirred(&mut self) -> Vec<(Name, u64)> {
+    /// The names of the queues that may have more to hand out than the last time.
+    pub fn take_stirred(&mut self) -> Vec<Name> {
         let mut stirred = self.stirred.as_mut().map(std::mem::take).unwrap_or_default();
         stirred.sort_unstable();
         stirred.dedup();
-        let queues = stirred.iter().filter_map(|id| self.queues.get(id));
-        queues.map(|queue| (queue.name.clone(), queue.available())).collect()
+        stirred
+            .iter()
+            .filter_map(|id| self.queues.get(id))
+            .map(|queue| queue.name.clone())
+            .collect()
     }
 
-    /// How many items of a queue can be handed out now.
+    /// How many items of a queue can be handed out now. Those of groups are counted one group at a time, up to 1,000.
     pub fn available(&self, name: &Name) -> u64 {
-        let id = match name {
-            Name::Label(label) => self.labels.get(label),
-            Name::Text(text) => self.names.get(text),
-        };
-        id.and_then(|id| self.queues.get(id)).map_or(0, StoredQueue::available)
+        self.id_of(name).and_then(|id| self.queues.get(&id)).map_or(0, StoredQueue::available)
     }
 }

@@ -166,6 +166,7 @@ impl Jobs {
                 max_items: count as u32,
                 lease_duration: Some(LEASE),
                 wait: Some(WAIT),
+                ..Default::default()
             };
             let receive = self
                 .calls

@@ -60,7 +60,12 @@ async fn a_receive_adds_at_most_128_kib_to_its_bodies_and_headers() {
     let cluster = Cluster::start(1).await;
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
     let headers = ('a'..='p').map(|key| (key.to_string(), "v".repeat(255))).collect();
-    add_failed(&mut client, NewItem { body: vec![0; 6_300].into(), headers }, false).await;
+    add_failed(
+        &mut client,
+        NewItem { body: vec![0; 6_300].into(), headers, ..Default::default() },
+        false,
+    )
+    .await;
     let answer = client.receive(receive()).await.unwrap().into_inner();
     assert_eq!(answer.items.len(), 100);
     assert!(

@@ -36,7 +36,11 @@ fn longest(number: usize) -> PushRequest {
     let mut body = format!("{number:07}").repeat(MAX_BODY / 7 + 1).into_bytes();
     body.truncate(MAX_BODY);
     let header = |key| (format!("{key:02}"), "v".repeat(MAX_HEADER_BYTES / 16 - 2));
-    let items = vec![NewItem { body: body.into(), headers: (0..16).map(header).collect() }];
+    let items = vec![NewItem {
+        body: body.into(),
+        headers: (0..16).map(header).collect(),
+        ..Default::default()
+    }];
     let request = Some(RequestName { client: format!("{number:064}"), number: 1 });
     PushRequest { queue: queue(), items, request }
 }
@@ -56,10 +60,14 @@ fn reason(status: &Status) -> String {
 async fn assert_holds(client: &mut Client, numbers: &[usize]) {
     let wait = Some(prost_types::Duration::default());
     let receive =
-        ReceiveRequest { queues: vec![queue()], max_items: 9, lease_duration: None, wait };
+        ReceiveRequest { queues: vec![queue()], max_items: 9, wait, ..Default::default() };
     for number in numbers {
         let items = client.receive(receive.clone()).await.unwrap().into_inner().items;
-        let items = items.into_iter().map(|it| NewItem { body: it.body, headers: it.headers });
+        let items = items.into_iter().map(|it| NewItem {
+            body: it.body,
+            headers: it.headers,
+            ..Default::default()
+        });
         assert!(items.eq(longest(*number).items), "item {number} differs");
     }
     assert!(client.receive(receive).await.unwrap().into_inner().items.is_empty());

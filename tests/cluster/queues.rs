@@ -25,8 +25,11 @@ async fn clients(cluster: &Cluster) -> Vec<Client> {
 
 fn items(bodies: &[Vec<u8>]) -> Vec<NewItem> {
     let headers = [("kind".to_owned(), "test".to_owned())];
-    let new =
-        |body: &Vec<u8>| NewItem { body: body.clone().into(), headers: headers.clone().into() };
+    let new = |body: &Vec<u8>| NewItem {
+        body: body.clone().into(),
+        headers: headers.clone().into(),
+        ..Default::default()
+    };
     bodies.iter().map(new).collect()
 }
 
@@ -41,7 +44,13 @@ fn seconds(seconds: i64) -> Option<prost_types::Duration> {
 
 fn receive(queue: &str, lease: i64, wait: i64) -> ReceiveRequest {
     let queues = vec![queue.to_owned()];
-    ReceiveRequest { queues, max_items: 10, lease_duration: seconds(lease), wait: seconds(wait) }
+    ReceiveRequest {
+        queues,
+        max_items: 10,
+        lease_duration: seconds(lease),
+        wait: seconds(wait),
+        ..Default::default()
+    }
 }
 
 #[tokio::test]

@@ -93,7 +93,7 @@ async fn holds_all_jobs(cluster: &Cluster) {
     let request = Some(RequestName { client: "fixture-b".into(), number: 1 });
     let push = PushRequest {
         queue: "mail".into(),
-        items: vec![NewItem { body: "once".into(), headers }],
+        items: vec![NewItem { body: "once".into(), headers, ..Default::default() }],
         request,
     };
     let again = client.push(push).await.unwrap().into_inner();

@@ -38,11 +38,12 @@ struct Target {
     label: i64,
     queue_id: i64,
     lease: u64,
+    item: u64,
 }
 
 /// The table: what a method needs, and a request for a queue.
 #[allow(clippy::needless_update, reason = "one macro for all requests")]
-fn row(path: &str, Target { label, queue_id, lease }: Target) -> (&'static str, By, Vec<u8>) {
+fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static str, By, Vec<u8>) {
     macro_rules! row {
         ($needs:literal, $by:ident, $request:ident { $($field:ident),* }) => {
             ($needs, By::$by, $request { $($field,)* ..Default::default() }.encode_to_vec())
@@ -53,6 +54,12 @@ fn row(path: &str, Target { label, queue_id, lease }: Target) -> (&'static str, 
     let queues = vec!["1".to_owned(), queue.clone()];
     let (leases, ids, items) = (vec![lease], vec![1], vec![NewItem::default()]);
     let (wait, paused) = (Some(Default::default()), Some(true));
+    let pushes =
+        ["1", &queue].map(|queue| Batch { queue: queue.to_owned(), items: items.clone() }).into();
+    let (by, name, cron) =
+        (Some(get_item_request::By::Id(item)), "new year".to_owned(), "0 0 1 1 *".to_owned());
+    let schedule =
+        Some(Schedule { queue: queue.clone(), name: name.clone(), cron, ..Schedule::default() });
     match path.trim_start_matches("ftqueue.v1.") {
         "FTQueue/QCreate" => row!("push", Name, QCreateRequest { label }),
         "FTQueue/QDestroy" => row!("manage", Id, QDestroyRequest { queue_id }),
@@ -72,6 +79,11 @@ fn row(path: &str, Target { label, queue_id, lease }: Target) -> (&'static str, 
         "Queues/ListItems" => row!("read", Name, ListItemsRequest { queue }),
         "Queues/RemoveItems" => row!("manage", Name, RemoveItemsRequest { queue, ids }),
         "Queues/RetryItems" => row!("manage", Name, RetryItemsRequest { queue }),
+        "Queues/Commit" => row!("push", Name, CommitRequest { pushes }),
+        "Queues/GetItem" => row!("read", Name, GetItemRequest { queue, by }),
+        "Queues/SetSchedule" => row!("manage and push", Name, SetScheduleRequest { schedule }),
+        "Queues/DeleteSchedule" => row!("manage", Name, DeleteScheduleRequest { queue, name }),
+        "Queues/ListSchedules" => row!("read", Name, ListSchedulesRequest { queue }),
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
         "FTQueueAdmin/Backup" => row!("admin", Nothing, BackupRequest {}),
         "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
@@ -138,13 +150,13 @@ fn methods() -> Vec<String> {
 async fn target(admin: &Client, whose: Whose, number: i64) -> Target {
     let label = whose as i64 * 10_000 + number;
     if whose == Whose::Missing {
-        return Target { label, queue_id: 1 << 40, lease: 1 << 60 };
+        return Target { label, queue_id: 1 << 40, lease: 1 << 60, item: 1 };
     }
     let (queue_id, name) = (admin.create(label).await.unwrap().answer, label.to_string());
     admin.send(&name, ["1", "2"]).await.unwrap();
     let long = Receive { lease: Some(Duration::from_secs(3_600)), ..Receive::default() };
-    let lease = admin.receive(&[&name], long).await.unwrap().answer[0].lease;
-    Target { label, queue_id, lease }
+    let item = admin.receive(&[&name], long).await.unwrap().answer.remove(0);
+    Target { label, queue_id, lease: item.lease, item: item.id }
 }
 
 #[tokio::test]
@@ -173,6 +185,40 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
             }
         }
     }
+}
+
+#[tokio::test]
+async fn acks_in_a_commit_or_a_receive_need_the_right_to_work() {
+    let site = Site::new();
+    site.add_caller("stage", "work = ['1*']\npush = ['next']");
+    site.add_caller("producer", "push = ['1*', 'next']");
+    let cluster = site.start(1, &[("FTQUEUE_DURABILITY", "async")]).await;
+    let admin = client(&cluster, site.options("admin"));
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let own = target(&admin, Whose::Own, 0).await.lease;
+    let foreign = target(&admin, Whose::Foreign, 0).await.lease;
+    let commit = async |caller, acks: &[u64], queue: &str| {
+        let pushes = vec![Batch { queue: queue.to_owned(), items: vec![NewItem::default()] }];
+        let request = CommitRequest { acks: acks.to_vec(), pushes, request: None }.encode_to_vec();
+        let answer = line.as_caller(&site, caller).call("ftqueue.v1.Queues/Commit", &request).await;
+        seen(By::Name, Target::default(), answer)
+    };
+    let receive = async |acks: &[u64], queue: &str| {
+        let (acks, queues, wait) =
+            (acks.to_vec(), vec![queue.to_owned()], Some(Default::default()));
+        let request = ReceiveRequest { acks, queues, wait, ..Default::default() }.encode_to_vec();
+        let answer =
+            line.as_caller(&site, "stage").call("ftqueue.v1.Queues/Receive", &request).await;
+        answer.map(|bytes| ReceiveResponse::decode(bytes).unwrap().lost).map_err(|it| reason(&it))
+    };
+    assert_eq!(commit("producer", &[own], "next").await, "RIGHT_MISSING");
+    assert_eq!(commit("stage", &[own], "other").await, "RIGHT_MISSING");
+    assert_eq!(commit("stage", &[own, foreign], "next").await, "LEASE_LOST");
+    assert_eq!(receive(&[own], "20000").await, Err("RIGHT_MISSING".to_owned()));
+    assert_eq!(receive(&[foreign], "1").await, Ok(vec![foreign]));
+    // Nothing above acked either of them.
+    assert_eq!(commit("stage", &[own], "next").await, "OK");
+    assert_eq!(commit("admin", &[foreign], "next").await, "OK");
 }
 
 #[tokio::test]

@@ -289,7 +289,12 @@ fn work(what: &str, arguments: &[&str]) -> (Work, Option<u64>) {
         }
         ("receive", [queue, lease, wait]) => {
             let lease = u32::try_from(number(lease)).ok();
-            let work = Work::Receive { queues: vec![(*queue).into()], most: 1, lease };
+            let work = Work::Receive {
+                queues: vec![(*queue).into()],
+                most: 1,
+                lease,
+                riders: Default::default(),
+            };
             (work, Some(number(wait) * MILLISECOND))
         }
         ("ack", [lease]) => (Work::Ack { leases: vec![number(lease)] }, None),

@@ -117,7 +117,7 @@ fn numbers(leases: &[u64]) -> String {
 pub(crate) fn describe_work(work: &Work) -> String {
     match work {
         Work::Push { queue, items } => format!("to push {} to {queue}", items.len()),
-        Work::Receive { queues, most, lease } => {
+        Work::Receive { queues, most, lease, .. } => {
             let seconds = lease.map(|seconds| format!(" for {seconds} s")).unwrap_or_default();
             format!("to lease {most} of {}{seconds}", queues.join(", "))
         }

@@ -196,7 +196,12 @@ impl Workers {
                 wait = Some(if healed.is_some() { 0 } else { random.below(2 * SECOND) });
                 let lease = Some(1 + random.below(3) as u32);
                 let most = 1 + random.below(5) as u32;
-                Work::Receive { queues: QUEUES.map(Into::into).to_vec(), most, lease }
+                Work::Receive {
+                    queues: QUEUES.map(Into::into).to_vec(),
+                    most,
+                    lease,
+                    riders: Default::default(),
+                }
             }
             Next::Finish(leases) if self.backlog.is_some_and(|it| random.per_mille(it.dead)) => {
                 let (leases, error) = (leases.clone(), "hopeless".into());

@@ -47,8 +47,13 @@ impl LongRequests {
     }
 
     /// Makes a body fail unless it is one message of at most `limit` bytes for which there is room.
-    pub(in crate::api) fn watch(&self, body: Body, limit: usize) -> (Body, Taken) {
-        let mut reading = self.reading(limit);
+    pub(in crate::api) fn watch(
+        &self,
+        body: Body,
+        limit: usize,
+        fields: PushFields,
+    ) -> (Body, Taken) {
+        let mut reading = Reading { fields, ..self.reading(limit) };
         let taken = Arc::clone(&reading.taken);
         let frames = BodyStream::new(body).map(move |frame| {
             let frame = frame?;
@@ -104,7 +109,7 @@ impl Reading {
             let taken = taken.map_err(|_| Failure::TooManyBytes { limit: room.limit })?;
             self.taken.get_or_init(|| taken);
         }
-        // Only a push can be so long.
+        // Only a push or a commit can be so long.
         if length > MEDIUM { self.fields.read(of_message) } else { Ok(()) }
     }
 }

@@ -1,4 +1,4 @@
-//! Counts the fields of a long push while it arrives.
+//! Counts the fields of a long push or commit while it arrives.
 //!
 //! Its length does not bound what decoding costs: 1 MiB holds half a million empty items, which become 38 MB before anybody
 //! looks at their number or at the caller's rights. prost has no such limit, so this follows the tags and lengths itself.
@@ -7,18 +7,22 @@ use crate::api::errors::{Failure, Unread};
 use crate::api::request::Violation;
 use crate::operation::work::limits::{MAX_HEADERS, MAX_ITEMS};
 
-/// Twice as many as a valid push can have: each item with its body and headers.
-const MAX_FIELDS: usize = 2 * MAX_ITEMS * (2 + MAX_HEADERS);
-/// The tag of `PushRequest.items`: field 2, with a length.
+/// Twice as many as a valid push can have: each item with its body, options and headers.
+const MAX_FIELDS: usize = 2 * MAX_ITEMS * (8 + MAX_HEADERS);
+/// The tag of `PushRequest.items`, `CommitRequest.pushes` and `Batch.items`: field 2, with a length.
 const ITEMS: u64 = 2 << 3 | 2;
+/// The tag of `CommitRequest.acks`, packed.
+const ACKS: u64 = 1 << 3 | 2;
 
 /// How far a push was read.
 #[derive(Default)]
 pub(in crate::api) struct PushFields {
+    is_commit: bool,
     fields: usize,
-    /// Positions in the message: of the next frame, of the next byte that matters, and of the end of the last item.
+    /// Positions in the message: of the next frame, of the next byte that matters, and of the ends of the last batch and item.
     arrived: u64,
     next: u64,
+    batch_ends: u64,
     item_ends: u64,
     /// The varint that is being read, and how many of its bits have come.
     varint: (u64, u32),
@@ -27,6 +31,11 @@ pub(in crate::api) struct PushFields {
 }
 
 impl PushFields {
+    /// The default is for a push.
+    pub(in crate::api) fn of_commit() -> Self {
+        Self { is_commit: true, ..Self::default() }
+    }
+
     /// Takes the next bytes of the message. Bodies are skipped, not read.
     ///
     /// # Errors
@@ -50,8 +59,15 @@ impl PushFields {
 
     fn take(&mut self, varint: u64) -> Result<(), Failure> {
         let end = self.next.saturating_add(varint);
+        let is_outside_batches = self.is_commit && self.next > self.batch_ends;
         match self.tag.take() {
-            // The fields inside an item count too.
+            // Each byte can be a lease.
+            Some(ACKS) if is_outside_batches => {
+                self.next = end;
+                return self.count(usize::try_from(varint).unwrap_or(usize::MAX));
+            }
+            // The fields inside a batch or an item count too.
+            Some(ITEMS) if is_outside_batches => self.batch_ends = end,
             Some(ITEMS) if self.next > self.item_ends => self.item_ends = end,
             Some(tag) if tag & 7 == 2 => self.next = end,
             Some(_) => {}
@@ -60,16 +76,21 @@ impl PushFields {
         Ok(())
     }
 
-    fn begin_field(&mut self, tag: u64) -> Result<(), Failure> {
-        self.fields += 1;
+    fn count(&mut self, fields: usize) -> Result<(), Failure> {
+        self.fields = self.fields.saturating_add(fields);
         if self.fields > MAX_FIELDS {
             let allowed =
                 format!("may have 1 to {MAX_ITEMS} items, with up to {MAX_HEADERS} headers each");
             return Err(Failure::Invalid(vec![Violation::OutOfRange {
-                field: "items".into(),
+                field: if self.is_commit { "pushes" } else { "items" }.into(),
                 allowed,
             }]));
         }
+        Ok(())
+    }
+
+    fn begin_field(&mut self, tag: u64) -> Result<(), Failure> {
+        self.count(1)?;
         // Protobuf's wire types: a varint or a length, 64 bits, 32 bits. proto3 has no others.
         match tag & 7 {
             0 | 2 => self.tag = Some(tag),
@@ -90,7 +111,7 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
-    use crate::proto::{NewItem, PushRequest};
+    use crate::proto::{Batch, CommitRequest, NewItem, PushRequest};
     use crate::test_tools::Random;
 
     fn counted(bytes: &[u8], frame: usize) -> Option<usize> {
@@ -112,7 +133,11 @@ mod tests {
                 // One at most: the order of a map would differ from run to run.
                 let headers = (0..random.index(2)).map(|_| Default::default()).collect();
                 let length = [0, 1, 3, 200][random.index(4)];
-                push.items.push(NewItem { body: random.bytes(length).into(), headers });
+                push.items.push(NewItem {
+                    body: random.bytes(length).into(),
+                    headers,
+                    ..NewItem::default()
+                });
             }
             let (bytes, frame) = (push.encode_to_vec(), 1 + random.index(20));
             assert_eq!(counted(&bytes, frame), Some(fields(&push)));
@@ -131,9 +156,19 @@ mod tests {
             [(MAX_ITEMS, MAX_HEADERS, true), (9_000, 0, false), (1, 9_000, false)]
         {
             let headers = (0..headers).map(|key| (key.to_string(), "value".to_owned())).collect();
-            let items = vec![NewItem { body: vec![1].into(), headers }; items];
+            let items =
+                vec![NewItem { body: vec![1].into(), headers, ..NewItem::default() }; items];
             let push = PushRequest { items, ..PushRequest::default() };
             assert_eq!(counted(&push.encode_to_vec(), 1_000).is_some(), passes);
+            assert_eq!(commit_passes(vec![u64::MAX; 100], push.items), passes);
         }
+        assert!(!commit_passes(vec![1; 9_000], Vec::new()));
+    }
+
+    fn commit_passes(acks: Vec<u64>, items: Vec<NewItem>) -> bool {
+        let commit =
+            CommitRequest { acks, pushes: vec![Batch { queue: "q".into(), items }], request: None };
+        let mut fields = PushFields::of_commit();
+        commit.encode_to_vec().chunks(1_000).all(|frame| fields.read(frame).is_ok())
     }
 }

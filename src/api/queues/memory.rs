@@ -16,15 +16,16 @@ use super::{QueuesService, bodies};
 use crate::api::bounds::capacity::Capacity;
 use crate::api::bounds::long_answers::{self, LongAnswers, Room};
 use crate::api::bounds::long_requests::LongRequests;
+use crate::api::bounds::push_fields::PushFields;
 use crate::api::errors::Failure;
 use crate::api::executor::Executor;
 use crate::api::transport::origin::Origin;
 use crate::operation::work::Item;
-use crate::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_PUSH};
+use crate::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_PUSH, MAX_SCHEDULED};
 use crate::proto::queues_server::{QueuesServer, SERVICE_NAME};
 use crate::runtime::Refusal;
 
-/// The longest request that is no push, in bytes: the error of a `Release` can be a whole stack trace.
+/// The longest request that is no push or commit, in bytes: the error of a `Release` can be a whole stack trace.
 const MAX_OTHER: usize = 64 << 10;
 /// What a queue takes in an answer, or an item besides its content and error, in bytes: a name and numbers.
 const PER_ROW: usize = MAX_NAME + 200;
@@ -60,8 +61,12 @@ impl Service<http::Request<Body>> for Bounded {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let (head, body) = request.into_parts();
-        let limit = if head.uri.path().ends_with("/Push") { MAX_PUSH } else { MAX_OTHER };
-        let (body, taken) = self.requests.watch(body, limit);
+        let (limit, fields) = match head.uri.path().rsplit('/').next() {
+            Some("Push") => (MAX_PUSH, PushFields::default()),
+            Some("Commit") => (MAX_PUSH, PushFields::of_commit()),
+            _ => (MAX_OTHER, PushFields::default()),
+        };
+        let (body, taken) = self.requests.watch(body, limit, fields);
         let answer = self.server.call(http::Request::from_parts(head, body));
         Box::pin(async move {
             let _taken = taken;
@@ -98,6 +103,12 @@ impl<'a> Reservation<'a> {
     /// The same for a page of items.
     pub(super) async fn for_items(&mut self, most: u32) -> Result<Duration, Failure> {
         let longest = MAX_PUSH + most as usize * (PER_ROW + MAX_ERROR);
+        self.take(longest, false).await.map(|()| self.left())
+    }
+
+    /// The same for a page of schedules. Half as much again as its item is plenty for the texts of one.
+    pub(super) async fn for_schedules(&mut self, most: u32) -> Result<Duration, Failure> {
+        let longest = MAX_PUSH.min(most as usize * MAX_SCHEDULED * 3 / 2);
         self.take(longest, false).await.map(|()| self.left())
     }
 

@@ -2,8 +2,13 @@
 
 mod bodies;
 mod memory;
+mod new_items;
 mod request;
 mod response;
+mod settings;
+mod times;
+
+use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
@@ -16,14 +21,16 @@ use super::bounds::long_answers::LongAnswers;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
 use crate::operation::work::{Done, Work};
-use crate::operation::{Executed, Reply};
+use crate::operation::{Command, Executed, Rejection, Reply};
 use crate::proto::queues_server::Queues;
 use crate::proto::{
-    AckRequest, AckResponse, DeleteQueueRequest, DeleteQueueResponse, ListItemsRequest,
-    ListItemsResponse, ListQueuesRequest, ListQueuesResponse, PushRequest, PushResponse,
-    ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
-    RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
-    SetQueueRequest, SetQueueResponse,
+    AckRequest, AckResponse, CommitRequest, CommitResponse, DeleteQueueRequest,
+    DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse, GetItemRequest,
+    GetItemResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
+    ListSchedulesRequest, ListSchedulesResponse, PushRequest, PushResponse, ReceiveRequest,
+    ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse,
+    RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse, SetQueueRequest,
+    SetQueueResponse, SetScheduleRequest, SetScheduleResponse,
 };
 use crate::runtime::{Refusal, Wait, WaitsSince};
 
@@ -38,6 +45,7 @@ pub(super) struct QueuesService {
 
 /// What came of a call.
 struct Answered {
+    work: Arc<Work>,
     done: Done,
     sequence: u64,
     duplicate: bool,
@@ -52,13 +60,32 @@ impl QueuesService {
 
     async fn execute(&self, call: Call, check: Check, work: Work) -> Result<Answered, Status> {
         check.finish().map_err(Failure::Invalid)?;
-        let executed = self.executor.execute(call, work.into()).await?;
+        let work = Arc::new(work);
+        let executed = self.executor.execute(call, Command::Work(Arc::clone(&work))).await?;
         let Executed { sequence, duplicate, result } = executed;
         match result {
-            Ok(Reply::Done(done)) => Ok(Answered { done, sequence, duplicate }),
+            Ok(Reply::Done(done)) => Ok(Answered { work, done, sequence, duplicate }),
             Ok(reply) => panic!("a call of Queues was answered {reply:?}"),
-            Err(rejection) => Err(Failure::Rejected { rejection, sequence, duplicate }.into()),
+            Err(rejection) => {
+                let subject = subject(&work, rejection);
+                Err(Failure::Rejected { rejection, sequence, duplicate }.about(subject))
+            }
         }
+    }
+}
+
+impl Answered {
+    /// The ids of the items of a push or a commit.
+    fn ids(&self) -> Vec<u64> {
+        let lengths: Vec<_> = self.work.batches().map(|(_, items)| items.len()).collect();
+        self.done.ids(&lengths).unwrap_or_else(|| unanswerable(&self.done))
+    }
+
+    /// The leases of the call that do not count any more.
+    fn lost(&self) -> Vec<u64> {
+        let (Done::Lost(lost) | Done::Exchanged(lost, _)) = self.done else { return Vec::new() };
+        let places = self.work.leases().iter().enumerate();
+        places.filter(|(place, _)| lost & 1 << place != 0).map(|(_, lease)| *lease).collect()
     }
 }
 
@@ -69,15 +96,27 @@ impl Queues for QueuesService {
         let mut check = Check::default();
         let PushRequest { queue, items, request } = request.into_inner();
         call.request = check.request(request);
-        let queue = check.queue("queue", queue);
-        let items = check.items(items);
-        let count = items.len() as u64;
-        let answered = self.execute(call, check, Work::Push { queue, items }).await?;
-        let Answered { done: Done::Pushed { first }, sequence, duplicate } = answered else {
-            unanswerable(&answered.done)
-        };
-        let ids = (first..first + count).collect();
-        Ok(Response::new(PushResponse { ids, sequence, duplicate }))
+        let queue = check.name("queue", queue);
+        let contents = check.items("items", &items);
+        drop(items);
+        let answered = self.execute(call, check, Work::Push { queue, items: contents }).await?;
+        let Answered { sequence, duplicate, .. } = answered;
+        Ok(Response::new(PushResponse { ids: answered.ids(), sequence, duplicate }))
+    }
+
+    async fn commit(
+        &self,
+        request: Request<CommitRequest>,
+    ) -> Result<Response<CommitResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut check = Check::default();
+        let CommitRequest { acks, pushes, request } = request.into_inner();
+        call.request = check.request(request);
+        let work = check.commit(acks, pushes);
+        let answered = self.execute(call, check, work).await?;
+        let (ids, Answered { sequence, duplicate, .. }) = (answered.ids(), answered);
+        let skipped = ids.iter().map(|id| u32::from(*id == 0)).sum();
+        Ok(Response::new(CommitResponse { skipped, duplicate, sequence, ids }))
     }
 
     async fn receive(
@@ -94,17 +133,26 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         (call.patience, call.wait) = (patience, Some(Wait { most, since }));
         let mut room = Reservation::of(&request, call.patience, &self.answers);
-        let ReceiveRequest { queues, max_items, lease_duration, wait: _ } = request.into_inner();
+        let ReceiveRequest { queues, max_items, lease_duration, wait: _, acks, worker } =
+            request.into_inner();
         let queues = check.queues(queues);
         let most = check.most_items(max_items);
         let lease = check.lease(lease_duration);
-        let answered = self.execute(call, check, Work::Receive { queues, most, lease }).await?;
-        let Answered { done: Done::Received(mut items), sequence, .. } = answered else {
+        let riders = check.riders(acks, worker);
+        let answered =
+            self.execute(call, check, Work::Receive { queues, most, lease, riders }).await?;
+        let (lost, acks_done) = (answered.lost(), matches!(answered.done, Done::Exchanged(..)));
+        let Answered {
+            done: Done::Received(mut items) | Done::Exchanged(_, mut items),
+            sequence,
+            ..
+        } = answered
+        else {
             unanswerable(&answered.done)
         };
         room.for_received(&mut items, &self.executor).await?;
         let items = items.into_iter().map(response::item).collect();
-        Ok(room.respond(ReceiveResponse { items, sequence }))
+        Ok(room.respond(ReceiveResponse { items, sequence, lost, acks_done }))
     }
 
     async fn ack(&self, request: Request<AckRequest>) -> Result<Response<AckResponse>, Status> {
@@ -113,8 +161,8 @@ impl Queues for QueuesService {
         let AckRequest { leases, request } = request.into_inner();
         call.request = check.request(request);
         check.ids("leases", &leases);
-        let answered = self.execute(call, check, Work::Ack { leases: leases.clone() }).await?;
-        let lost = lost(&leases, &answered.done);
+        let answered = self.execute(call, check, Work::Ack { leases }).await?;
+        let lost = answered.lost();
         let Answered { sequence, duplicate, .. } = answered;
         Ok(Response::new(AckResponse { lost, sequence, duplicate }))
     }
@@ -128,9 +176,9 @@ impl Queues for QueuesService {
         let RenewRequest { leases, lease_duration } = request.into_inner();
         check.ids("leases", &leases);
         let lease = check.lease(lease_duration);
-        let work = Work::Renew { leases: leases.clone(), lease };
+        let work = Work::Renew { leases, lease };
         let answered = self.execute(call, check, work).await?;
-        let lost = lost(&leases, &answered.done);
+        let lost = answered.lost();
         Ok(Response::new(RenewResponse { lost, sequence: answered.sequence }))
     }
 
@@ -144,9 +192,9 @@ impl Queues for QueuesService {
         check.ids("leases", &leases);
         let as_what = check.released(delay, untried, dead);
         let error = request::cut(error);
-        let work = Work::Release { leases: leases.clone(), as_what, error };
+        let work = Work::Release { leases, as_what, error };
         let answered = self.execute(call, check, work).await?;
-        let lost = lost(&leases, &answered.done);
+        let lost = answered.lost();
         Ok(Response::new(ReleaseResponse { lost, sequence: answered.sequence }))
     }
 
@@ -161,7 +209,7 @@ impl Queues for QueuesService {
         let Answered { done: Done::Settings(queue), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
-        let queue = Some(response::queue(&queue));
+        let queue = Some(settings::queue(&queue));
         Ok(Response::new(SetQueueResponse { queue, sequence }))
     }
 
@@ -171,7 +219,7 @@ impl Queues for QueuesService {
     ) -> Result<Response<DeleteQueueResponse>, Status> {
         let call = Call::of(&request);
         let mut check = Check::default();
-        let queue = check.queue("queue", request.into_inner().queue);
+        let queue = check.name("queue", request.into_inner().queue);
         let answered = self.execute(call, check, Work::Delete { queue }).await?;
         Ok(Response::new(DeleteQueueResponse { sequence: answered.sequence }))
     }
@@ -193,7 +241,7 @@ impl Queues for QueuesService {
         let Answered { done: Done::Queues(queues, next), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
-        let queues = queues.iter().map(response::queue).collect();
+        let queues = queues.iter().map(settings::queue).collect();
         let next_page_token = next.map(|name| name.to_string()).unwrap_or_default();
         Ok(room.respond(ListQueuesResponse { queues, next_page_token, sequence }))
     }
@@ -206,7 +254,7 @@ impl Queues for QueuesService {
         let mut room = Reservation::of(&request, call.patience, &self.answers);
         let mut check = Check::default();
         let ListItemsRequest { queue, state, page_size, page_token } = request.into_inner();
-        let queue = check.queue("queue", queue);
+        let queue = check.name("queue", queue);
         let state = check.state(state);
         let most = check.page_size(page_size);
         let after = check.id_token(&page_token);
@@ -220,15 +268,36 @@ impl Queues for QueuesService {
         Ok(room.respond(response::page(items, next, sequence)))
     }
 
+    async fn get_item(
+        &self,
+        request: Request<GetItemRequest>,
+    ) -> Result<Response<GetItemResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut check = Check::default();
+        let GetItemRequest { queue, by } = request.into_inner();
+        let work = Work::GetItem { queue: check.name("queue", queue), by: check.by(by) };
+        call.patience = room.for_items(1).await?;
+        let answered = self.execute(call, check, work).await?;
+        let Answered { done: Done::Items(mut items, _), sequence, duplicate, .. } = answered else {
+            unanswerable(&answered.done)
+        };
+        bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
+        // It can have left while its body was read.
+        let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
+        let item = Some(response::item(items.pop().ok_or(gone)?));
+        Ok(room.respond(GetItemResponse { item, sequence }))
+    }
+
     async fn remove_items(
         &self,
         request: Request<RemoveItemsRequest>,
     ) -> Result<Response<RemoveItemsResponse>, Status> {
         let call = Call::of(&request);
         let mut check = Check::default();
-        let RemoveItemsRequest { queue, ids, state } = request.into_inner();
-        let queue = check.queue("queue", queue);
-        let which = check.which(ids, state);
+        let RemoveItemsRequest { queue, ids, state, key } = request.into_inner();
+        let queue = check.name("queue", queue);
+        let which = check.which(ids, state, key);
         let answered = self.execute(call, check, Work::Remove { queue, which }).await?;
         let Answered { done: Done::Changed(removed), sequence, .. } = answered else {
             unanswerable(&answered.done)
@@ -243,23 +312,82 @@ impl Queues for QueuesService {
         let call = Call::of(&request);
         let mut check = Check::default();
         let RetryItemsRequest { queue, ids } = request.into_inner();
-        let queue = check.queue("queue", queue);
-        if !ids.is_empty() {
-            check.ids("ids", &ids);
-        }
+        let queue = check.name("queue", queue);
+        check.any_ids("ids", &ids);
         let answered = self.execute(call, check, Work::Retry { queue, ids }).await?;
         let Answered { done: Done::Changed(retried), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
         Ok(Response::new(RetryItemsResponse { retried, sequence }))
     }
+
+    async fn set_schedule(
+        &self,
+        request: Request<SetScheduleRequest>,
+    ) -> Result<Response<SetScheduleResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut check = Check::default();
+        let schedule = request.into_inner().schedule.unwrap_or_default();
+        let queue = schedule.queue.clone();
+        let work = check.schedule(schedule);
+        call.patience = room.for_schedules(1).await?;
+        let answered = self.execute(call, check, work).await?;
+        let Done::Schedules(set, _) = &answered.done else { unanswerable(&answered.done) };
+        let schedule = set.first().map(|schedule| response::schedule(&queue, schedule));
+        Ok(room.respond(SetScheduleResponse { schedule, sequence: answered.sequence }))
+    }
+
+    async fn delete_schedule(
+        &self,
+        request: Request<DeleteScheduleRequest>,
+    ) -> Result<Response<DeleteScheduleResponse>, Status> {
+        let call = Call::of(&request);
+        let mut check = Check::default();
+        let DeleteScheduleRequest { queue, name } = request.into_inner();
+        let work = Work::DeleteSchedule {
+            queue: check.name("queue", queue),
+            name: check.name("name", name),
+        };
+        let answered = self.execute(call, check, work).await?;
+        Ok(Response::new(DeleteScheduleResponse { sequence: answered.sequence }))
+    }
+
+    async fn list_schedules(
+        &self,
+        request: Request<ListSchedulesRequest>,
+    ) -> Result<Response<ListSchedulesResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut check = Check::default();
+        let ListSchedulesRequest { queue: name, page_size, page_token } = request.into_inner();
+        let queue = check.name("queue", name.clone());
+        let most = check.page_size(page_size);
+        let after = check.name_token(page_token).unwrap_or_default();
+        call.patience = room.for_schedules(most).await?;
+        let answered =
+            self.execute(call, check, Work::ListSchedules { queue, after, most }).await?;
+        let Answered { done: Done::Schedules(page, is_more), sequence, .. } = answered else {
+            unanswerable(&answered.done)
+        };
+        let last = page.last().filter(|_| is_more);
+        let next_page_token = last.map(|last| last.name.to_string()).unwrap_or_default();
+        let schedules = page.iter().map(|schedule| response::schedule(&name, schedule)).collect();
+        Ok(room.respond(ListSchedulesResponse { schedules, next_page_token, sequence }))
+    }
 }
 
-/// The leases that do not count any more, out of those that were asked for.
-fn lost(leases: &[u64], done: &Done) -> Vec<u64> {
-    let Done::Lost(lost) = done else { unanswerable(done) };
-    let places = leases.iter().enumerate();
-    places.filter(|(place, _)| lost & 1 << place != 0).map(|(_, lease)| *lease).collect()
+/// The queue or the lease that a rejection is about. The state machine tells only its place in the call.
+fn subject(work: &Work, rejection: Rejection) -> Option<(&'static str, String)> {
+    match rejection {
+        Rejection::QueueAtLimit { batch, .. } => {
+            Some(("queue", work.batches().nth(batch.into())?.0.to_owned()))
+        }
+        Rejection::LeaseLost { place } => {
+            Some(("lease", work.leases().get(usize::from(place))?.to_string()))
+        }
+        _ => None,
+    }
 }
 
 /// The state machine answers each call with its own kind of answer.

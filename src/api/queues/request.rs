@@ -1,7 +1,7 @@
 //! What a request of `Queues` must keep to before it becomes an operation.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use tonic::Request;
 
@@ -10,10 +10,9 @@ use crate::api::request::{self, Violation};
 use crate::operation::RequestName;
 use crate::operation::options::Options;
 use crate::operation::work::limits::{
-    LEASE, MAX_BODY, MAX_DELAY, MAX_ERROR, MAX_HEADER_BYTES, MAX_HEADERS, MAX_IDS, MAX_ITEMS,
-    MAX_NAME, MAX_NAMES, MAX_TOUCHED,
+    LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
-use crate::operation::work::{Content, ItemOptions, Released, SettingChanges, State, Which, Work};
+use crate::operation::work::{By, Released, Riders, State, Which};
 use crate::proto;
 
 /// How many queues or items a page has where nobody says.
@@ -29,7 +28,7 @@ pub(super) struct Check {
 }
 
 impl Check {
-    fn wrong(&mut self, field: impl Into<String>, allowed: impl Into<String>) {
+    pub(super) fn wrong(&mut self, field: impl Into<String>, allowed: impl Into<String>) {
         let (field, allowed) = (field.into(), allowed.into());
         self.violations.push(Violation::OutOfRange { field, allowed });
     }
@@ -39,8 +38,8 @@ impl Check {
         self.names.name(name)
     }
 
-    /// A queue's name.
-    pub(super) fn queue(&mut self, field: &str, name: String) -> Box<str> {
+    /// A name, or a key.
+    pub(super) fn name(&mut self, field: &str, name: String) -> Box<str> {
         if !(1..=MAX_NAME).contains(&name.len()) {
             self.wrong(field, format!("has {} bytes, but a name has 1 to {MAX_NAME}", name.len()));
         }
@@ -56,7 +55,7 @@ impl Check {
             );
         }
         let names = names.into_iter().enumerate().take(MAX_NAMES);
-        names.map(|(place, name)| self.queue(&format!("queues[{place}]"), name)).collect()
+        names.map(|(place, name)| self.name(&format!("queues[{place}]"), name)).collect()
     }
 
     /// What a list of queues begins with.
@@ -67,42 +66,6 @@ impl Check {
         prefix.into()
     }
 
-    /// The items of a push, which begin to exist now.
-    pub(super) fn items(&mut self, items: Vec<proto::NewItem>) -> Vec<Content> {
-        if !(1..=MAX_ITEMS).contains(&items.len()) {
-            self.wrong(
-                "items",
-                format!("has {} items, but may have 1 to {MAX_ITEMS}", items.len()),
-            );
-        }
-        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let now = u64::try_from(since_1970.as_millis()).unwrap_or_default();
-        let items = items.into_iter().enumerate().take(MAX_ITEMS);
-        items.filter_map(|(place, item)| self.item(place, &item, now)).collect()
-    }
-
-    fn item(&mut self, place: usize, item: &proto::NewItem, now: u64) -> Option<Content> {
-        let proto::NewItem { body, headers } = item;
-        let options = ItemOptions::default();
-        let bytes: usize = headers.iter().map(|(key, value)| key.len() + value.len()).sum();
-        let field = |name| format!("items[{place}].{name}");
-        if body.len() > MAX_BODY {
-            let allowed = format!("has {} bytes, but may have up to {MAX_BODY}", body.len());
-            self.wrong(field("body"), allowed);
-        } else if headers.len() > MAX_HEADERS {
-            let allowed =
-                format!("has {} headers, but may have up to {MAX_HEADERS}", headers.len());
-            self.wrong(field("headers"), allowed);
-        } else if bytes > MAX_HEADER_BYTES {
-            let allowed = format!("has {bytes} bytes, but may have up to {MAX_HEADER_BYTES}");
-            self.wrong(field("headers"), allowed);
-        } else if self.in_range(&options, field) {
-            let headers = headers.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-            return Some(Content::with_options(now, &options, headers.collect(), body));
-        }
-        None
-    }
-
     /// Leases or ids.
     pub(super) fn ids(&mut self, field: &str, ids: &[u64]) {
         if !(1..=MAX_IDS).contains(&ids.len()) {
@@ -111,6 +74,13 @@ impl Check {
         // The second one would be told that it is lost.
         if ids.iter().collect::<BTreeSet<_>>().len() < ids.len() {
             self.wrong(field, "has a number twice");
+        }
+    }
+
+    /// As [`Self::ids`], but there can be none.
+    pub(super) fn any_ids(&mut self, field: &str, ids: &[u64]) {
+        if !ids.is_empty() {
+            self.ids(field, ids);
         }
     }
 
@@ -132,25 +102,12 @@ impl Check {
         seconds
     }
 
-    /// Changes to a queue's settings.
-    pub(super) fn set(&mut self, request: proto::SetQueueRequest) -> Work {
-        let proto::SetQueueRequest { queue, paused, lease_duration, max_attempts } = request;
-        let queue = self.queue("queue", queue);
-        // A duration that is negative or far too long stays out of range.
-        let lease = lease_duration.map(|lease| seconds(lease).unwrap_or(u32::MAX));
-        let changes = SettingChanges {
-            paused,
-            lease,
-            max_attempts,
-            #[cfg(test)]
-            test_count: None,
-        };
-        self.in_range(&changes, str::to_owned);
-        Work::Set { queue, changes }
-    }
-
     /// Whether all options are in their ranges. `path` says where a field is in the request.
-    fn in_range(&mut self, options: &impl Options, path: impl Fn(&'static str) -> String) -> bool {
+    pub(super) fn in_range(
+        &mut self,
+        options: &impl Options,
+        path: impl Fn(&'static str) -> String,
+    ) -> bool {
         let before = self.violations.len();
         options.out_of_range().for_each(|row| self.wrong(path(row.field), row.refusal));
         self.violations.len() == before
@@ -199,9 +156,9 @@ impl Check {
         }
     }
 
-    /// After which queue a page begins.
+    /// After which name a page begins.
     pub(super) fn name_token(&mut self, token: String) -> Option<Box<str>> {
-        (!token.is_empty()).then(|| self.queue("page_token", token))
+        (!token.is_empty()).then(|| self.name("page_token", token))
     }
 
     /// After which item a page begins.
@@ -232,14 +189,35 @@ impl Check {
     }
 
     /// Which items are removed.
-    pub(super) fn which(&mut self, ids: Vec<u64>, state: i32) -> Which {
-        let state = self.state(state);
-        match state {
-            Some(state) if ids.is_empty() => return Which::State(state),
-            Some(_) => self.wrong("state", "is set as well as ids: give one of them"),
-            None => self.ids("ids", &ids),
+    pub(super) fn which(&mut self, ids: Vec<u64>, state: i32, key: String) -> Which {
+        match (ids.is_empty(), self.state(state), key.is_empty()) {
+            (true, Some(state), true) => return Which::State(state),
+            (true, None, false) => return Which::Key(self.name("key", key)),
+            (_, None, true) => self.ids("ids", &ids),
+            (_, _, false) => self.wrong("key", "is set as well as ids or state: give one of them"),
+            (false, Some(_), true) => {
+                self.wrong("state", "is set as well as ids: give one of them")
+            }
         }
         Which::Ids(ids)
+    }
+
+    /// Which item is looked up.
+    pub(super) fn by(&mut self, by: Option<proto::get_item_request::By>) -> By {
+        match by {
+            Some(proto::get_item_request::By::Id(id)) => By::Id(id),
+            Some(proto::get_item_request::By::Key(key)) => By::Key(self.name("key", key)),
+            None => {
+                self.wrong("id", "is not set, and neither is key: give one of them");
+                By::Id(0)
+            }
+        }
+    }
+
+    /// What comes with a receive.
+    pub(super) fn riders(&mut self, acks: Vec<u64>, worker: String) -> Riders {
+        self.any_ids("acks", &acks);
+        Riders { acks, worker: (!worker.is_empty()).then(|| self.name("worker", worker).into()) }
     }
 
     /// Gives what is wrong, if anything.
@@ -274,7 +252,7 @@ pub(super) fn cut(mut error: String) -> Box<str> {
 }
 
 /// A duration in whole seconds, rounded up; none where it is negative, or far too long.
-fn seconds(duration: prost_types::Duration) -> Option<u32> {
+pub(super) fn seconds(duration: prost_types::Duration) -> Option<u32> {
     let duration = proto::length(duration)?;
     let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);
     u32::try_from(seconds).ok()

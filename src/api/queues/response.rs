@@ -1,37 +1,81 @@
-//! Items and queues as callers get them.
+//! Items and schedules as callers get them.
 
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::operation::work::{Item, QueueSummary, State};
 use prost::Message as _;
 
+use super::times::{duration, now, timestamp};
 use crate::operation::work::limits::MAX_ANSWER;
+use crate::operation::work::{Content, Item, Schedule, State};
 use crate::proto;
 
 /// An item.
 pub(super) fn item(item: Item) -> proto::Item {
-    let Item { queue, id, lease, content, attempts, last_error, state, time_left } = item;
-    let headers = content.headers().into_iter();
-    let headers = headers.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-    let milliseconds = content.push_time();
-    let push_time = (milliseconds > 0).then(|| prost_types::Timestamp {
-        seconds: i64::try_from(milliseconds / 1_000).unwrap_or(i64::MAX),
-        nanos: i32::try_from(milliseconds % 1_000 * 1_000_000).unwrap_or_default(),
-    });
-    let has_time = matches!(state, State::Leased | State::Delayed);
+    let Item { queue, id, lease, content, attempts, last_error, state, time_left, expires, worker } =
+        item;
+    let (options, push_time) = (content.options(), content.push_time());
+    let due = options.due(push_time);
+    let time_left = match (state, due) {
+        // The state does not know the calendar's time.
+        (State::Delayed, Some(due)) if lease == 0 => {
+            Some(Duration::from_millis(due.saturating_sub(now())))
+        }
+        (State::Leased | State::Delayed, _) => Some(time_left),
+        (State::Ready | State::Dead, _) => None,
+    };
     proto::Item {
         id,
         lease,
         queue: queue.to_string(),
         body: content.shared_body(),
-        headers,
+        headers: headers(&content),
         attempts,
-        last_error: last_error.as_deref().unwrap_or_default().to_owned(),
-        time_left: has_time.then(|| duration(time_left)),
-        push_time,
+        last_error: text(last_error),
+        time_left: time_left.map(duration),
+        push_time: (push_time > 0).then(|| timestamp(push_time)),
         state: state_of(state).into(),
         body_lost: content.stub().is_some(),
+        group: text(options.group),
+        due_time: due.map(timestamp),
+        priority: options.priority.unwrap_or(0),
+        key: text(options.key),
+        expire_time: expires.map(timestamp),
+        worker: text(worker),
     }
+}
+
+/// A schedule of this queue.
+pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
+    let Schedule { name, cron, zone, item, next, last } = schedule;
+    let options = item.options();
+    proto::Schedule {
+        queue: queue.to_owned(),
+        name: name.to_string(),
+        cron: cron.to_string(),
+        time_zone: zone.to_string(),
+        item: Some(proto::NewItem {
+            body: item.shared_body(),
+            headers: headers(item),
+            group: text(options.group),
+            delay: None,
+            due_time: None,
+            priority: options.priority.unwrap_or(0),
+            key: text(options.key),
+            ttl: options.ttl.map(Duration::from_millis).map(duration),
+        }),
+        next_time: Some(timestamp(next.time)),
+        last_time: (*last > 0).then(|| timestamp(*last)),
+    }
+}
+
+fn headers(content: &Content) -> HashMap<String, String> {
+    content.headers().into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}
+
+fn text(text: Option<Arc<str>>) -> String {
+    text.as_deref().unwrap_or_default().to_owned()
 }
 
 /// A page of items that goes on after the id `next`. It is cut to [`MAX_ANSWER`] bytes, but has at least one item.
@@ -59,21 +103,6 @@ pub(super) fn page(
     page
 }
 
-/// A queue.
-pub(super) fn queue(queue: &QueueSummary) -> proto::Queue {
-    proto::Queue {
-        name: queue.name.to_string(),
-        queue_id: queue.id,
-        paused: queue.settings.paused,
-        lease_duration: Some(duration(Duration::from_secs(queue.settings.lease.into()))),
-        max_attempts: queue.settings.max_attempts,
-        ready: queue.count(State::Ready),
-        leased: queue.count(State::Leased),
-        delayed: queue.count(State::Delayed),
-        dead: queue.count(State::Dead),
-    }
-}
-
 fn state_of(state: State) -> proto::item::State {
     match state {
         State::Ready => proto::item::State::Ready,
@@ -81,8 +110,4 @@ fn state_of(state: State) -> proto::item::State {
         State::Delayed => proto::item::State::Delayed,
         State::Dead => proto::item::State::Dead,
     }
-}
-
-fn duration(duration: Duration) -> prost_types::Duration {
-    duration.try_into().expect("it is a few hours at most")
 }

@@ -201,7 +201,12 @@ impl Client {
             Remove::Ids(ids) => (ids.to_vec(), None),
             Remove::State(state) => (Vec::new(), Some(state)),
         };
-        let request = RemoveItemsRequest { queue: queue.to_owned(), ids, state: number(state) };
+        let request = RemoveItemsRequest {
+            queue: queue.to_owned(),
+            ids,
+            state: number(state),
+            key: String::new(),
+        };
         self.call(request).await.typed(|answer| Some(answer.removed))
     }
 

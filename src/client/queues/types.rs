@@ -37,7 +37,7 @@ impl<T: Into<Vec<u8>>> From<T> for NewItem {
 
 impl From<NewItem> for proto::NewItem {
     fn from(NewItem { body, headers }: NewItem) -> Self {
-        Self { body: body.into(), headers: headers.into_iter().collect() }
+        Self { body: body.into(), headers: headers.into_iter().collect(), ..Self::default() }
     }
 }
 

@@ -12,6 +12,9 @@ fn nanoseconds(seconds: u32) -> u64 {
 
 impl Asked {
     /// What an operation asks. `waits`: whether a receive may wait.
+    ///
+    /// # Panics
+    /// If histories have no record for its call.
     pub fn of(work: &Work, waits: bool) -> Self {
         match work {
             Work::Push { queue, items } => Self::Push {
@@ -48,13 +51,18 @@ impl Asked {
             Work::Remove { queue, which } => {
                 let ids = match which {
                     Which::Ids(ids) => ids.clone(),
-                    Which::State(_) => Vec::new(),
+                    Which::State(_) | Which::Key(_) => Vec::new(),
                 };
                 Self::Remove { queue: (&**queue).into(), ids }
             }
             Work::Retry { queue, ids } => {
                 Self::Retry { queue: (&**queue).into(), ids: ids.clone() }
             }
+            Work::Commit { .. }
+            | Work::GetItem { .. }
+            | Work::SetSchedule { .. }
+            | Work::DeleteSchedule { .. }
+            | Work::ListSchedules { .. } => panic!("no history records {work:?}"),
         }
     }
 }
@@ -78,7 +86,9 @@ impl Told {
                 let lost = leases.iter().enumerate().filter(|(place, _)| lost >> place & 1 == 1);
                 Self::Lost(lost.map(|(_, lease)| *lease).collect())
             }
-            (_, Done::Received(items)) => Self::Handed(items.iter().map(item).collect()),
+            (_, Done::Received(items) | Done::Exchanged(_, items)) => {
+                Self::Handed(items.iter().map(item).collect())
+            }
             (_, Done::Settings(of)) => Self::Queues(vec![queue(of)]),
             (_, Done::Deleted) => Self::Deleted,
             (_, Done::Queues(queues, _)) => Self::Queues(queues.iter().map(queue).collect()),
@@ -86,7 +96,9 @@ impl Told {
                 Self::Page(items.iter().map(item).collect(), next.is_none())
             }
             (_, Done::Changed(count)) => Self::Changed((*count).into()),
-            (_, Done::Pushed { .. } | Done::Lost(_)) => Self::Refused,
+            (_, Done::Pushed { .. } | Done::Stored(_) | Done::Lost(_) | Done::Schedules(..)) => {
+                Self::Refused
+            }
         }
     }
 }

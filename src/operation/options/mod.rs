@@ -114,6 +114,18 @@ pub(crate) trait Options: Default {
         }
     }
 
+    /// Passes over options that were read before, without building them.
+    ///
+    /// # Errors
+    /// If the bytes are none of [`Self::encode_tagged`].
+    fn skip_tagged(reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        while let tag @ 1.. = reader.u8()? {
+            let row = Self::ROWS.iter().find(|row| row.tag == tag);
+            Value::decode(row.ok_or(Malformed("an option's tag is unknown"))?.kind, reader)?;
+        }
+        Ok(())
+    }
+
     /// Whether any option is set that the bytes of release 0.2.0 have no place for.
     fn needs_tags(&self) -> bool {
         self.level() > Level::WORK

@@ -61,15 +61,15 @@ fn only_three_settings_are_of_the_level_that_has_no_tags() {
 #[test]
 fn what_no_replica_writes_is_malformed() {
     let read = |bytes| ItemOptions::decode_tagged(&mut Reader::new(&unhex(bytes)));
-    assert!(read("fe01 ff0161 00").is_ok());
+    assert!(read("0401 050161 00").is_ok());
     for (what, bytes) in [
         ("no option", "00"),
-        ("no end", "fe01"),
-        ("an unknown tag", "fd01 fe01 00"),
-        ("a tag twice", "fe01 fe01 00"),
-        ("falling tags", "ff0161 fe01 00"),
-        ("an overlong number", "fe8100 00"),
-        ("no UTF-8", "ff01ff 00"),
+        ("no end", "0401"),
+        ("an unknown tag", "0401 fd01 00"),
+        ("a tag twice", "0401 0401 00"),
+        ("falling tags", "050161 0401 00"),
+        ("an overlong number", "048100 00"),
+        ("no UTF-8", "0501ff 00"),
     ] {
         assert!(read(bytes).is_err(), "{what}");
     }

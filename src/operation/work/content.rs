@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::limits::{MAX_BODY, MAX_HEADER_BYTES, MAX_HEADERS};
 use super::tables::ItemOptions;
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::operation::options::{Options as _, longest};
 use crate::types::Stub;
 
@@ -102,7 +102,7 @@ impl Content {
 
     fn check(bytes: &[u8]) -> Result<(), Malformed> {
         let mut reader = Reader::new(bytes);
-        let (_, count, _) = head(&mut reader)?;
+        let (_, count) = checked_head(&mut reader)?;
         if count > MAX_HEADERS {
             return Err(Malformed("an item has too many headers"));
         }
@@ -124,7 +124,7 @@ impl Content {
     /// As [`Self::read`], but it can also be a stub.
     pub(crate) fn read_kept(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
-        if head(&mut reader)?.1 != STUB {
+        if checked_head(&mut reader)?.1 != STUB {
             return Self::read(bytes);
         }
         Stub::decode(&mut reader)?;
@@ -143,7 +143,7 @@ impl Content {
     /// Its stub, if it has that in the place of headers and body.
     pub fn stub(&self) -> Option<Stub> {
         let mut reader = Reader::new(self.bytes());
-        head(&mut reader).ok().filter(|(_, count, _)| *count == STUB)?;
+        head(&mut reader).ok().filter(|(_, count)| *count == STUB)?;
         Stub::decode(&mut reader).ok()
     }
 
@@ -181,7 +181,39 @@ impl Content {
 
     /// The options that it was pushed with.
     pub fn options(&self) -> ItemOptions {
-        head(&mut Reader::new(self.bytes())).expect("a content was read before").2
+        let mut reader = Reader::new(self.without_time());
+        match reader.u8().map(usize::from) {
+            Ok(byte) if byte & HAS_OPTIONS == 0 => ItemOptions::default(),
+            _ => ItemOptions::decode_tagged(&mut reader).expect("a content was read before"),
+        }
+    }
+
+    /// Whether it was pushed without options.
+    pub fn is_plain(&self) -> bool {
+        self.without_time().first().is_none_or(|byte| usize::from(*byte) & HAS_OPTIONS == 0)
+    }
+
+    /// The same with another push time, from which its delay and its time to live count.
+    pub fn pushed_at(&self, push_time: u64) -> Self {
+        let mut bytes = Vec::with_capacity(self.len() + MAX_VARINT_LEN);
+        let mut writer = Writer::new(&mut bytes);
+        writer.varint(push_time);
+        writer.bytes(self.without_time());
+        Self::own(&bytes)
+    }
+
+    /// How many bytes its body and headers had when it was pushed, with the lengths of the headers.
+    pub fn payload_len(&self) -> usize {
+        self.lengths().1
+    }
+
+    /// Its stub and [`Self::payload_len`], in one pass.
+    pub(crate) fn lengths(&self) -> (Option<Stub>, usize) {
+        let mut reader = Reader::new(self.bytes());
+        let (_, count) = head(&mut reader).expect("a content was read before");
+        let rest = reader.remaining();
+        let stub = (count == STUB).then(|| Stub::decode(&mut reader).ok()).flatten();
+        (stub, stub.map_or(rest, |stub| (stub.length as usize).saturating_sub(self.len() - rest)))
     }
 
     /// The headers, in the order of their keys; none if it has a stub.
@@ -209,7 +241,7 @@ impl Content {
     fn parts(&self) -> (u64, Vec<(&str, &str)>, &[u8]) {
         let mut reader = Reader::new(self.bytes());
         let parts = (|| {
-            let (push_time, count, _) = head(&mut reader)?;
+            let (push_time, count) = head(&mut reader)?;
             if count == STUB {
                 return Ok((push_time, Vec::new(), &[][..]));
             }
@@ -261,13 +293,25 @@ fn write_head(push_time: u64, count: usize, options: &ItemOptions, writer: &mut 
     }
 }
 
-/// Reads the push time, the number of headers, and the options.
-fn head(reader: &mut Reader<'_>) -> Result<(u64, usize, ItemOptions), Malformed> {
+/// Reads the push time and the number of headers, and checks the options.
+fn checked_head(reader: &mut Reader<'_>) -> Result<(u64, usize), Malformed> {
+    head_with(reader, |reader| ItemOptions::decode_tagged(reader).map(drop))
+}
+
+/// The same of a content that was checked before.
+fn head(reader: &mut Reader<'_>) -> Result<(u64, usize), Malformed> {
+    head_with(reader, ItemOptions::skip_tagged)
+}
+
+fn head_with(
+    reader: &mut Reader<'_>,
+    options: impl FnOnce(&mut Reader<'_>) -> Result<(), Malformed>,
+) -> Result<(u64, usize), Malformed> {
     let (push_time, byte) = (reader.varint()?, usize::from(reader.u8()?));
-    let count = byte & !HAS_OPTIONS;
-    let options =
-        if byte == count { ItemOptions::default() } else { ItemOptions::decode_tagged(reader)? };
-    Ok((push_time, count, options))
+    if byte & HAS_OPTIONS != 0 {
+        options(reader)?;
+    }
+    Ok((push_time, byte & !HAS_OPTIONS))
 }
 
 fn text<'a>(reader: &mut Reader<'a>) -> Result<&'a str, Malformed> {

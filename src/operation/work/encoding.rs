@@ -5,7 +5,9 @@ use bytes::Bytes;
 use super::limits::{
     LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
-use super::{Content, MAX_CONTENT, Released, SettingChanges, State, Which, Work};
+use super::{
+    Batch, By, Content, MAX_CONTENT, Released, Riders, Schedule, SettingChanges, State, Which, Work,
+};
 use crate::codec::{Malformed, Reader, Writer, varint_len};
 use crate::operation::options::Options as _;
 
@@ -21,6 +23,15 @@ const LIST_ITEMS: u8 = 16;
 const REMOVE: u8 = 17;
 const RETRY: u8 = 18;
 const SET_TAGGED: u8 = 19;
+const RECEIVE_WITH_RIDERS: u8 = 20;
+const COMMIT: u8 = 21;
+const GET_ITEM: u8 = 22;
+const SET_SCHEDULE: u8 = 23;
+const DELETE_SCHEDULE: u8 = 24;
+const LIST_SCHEDULES: u8 = 25;
+
+/// In the place of a state's byte.
+const BY_KEY: u8 = 5;
 
 const FAILED: u8 = 0;
 const UNTRIED: u8 = 1;
@@ -28,7 +39,7 @@ const DEAD: u8 = 2;
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    (PUSH..=SET_TAGGED).contains(&tag)
+    (PUSH..=LIST_SCHEDULES).contains(&tag)
 }
 
 impl Work {
@@ -36,6 +47,8 @@ impl Work {
     pub(crate) fn tag(&self) -> u8 {
         match self {
             Self::Push { .. } => PUSH,
+            Self::Commit { .. } => COMMIT,
+            Self::Receive { riders, .. } if *riders != Riders::default() => RECEIVE_WITH_RIDERS,
             Self::Receive { .. } => RECEIVE,
             Self::Ack { .. } => ACK,
             Self::Renew { .. } => RENEW,
@@ -47,35 +60,55 @@ impl Work {
             Self::ListItems { .. } => LIST_ITEMS,
             Self::Remove { .. } => REMOVE,
             Self::Retry { .. } => RETRY,
+            Self::GetItem { .. } => GET_ITEM,
+            Self::SetSchedule { .. } => SET_SCHEDULE,
+            Self::DeleteSchedule { .. } => DELETE_SCHEDULE,
+            Self::ListSchedules { .. } => LIST_SCHEDULES,
         }
     }
 
-    /// How many bytes [`Self::encode`] appends, if this is a push that [`Self::decode`] accepts.
+    /// How many bytes [`Self::encode`] appends, if this is a push or a commit that [`Self::decode`] accepts.
     pub(crate) fn known_len(&self) -> Option<usize> {
-        let Self::Push { queue, items } = self else { return None };
         let counted = |length: usize| varint_len(length as u64) + length;
-        let contents: usize = items.iter().map(|item| counted(item.len())).sum();
-        let is_valid =
-            (1..=MAX_NAME).contains(&queue.len()) && (1..=MAX_ITEMS).contains(&items.len());
-        is_valid.then(|| counted(queue.len()) + varint_len(items.len() as u64) + contents)
+        let mut bytes = match self {
+            Self::Push { .. } => 0,
+            Self::Commit { acks, pushes }
+                if acks.len() <= MAX_IDS && (1..=MAX_NAMES).contains(&pushes.len()) =>
+            {
+                2 + acks.iter().copied().map(varint_len).sum::<usize>()
+            }
+            _ => return None,
+        };
+        let mut count = 0;
+        for (queue, items) in self.batches() {
+            count += items.len();
+            if !(1..=MAX_NAME).contains(&queue.len()) || items.is_empty() || count > MAX_ITEMS {
+                return None;
+            }
+            bytes += counted(queue.len()) + varint_len(items.len() as u64);
+            bytes += items.iter().map(|item| counted(item.len())).sum::<usize>();
+        }
+        Some(bytes)
     }
 
     /// Appends all but the tag.
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
         match self {
-            Self::Push { queue, items } => {
-                text(queue, writer);
-                writer.count(items.len());
-                for item in items {
-                    writer.count(item.len());
-                    writer.bytes(item.bytes());
-                }
+            Self::Push { queue, items } => write_batch(queue, items, writer),
+            Self::Commit { acks, pushes } => {
+                number_list(acks, writer);
+                writer.count(pushes.len());
+                pushes.iter().for_each(|batch| write_batch(&batch.queue, &batch.items, writer));
             }
-            Self::Receive { queues, most, lease } => {
+            Self::Receive { queues, most, lease, riders } => {
                 writer.count(queues.len());
                 queues.iter().for_each(|queue| text(queue, writer));
                 writer.varint((*most).into());
                 optional(*lease, writer);
+                if *riders != Riders::default() {
+                    number_list(&riders.acks, writer);
+                    text(riders.worker.as_deref().unwrap_or_default(), writer);
+                }
             }
             Self::Ack { leases } => number_list(leases, writer),
             Self::Renew { leases, lease } => {
@@ -128,11 +161,36 @@ impl Work {
                         number_list(ids, writer);
                     }
                     Which::State(state) => writer.u8(state_tag(*state)),
+                    Which::Key(key) => {
+                        writer.u8(BY_KEY);
+                        text(key, writer);
+                    }
                 }
             }
             Self::Retry { queue, ids } => {
                 text(queue, writer);
                 number_list(ids, writer);
+            }
+            Self::GetItem { queue, by } => {
+                text(queue, writer);
+                writer.bool(matches!(by, By::Key(_)));
+                match by {
+                    By::Id(id) => writer.varint(*id),
+                    By::Key(key) => text(key, writer),
+                }
+            }
+            Self::SetSchedule { queue, schedule } => {
+                text(queue, writer);
+                schedule.encode(writer);
+            }
+            Self::DeleteSchedule { queue, name } => {
+                text(queue, writer);
+                text(name, writer);
+            }
+            Self::ListSchedules { queue, after, most } => {
+                text(queue, writer);
+                text(after, writer);
+                writer.varint((*most).into());
             }
         }
     }
@@ -145,23 +203,16 @@ impl Work {
     ) -> Result<Self, Malformed> {
         Ok(match tag {
             PUSH => {
-                let queue = name(reader)?;
-                let mut items = Vec::new();
-                for _ in 0..at_least_one(reader.count(MAX_ITEMS)?)? {
-                    let length = reader.count(MAX_CONTENT)?;
-                    let bytes = reader.take(length)?;
-                    items.push(match message.filter(|message| length >= message.len() / 4 * 3) {
-                        Some(message) => Content::share(message.slice_ref(bytes))?,
-                        None => Content::read(bytes)?,
-                    });
-                }
+                let Batch { queue, items } = batch(reader, MAX_ITEMS, message)?;
                 Self::Push { queue, items }
             }
-            RECEIVE => {
+            COMMIT => commit(reader, message)?,
+            RECEIVE | RECEIVE_WITH_RIDERS => {
                 let count = at_least_one(reader.count(MAX_NAMES)?)?;
                 let queues = (0..count).map(|_| name(reader)).collect::<Result<_, _>>()?;
-                let most = page(reader, MAX_ITEMS)?;
-                Self::Receive { queues, most, lease: lease(reader)? }
+                let (most, lease) = (page(reader, MAX_ITEMS)?, lease(reader)?);
+                let riders = if tag == RECEIVE { Riders::default() } else { riders(reader)? };
+                Self::Receive { queues, most, lease, riders }
             }
             ACK => Self::Ack { leases: leases(reader)? },
             RENEW => Self::Renew { leases: leases(reader)?, lease: lease(reader)? },
@@ -201,13 +252,80 @@ impl Work {
                 let queue = name(reader)?;
                 let which = match reader.u8()? {
                     0 => Which::Ids(leases(reader)?),
+                    BY_KEY => Which::Key(name(reader)?),
                     tag => Which::State(state_of(tag)?),
                 };
                 Self::Remove { queue, which }
             }
             RETRY => Self::Retry { queue: name(reader)?, ids: list_of_numbers(reader, MAX_IDS)? },
+            GET_ITEM => {
+                let queue = name(reader)?;
+                let by =
+                    if reader.bool()? { By::Key(name(reader)?) } else { By::Id(reader.varint()?) };
+                Self::GetItem { queue, by }
+            }
+            SET_SCHEDULE => {
+                Self::SetSchedule { queue: name(reader)?, schedule: Schedule::decode(reader)? }
+            }
+            DELETE_SCHEDULE => Self::DeleteSchedule { queue: name(reader)?, name: name(reader)? },
+            LIST_SCHEDULES => {
+                let (queue, after) = (name(reader)?, read_text(reader, MAX_NAME)?);
+                Self::ListSchedules { queue, after, most: page(reader, MAX_TOUCHED)? }
+            }
             _ => return Err(Malformed("an operation's tag is unknown")),
         })
+    }
+}
+
+fn write_batch(queue: &str, items: &[Content], writer: &mut Writer<'_>) {
+    text(queue, writer);
+    writer.count(items.len());
+    items.iter().for_each(|item| write_content(item, writer));
+}
+
+fn batch(
+    reader: &mut Reader<'_>,
+    most: usize,
+    message: Option<&Bytes>,
+) -> Result<Batch, Malformed> {
+    let queue = name(reader)?;
+    let count = at_least_one(reader.count(most)?)?;
+    let items = (0..count).map(|_| content(reader, message)).collect::<Result<_, _>>()?;
+    Ok(Batch { queue, items })
+}
+
+fn commit(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Work, Malformed> {
+    let acks = list_of_numbers(reader, MAX_IDS)?;
+    let (mut pushes, mut room) = (Vec::new(), MAX_ITEMS);
+    for _ in 0..reader.count(MAX_NAMES)? {
+        let batch = batch(reader, room, message)?;
+        room -= batch.items.len();
+        pushes.push(batch);
+    }
+    at_least_one(acks.len() + pushes.len())?;
+    Ok(Work::Commit { acks, pushes })
+}
+
+fn riders(reader: &mut Reader<'_>) -> Result<Riders, Malformed> {
+    let (acks, worker) = (list_of_numbers(reader, MAX_IDS)?, read_text(reader, MAX_NAME)?);
+    at_least_one(acks.len() + worker.len())?;
+    Ok(Riders { acks, worker: (!worker.is_empty()).then(|| worker.into()) })
+}
+
+pub(super) fn write_content(item: &Content, writer: &mut Writer<'_>) {
+    writer.count(item.len());
+    writer.bytes(item.bytes());
+}
+
+pub(super) fn content(
+    reader: &mut Reader<'_>,
+    message: Option<&Bytes>,
+) -> Result<Content, Malformed> {
+    let length = reader.count(MAX_CONTENT)?;
+    let bytes = reader.take(length)?;
+    match message.filter(|message| length >= message.len() / 4 * 3) {
+        Some(message) => Content::share(message.slice_ref(bytes)),
+        None => Content::read(bytes),
     }
 }
 
@@ -231,20 +349,20 @@ fn state_of(tag: u8) -> Result<State, Malformed> {
     }
 }
 
-fn text(text: &str, writer: &mut Writer<'_>) {
+pub(super) fn text(text: &str, writer: &mut Writer<'_>) {
     writer.count(text.len());
     writer.bytes(text.as_bytes());
 }
 
-fn read_text(reader: &mut Reader<'_>, longest: usize) -> Result<Box<str>, Malformed> {
+pub(super) fn read_text(reader: &mut Reader<'_>, longest: usize) -> Result<Box<str>, Malformed> {
     let length = reader.count(longest)?;
     let text = str::from_utf8(reader.take(length)?);
     text.map(Into::into).map_err(|_| Malformed("a text is not UTF-8"))
 }
 
-fn name(reader: &mut Reader<'_>) -> Result<Box<str>, Malformed> {
+pub(super) fn name(reader: &mut Reader<'_>) -> Result<Box<str>, Malformed> {
     let name = read_text(reader, MAX_NAME)?;
-    if name.is_empty() { Err(Malformed("a queue has no name")) } else { Ok(name) }
+    if name.is_empty() { Err(Malformed("a name is empty")) } else { Ok(name) }
 }
 
 /// Appends how many there are, and each.

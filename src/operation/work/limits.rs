@@ -1,12 +1,12 @@
 //! How much a call of `Queues` may ask for. The API refuses what is more; no replica decodes it.
 
-/// The longest name of a queue, in bytes. The shortest has one.
+/// The longest name of a queue, a group, a worker or a schedule, and the longest key, in bytes. The shortest has one.
 pub const MAX_NAME: usize = 100;
-/// The most items of a push.
+/// The most items of a push or a commit.
 pub const MAX_ITEMS: usize = 100;
 /// The most leases or ids in a call.
 pub const MAX_IDS: usize = 100;
-/// The most names in a receive.
+/// The most names in a receive, and the most batches in a commit.
 pub const MAX_NAMES: usize = 8;
 /// The longest body of an item, in bytes.
 pub const MAX_BODY: usize = 1 << 20;
@@ -22,6 +22,20 @@ pub const MAX_ERROR: usize = 1_000;
 pub const LEASE: std::ops::RangeInclusive<u32> = 1..=12 * 3_600;
 /// The longest delay of a retry, in seconds.
 pub const MAX_DELAY: u32 = 12 * 3_600;
+/// The longest delay and time to live of an item, in milliseconds: 366 days.
+pub const MAX_AHEAD: u64 = MAX_KEEP as u64 * 1_000;
+/// How long a queue can keep keys and dead items, in seconds: 366 days.
+pub const MAX_KEEP: u32 = 366 * 24 * 3_600;
+/// The latest time of the calendar, in milliseconds since 1970: in the year 4199.
+pub const LATEST: u64 = 1 << 46;
+/// The highest limit of a queue on its items or bytes. A kept answer has 48 bits for it.
+pub const MAX_LIMIT: u64 = (1 << 48) - 1;
+/// The most schedules, of all queues together.
+pub const MAX_SCHEDULES: usize = 10_000;
+/// The longest cron expression, in bytes.
+pub const MAX_CRON: usize = 200;
+/// The most bytes of body and headers in a schedule's item.
+pub const MAX_SCHEDULED: usize = 32 << 10;
 /// The most queues or items of one page, and the most items that one operation touches.
 pub const MAX_TOUCHED: usize = 1_000;
 /// How many bytes of items an answer has at most, unless it has a single item.

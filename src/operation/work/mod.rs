@@ -1,21 +1,24 @@
 //! What the calls of `Queues` ask of the state machine, and what they are answered: queues by name, items with bodies,
-//! leases. Times are seconds of the replicated clock.
+//! leases. Leases and retry delays are seconds of the replicated clock. Due times are milliseconds of the calendar.
 
+mod answers;
 mod content;
 mod encoding;
 pub mod limits;
+mod schedule;
 mod tables;
 mod untagged;
 
 use std::sync::Arc;
-use std::time::Duration;
 
+pub use self::answers::{Done, Item, NewIds, QueueSummary};
 pub use self::content::Content;
 pub(crate) use self::content::MAX_CONTENT;
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
+pub(super) use self::schedule::time;
+pub use self::schedule::{Occurrence, Schedule};
 pub use self::tables::{ItemOptions, SettingChanges, Settings};
 use super::options::Options as _;
-use super::{QueueId, name::Name};
 use crate::types::Level;
 
 /// One of the calls of `Queues`.
@@ -28,6 +31,13 @@ pub enum Work {
         /// 1 to [`limits::MAX_ITEMS`].
         items: Vec<Content>,
     },
+    /// Ack, then push, all or nothing. Makes the queues. It has a lease or an item.
+    Commit {
+        /// At most [`limits::MAX_IDS`].
+        acks: Vec<u64>,
+        /// At most [`limits::MAX_NAMES`], with at most [`limits::MAX_ITEMS`] items in all.
+        pushes: Vec<Batch>,
+    },
     /// Lease the first ready items of the first queues that have any.
     Receive {
         /// 1 to [`limits::MAX_NAMES`] names; earlier ones first. Those that there are not have nothing.
@@ -36,6 +46,8 @@ pub enum Work {
         most: u32,
         /// The lease; none for the queue's.
         lease: Option<u32>,
+        /// What comes with it.
+        riders: Riders,
     },
     /// The items are done: remove them.
     Ack {
@@ -70,7 +82,7 @@ pub enum Work {
         /// The queue's name.
         queue: Box<str>,
     },
-    /// List queues, in the order of [`Name`]s.
+    /// List queues, in the order of [`super::Name`]s.
     ListQueues {
         /// What their names begin with.
         prefix: Box<str>,
@@ -90,6 +102,13 @@ pub enum Work {
         /// 1 to [`limits::MAX_TOUCHED`].
         most: u32,
     },
+    /// Find one item.
+    GetItem {
+        /// The queue's name.
+        queue: Box<str>,
+        /// Which one.
+        by: By,
+    },
     /// Remove items, leased ones too.
     Remove {
         /// The queue's name.
@@ -104,6 +123,56 @@ pub enum Work {
         /// At most [`limits::MAX_IDS`]; none for the first [`limits::MAX_TOUCHED`] dead ones.
         ids: Vec<u64>,
     },
+    /// Create or replace a schedule. Makes the queue.
+    SetSchedule {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The schedule.
+        schedule: Schedule,
+    },
+    /// Delete a schedule, if there is one.
+    DeleteSchedule {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The schedule's name.
+        name: Box<str>,
+    },
+    /// List a queue's schedules, in the order of their names.
+    ListSchedules {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The last name that is known; empty for the first page.
+        after: Box<str>,
+        /// 1 to [`limits::MAX_TOUCHED`].
+        most: u32,
+    },
+}
+
+/// Items for one queue.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Batch {
+    /// The queue's name.
+    pub queue: Box<str>,
+    /// At least one.
+    pub items: Vec<Content>,
+}
+
+/// What comes with a receive. Release 0.2.0 knows only the default.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Riders {
+    /// At most [`limits::MAX_IDS`] leases, which are acked first.
+    pub acks: Vec<u64>,
+    /// The name of the worker.
+    pub worker: Option<Arc<str>>,
+}
+
+/// How an item is found.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum By {
+    /// It has this id.
+    Id(u64),
+    /// It is the newest one with this key.
+    Key(Box<str>),
 }
 
 impl Work {
@@ -111,9 +180,17 @@ impl Work {
     pub fn level(&self) -> Level {
         match self {
             Self::Push { items, .. } => {
-                items.iter().map(|item| item.options().level()).fold(Level::WORK, Level::max)
+                let with_options = items.iter().filter(|item| !item.is_plain());
+                with_options.map(|item| item.options().level()).fold(Level::WORK, Level::max)
             }
             Self::Set { changes, .. } => changes.level(),
+            Self::Receive { riders, .. } if *riders != Riders::default() => Level::WIDE,
+            Self::Commit { .. }
+            | Self::GetItem { .. }
+            | Self::Remove { which: Which::Key(_), .. }
+            | Self::SetSchedule { .. }
+            | Self::DeleteSchedule { .. }
+            | Self::ListSchedules { .. } => Level::WIDE,
             Self::Receive { .. }
             | Self::Ack { .. }
             | Self::Renew { .. }
@@ -123,6 +200,27 @@ impl Work {
             | Self::ListItems { .. }
             | Self::Remove { .. }
             | Self::Retry { .. } => Level::WORK,
+        }
+    }
+
+    /// The items that it pushes, and their queues.
+    pub fn batches(&self) -> impl Iterator<Item = (&str, &[Content])> + Clone {
+        let (one, several) = match self {
+            Self::Push { queue, items } => (Some((&**queue, &**items)), &[][..]),
+            Self::Commit { pushes, .. } => (None, &**pushes),
+            _ => (None, &[][..]),
+        };
+        one.into_iter().chain(several.iter().map(|batch| (&*batch.queue, &*batch.items)))
+    }
+
+    /// The leases that it is about.
+    pub fn leases(&self) -> &[u64] {
+        match self {
+            Self::Ack { leases } | Self::Renew { leases, .. } | Self::Release { leases, .. } => {
+                leases
+            }
+            Self::Commit { acks, .. } | Self::Receive { riders: Riders { acks, .. }, .. } => acks,
+            _ => &[],
         }
     }
 }
@@ -146,6 +244,8 @@ pub enum Which {
     Ids(Vec<u64>),
     /// The first [`limits::MAX_TOUCHED`] in this state.
     State(State),
+    /// The first [`limits::MAX_TOUCHED`] with this key.
+    Key(Box<str>),
 }
 
 /// Where an item stands.
@@ -155,79 +255,8 @@ pub enum State {
     Ready,
     /// A worker has it.
     Leased,
-    /// It waits for the time of its next attempt.
+    /// It waits for its due time, or for the time of its next attempt.
     Delayed,
-    /// Its last attempt failed.
+    /// Its last attempt failed, or it expired.
     Dead,
-}
-
-/// What a call of `Queues` is answered that could be done.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Done {
-    /// Push: the id of the first item; each of the others has the next one.
-    Pushed {
-        /// From 1.
-        first: u64,
-    },
-    /// Receive: what was handed out.
-    Received(Vec<Item>),
-    /// Ack, renew, release: which of the leases do not count any more, a bit each, the first one's the lowest.
-    Lost(u128),
-    /// Set.
-    Settings(QueueSummary),
-    /// Delete.
-    Deleted,
-    /// List queues: a page, and whether more may follow its last one.
-    Queues(Vec<QueueSummary>, Option<Name>),
-    /// List items: a page, and after which id the next one begins, if more may follow.
-    Items(Vec<Item>, Option<u64>),
-    /// Remove and retry: how many.
-    Changed(u32),
-}
-
-/// An item as callers see it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Item {
-    /// Its queue.
-    pub queue: Name,
-    /// Its id: unique in its queue, and higher than those of all items before it.
-    pub id: u64,
-    /// The number of its last hand-out, among those of all queues; 0 where it was never handed out.
-    pub lease: u64,
-    /// What was pushed.
-    pub content: Content,
-    /// How many hand-outs count.
-    pub attempts: u32,
-    /// Why the last attempt failed, if one did.
-    pub last_error: Option<Arc<str>>,
-    /// Where it stands.
-    pub state: State,
-    /// How long its lease or delay lasts at least.
-    pub time_left: Duration,
-}
-
-/// A queue as callers see it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct QueueSummary {
-    /// Its name.
-    pub name: Name,
-    /// Its id.
-    pub id: QueueId,
-    /// Its settings.
-    pub settings: Settings,
-    /// How many items are ready, leased, delayed and dead.
-    pub counts: [u64; 4],
-}
-
-impl QueueSummary {
-    /// How many items are in this state.
-    pub fn count(&self, state: State) -> u64 {
-        let [ready, leased, delayed, dead] = self.counts;
-        match state {
-            State::Ready => ready,
-            State::Leased => leased,
-            State::Delayed => delayed,
-            State::Dead => dead,
-        }
-    }
 }

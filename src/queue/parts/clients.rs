@@ -1,7 +1,9 @@
 //! The part of a client: what its named requests were answered.
 
+use super::queues::counted;
 use super::{signed, unsigned};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::operation::work::NewIds;
 use crate::operation::{Action, Answer, Rejection, RequestName};
 use crate::queue::requests::{AnswerRecord, Asked, Came, ClientRecord};
 
@@ -60,8 +62,23 @@ fn encode_result(result: Result<Came, Rejection>, writer: &mut Writer<'_>) {
         Err(Rejection::ItemsFull { limit }) => return unsigned(11, limit, writer),
         Err(Rejection::BytesFull { limit }) => return unsigned(14, limit, writer),
         Err(Rejection::NotInteger { queue }) => return signed(15, queue, writer),
+        Ok(Came::Stored(NewIds { firsts, skipped })) => {
+            writer.u8(16);
+            firsts.into_iter().for_each(|first| writer.varint(first));
+            return writer.bytes(&skipped.to_le_bytes());
+        }
+        Err(Rejection::QueueAtLimit { batch, of_bytes, limit }) => {
+            unsigned(17, limit, writer);
+            writer.bool(of_bytes);
+            return writer.u8(batch);
+        }
+        Err(Rejection::LeaseLost { place }) => return writer.bytes(&[18, place]),
         Err(
-            Rejection::RequestForgotten { .. } | Rejection::RequestReused | Rejection::NameNotFound,
+            Rejection::RequestForgotten { .. }
+            | Rejection::RequestReused
+            | Rejection::NameNotFound
+            | Rejection::ItemNotFound
+            | Rejection::SchedulesFull,
         ) => unreachable!("no named request is kept with {result:?}"),
     };
     match answer {
@@ -90,12 +107,26 @@ fn decode_result(reader: &mut Reader<'_>) -> Result<Result<Came, Rejection>, Mal
         10 => return Ok(Err(Rejection::QueuesFull { limit: reader.varint()? })),
         11 => return Ok(Err(Rejection::ItemsFull { limit: reader.varint()? })),
         12 => return Ok(Ok(Came::Pushed(reader.varint()?))),
-        13 => {
-            let (low, high) = (reader.u64()?, reader.u64()?);
-            return Ok(Ok(Came::Lost(u128::from(high) << 64 | u128::from(low))));
-        }
+        13 => return Ok(Ok(Came::Lost(bits(reader)?))),
         14 => return Ok(Err(Rejection::BytesFull { limit: reader.varint()? })),
         15 => return Ok(Err(Rejection::NotInteger { queue: reader.zigzag()? })),
+        16 => {
+            let mut ids = NewIds::default();
+            for first in &mut ids.firsts {
+                *first = counted(reader)?;
+            }
+            return Ok(Ok(Came::Stored(NewIds { skipped: bits(reader)?, ..ids })));
+        }
+        17 => {
+            let (limit, of_bytes, batch) = (reader.varint()?, reader.bool()?, reader.u8()?);
+            return Ok(Err(Rejection::QueueAtLimit { batch, of_bytes, limit }));
+        }
+        18 => return Ok(Err(Rejection::LeaseLost { place: reader.u8()? })),
         _ => return Err(Malformed("a result's tag is unknown")),
     })))
+}
+
+fn bits(reader: &mut Reader<'_>) -> Result<u128, Malformed> {
+    let (low, high) = (reader.u64()?, reader.u64()?);
+    Ok(u128::from(high) << 64 | u128::from(low))
 }

@@ -4,12 +4,17 @@
 //! counts    1 | sequence | last id | queues | items | clients | clients forgotten through | clock | last lease
 //!             | new queues' first item id | least item id | uploads | has worked | level, from 2 on
 //!             | memory and last body, once there is a limit                               first
+//! version  13 | last version of a schedule, if there ever was one                           second
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
 //! answer        number | what was asked | sequence | result              numbers rising
 //! queue     5 | id | name | next item id | settings | items that joined the line again      in the order of the ids
+//!             | debt, its tick, since when dead items are removed, two turns; unless all are 0
 //! integers  6 | first id | integers, each zigzag, to the end of the part                    of the queue before
 //! contents  7 | first id | contents, each with its length, to the end of the part           likewise
 //! record    8 | id | lease | …                                                              likewise
+//!             | worker, expires, has expired, turn of its group; if it has options or a worker
+//! key      11 | tick of its ack | key                                                       likewise
+//! schedule 12 | version | next try | schedule                                               likewise
 //! upload    9 | origin | upload | bytes, to the end of the part
 //! body     10 | number | content, to the end of the part                                    last, numbers rising
 //! ```
@@ -21,17 +26,20 @@
 //! ```
 
 mod clients;
+mod jobs;
 mod queues;
 
 use std::sync::Arc;
 
 use self::clients::{decode_client, encode_client};
-use self::queues::{content, decode_queue, decode_record, encode_queue, encode_record, encode_run};
+use self::queues::{
+    content, counted, decode_queue, decode_record, encode_queue, encode_record, encode_run,
+};
 use super::fresh::Value;
 use super::items::Leases;
 use super::{Queues, StoredQueue};
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
-use crate::operation::work::limits::MAX_ERROR;
+use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
 use crate::operation::work::{Content, MAX_CONTENT};
 use crate::operation::{Name, QueueId};
 use crate::types::{Level, Stub};
@@ -46,6 +54,9 @@ const CONTENTS: u8 = 7;
 const RECORD: u8 = 8;
 const UPLOAD: u8 = 9;
 const BODY: u8 = 10;
+const KEPT_KEY: u8 = 11;
+const SCHEDULE: u8 = 12;
+const LAST_VERSION: u8 = 13;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -59,7 +70,7 @@ const FULL: usize = 64 << 10;
 /// The longest part, in bytes.
 pub(crate) const MAX_STATE_PART: usize = {
     let integers = 1 + (INTEGERS_OF_PART + 2) * MAX_VARINT_LEN;
-    let contents = FULL + MAX_CONTENT + MAX_ERROR + 16 * MAX_VARINT_LEN;
+    let contents = FULL + MAX_CONTENT + MAX_ERROR + MAX_NAME + 20 * MAX_VARINT_LEN;
     if integers > contents { integers } else { contents }
 };
 
@@ -112,6 +123,11 @@ impl Queues {
             writer.varint(self.bodies.last);
         }
         each(&part)?;
+        if self.schedules.last_version > 0 {
+            part.clear();
+            unsigned(LAST_VERSION, self.schedules.last_version, &mut Writer::new(&mut part));
+            each(&part)?;
+        }
         for (id, queue) in &self.queues {
             part.clear();
             let mut writer = Writer::new(&mut part);
@@ -125,9 +141,11 @@ impl Queues {
             for (id, record) in queue.records().into_iter().flat_map(|work| &work.records) {
                 part.clear();
                 part.push(RECORD);
-                encode_record(*id, record, &mut Writer::new(&mut part));
+                let turn = record.group().and_then(|name| queue.groups()?.turn_of(name));
+                encode_record(*id, record, turn.unwrap_or(0), &mut Writer::new(&mut part));
                 each(&part)?;
             }
+            self.encode_keys_and_schedules((*id, queue), &mut part, each)?;
         }
         for client in self.requests.records() {
             part.clear();
@@ -174,6 +192,11 @@ impl Queues {
                 self.take_run(first, reader, |reader| content(reader).map(Value::Content))?;
             }
             RECORD => self.take_record(reader)?,
+            KEPT_KEY => self.take_kept_key(reader)?,
+            SCHEDULE => self.take_schedule(reader)?,
+            LAST_VERSION if self.queues.is_empty() => {
+                self.schedules.last_version = counted(reader)?
+            }
             UPLOAD => self.uploads.take_part(reader)?,
             BODY => {
                 let number = reader.varint()?;
@@ -304,18 +327,20 @@ impl Queues {
     }
 
     fn take_record(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        let (id, record) = decode_record(reader, self.clock)?;
+        let (id, record, turn) = decode_record(reader, self.clock)?;
         let (lease, last_lease) = (record.lease, self.last_lease);
         self.fill_last(|queue_id, queue, leases| {
             let line = queue.line();
             let known = line.fresh().get(id).is_some();
-            if known || !(1..line.next_id()).contains(&id) || !(1..=last_lease).contains(&lease) {
+            let known = known || queue.record(id).is_some();
+            let leases_given = u64::from(!record.has_options())..=last_lease;
+            if known || !(1..line.next_id()).contains(&id) || !leases_given.contains(&lease) {
                 return Err(Malformed("an item that was handed out has impossible numbers"));
             }
-            if !queue.add_record(id, record) {
+            if !queue.restore_record(id, record, turn) {
                 return Err(Malformed("an item is there twice"));
             }
-            if leases.insert(lease, (queue_id, id)).is_some() {
+            if lease > 0 && leases.insert(lease, (queue_id, id)).is_some() {
                 return Err(Malformed("two items have one lease"));
             }
             Ok(())

@@ -7,9 +7,11 @@ use crate::operation::options::Options as _;
 use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
 use crate::operation::work::{Content, MAX_CONTENT, SettingChanges, Settings};
 use crate::queue::StoredQueue;
+use crate::queue::details::Details;
 use crate::queue::fresh::{Run, Value, Values};
 use crate::queue::line::Line;
-use crate::queue::records::{Error, Record, Stand, short};
+use crate::queue::record::{Error, Record, Stand, short};
+use crate::queue::records::Records;
 
 /// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
 const NO_SETTINGS: u8 = 0;
@@ -55,6 +57,9 @@ pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
         work.settings.untagged().into_iter().for_each(|number| writer.varint(number));
     }
     writer.varint(queue.line().joined());
+    if work.counters() != [0; 5] {
+        work.counters().into_iter().for_each(|number| writer.varint(number));
+    }
 }
 
 pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malformed> {
@@ -73,7 +78,22 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
     if joined >= MOST {
         return Err(Malformed("too many items have joined the line again"));
     }
-    Ok(StoredQueue::restored(name, Line::new(next_id, joined), settings))
+    let mut counters = [0; 5];
+    if !reader.is_empty() {
+        for counter in &mut counters {
+            *counter = counted(reader)?;
+        }
+    }
+    Ok(StoredQueue::restored(
+        name,
+        Line::new(next_id, joined),
+        Records::restored(settings, counters),
+    ))
+}
+
+/// Reads a number that can be counted on without overflow.
+pub(super) fn counted(reader: &mut Reader<'_>) -> Result<u64, Malformed> {
+    Some(reader.varint()?).filter(|number| *number < MOST).ok_or(Malformed("a number is too great"))
 }
 
 fn small(reader: &mut Reader<'_>) -> Result<u32, Malformed> {
@@ -129,8 +149,9 @@ pub(super) fn content(reader: &mut Reader<'_>) -> Result<Content, Malformed> {
     Content::read_kept(reader.take(length)?)
 }
 
-pub(super) fn encode_record(id: u64, record: &Record, writer: &mut Writer<'_>) {
-    let Record { value, lease, seconds, attempts, place, stand, error } = record;
+/// `turn` is that of the item's group; 0 if it stands in none.
+pub(super) fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
+    let Record { value, lease, seconds, attempts, place, stand, error, details } = record;
     for number in [id, *lease, (*seconds).into(), (*attempts).into(), place.0, place.1] {
         writer.varint(number);
     }
@@ -138,12 +159,15 @@ pub(super) fn encode_record(id: u64, record: &Record, writer: &mut Writer<'_>) {
         Stand::Ready { claimed } => writer.u8(u8::from(*claimed)),
         Stand::Leased { until, .. } => unsigned(2, *until, writer),
         Stand::Delayed { until } => unsigned(3, *until, writer),
-        Stand::Dead => writer.u8(4),
+        Stand::Dead { since: 0 } => writer.u8(4),
+        Stand::Dead { since } => unsigned(5, *since, writer),
+        Stand::NotDue { due } => unsigned(6, *due, writer),
     }
     match error {
         Error::None => writer.u8(0),
         Error::LeaseEnded => writer.u8(1),
         Error::NotKept => writer.u8(3),
+        Error::Expired => writer.u8(4),
         Error::Told(error) => {
             writer.u8(2);
             writer.count(error.len());
@@ -157,12 +181,41 @@ pub(super) fn encode_record(id: u64, record: &Record, writer: &mut Writer<'_>) {
             encode_content(content, writer);
         }
     }
+    if let Some(details) = details {
+        let worker = details.worker.as_deref().unwrap_or_default();
+        writer.count(worker.len());
+        writer.bytes(worker.as_bytes());
+        writer.bool(details.expires.is_some());
+        writer.bool(details.has_expired);
+        writer.varint(turn);
+    }
 }
 
+/// Reads the end of a record's part, and gives the turn of its group.
+fn decode_details(record: &mut Record, reader: &mut Reader<'_>) -> Result<u64, Malformed> {
+    if let Value::Content(content) = &record.value {
+        record.details = Details::of(content).map(|(details, _)| Box::new(details));
+    }
+    if matches!(record.stand, Stand::NotDue { .. }) && !record.has_options() {
+        return Err(Malformed("an item without options waits for its due time"));
+    }
+    if reader.is_empty() && !record.has_options() {
+        return Ok(0);
+    }
+    record.set_worker(Some(text(reader, MAX_NAME)?).filter(|name| !name.is_empty()));
+    let (expires, has_expired) = (reader.bool()?, reader.bool()?);
+    if let Some(details) = &mut record.details {
+        details.expires = details.expires.filter(|_| expires);
+        details.has_expired = has_expired;
+    }
+    counted(reader)
+}
+
+/// Gives the item's id, its record, and the turn of its group.
 pub(super) fn decode_record(
     reader: &mut Reader<'_>,
     clock: u64,
-) -> Result<(u64, Record), Malformed> {
+) -> Result<(u64, Record, u64), Malformed> {
     let (id, lease) = (reader.varint()?, reader.varint()?);
     let (seconds, attempts) = (small(reader)?, small(reader)?);
     let place = (reader.varint()?, reader.varint()?);
@@ -171,7 +224,9 @@ pub(super) fn decode_record(
         1 => Stand::Ready { claimed: true },
         2 => Stand::Leased { until: reader.varint()?, since: short(clock) },
         3 => Stand::Delayed { until: reader.varint()? },
-        4 => Stand::Dead,
+        4 => Stand::Dead { since: 0 },
+        5 => Stand::Dead { since: counted(reader)? },
+        6 => Stand::NotDue { due: reader.varint()? },
         _ => return Err(Malformed("an item's state is unknown")),
     };
     let error = match reader.u8()? {
@@ -179,6 +234,7 @@ pub(super) fn decode_record(
         1 => Error::LeaseEnded,
         2 => Error::Told(text(reader, MAX_ERROR)?),
         3 => Error::NotKept,
+        4 => Error::Expired,
         _ => return Err(Malformed("an item's error is unknown")),
     };
     let value = match reader.u8()? {
@@ -186,5 +242,7 @@ pub(super) fn decode_record(
         1 => Value::Content(content(reader)?),
         _ => return Err(Malformed("an item's kind is unknown")),
     };
-    Ok((id, Record { value, lease, seconds, attempts, place, stand, error }))
+    let mut record = Record { value, lease, seconds, attempts, place, stand, error, details: None };
+    let turn = decode_details(&mut record, reader)?;
+    Ok((id, record, turn))
 }

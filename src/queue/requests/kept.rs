@@ -1,6 +1,6 @@
 //! One answer that is kept for its request's name, in 40 bytes.
 
-use crate::operation::work::{Done, Work};
+use crate::operation::work::{Done, NewIds, Work};
 use crate::operation::{Action, Answer, Command, Rejection, Reply};
 use crate::queue::Limits;
 use crate::queue::digest::Digest;
@@ -11,7 +11,7 @@ use crate::types::Level;
 pub(in crate::queue) enum Asked {
     /// A call of `FTQueue`.
     Action(Action),
-    /// A push to a queue by name: a hash of all but the time.
+    /// A push to a queue by name, or a commit: a hash of all but the time.
     Push(u64),
     /// An ack: a hash of the leases.
     Ack(u64),
@@ -30,6 +30,20 @@ impl Asked {
                     items.iter().for_each(|item| digest.add_long(item.without_time(), level));
                     return Some(Self::Push(digest.finish()));
                 }
+                Work::Commit { acks, pushes } => {
+                    // No push begins with this: it would be the length of its queue's name.
+                    digest.add(!(acks.len() as u64));
+                    acks.iter().for_each(|lease| digest.add(*lease));
+                    for batch in pushes {
+                        digest.add_bytes(batch.queue.as_bytes());
+                        digest.add(batch.items.len() as u64);
+                        batch
+                            .items
+                            .iter()
+                            .for_each(|it| digest.add_long(it.without_time(), Level::WIDE));
+                    }
+                    return Some(Self::Push(digest.finish()));
+                }
                 Work::Ack { leases } => leases.iter().for_each(|lease| digest.add(*lease)),
                 _ => return None,
             },
@@ -45,6 +59,8 @@ pub(in crate::queue) enum Came {
     Answer(Answer),
     /// A push: the first item's id.
     Pushed(u64),
+    /// A push with skipped items, or a commit of several batches.
+    Stored(NewIds),
     /// An ack: which leases were lost, by bit.
     Lost(u128),
 }
@@ -58,6 +74,7 @@ impl Came {
         match reply {
             Reply::Answer(answer) => Self::Answer(*answer),
             Reply::Done(Done::Pushed { first }) => Self::Pushed(*first),
+            Reply::Done(Done::Stored(ids)) => Self::Stored(**ids),
             Reply::Done(Done::Lost(lost)) => Self::Lost(*lost),
             Reply::Done(other) => panic!("no named call is answered {other:?}"),
         }
@@ -68,6 +85,7 @@ impl Came {
         match self {
             Self::Answer(answer) => Reply::Answer(answer),
             Self::Pushed(first) => Reply::Done(Done::Pushed { first }),
+            Self::Stored(ids) => Reply::Done(Done::Stored(Box::new(ids))),
             Self::Lost(lost) => Reply::Done(Done::Lost(lost)),
         }
     }
@@ -86,7 +104,7 @@ pub(super) struct Kept {
     first: i64,
     /// The item that was pushed, or what the answer holds: of lost leases the first 64 bits.
     second: i64,
-    /// The other bits of lost leases.
+    /// The other bits of lost leases, or the limit that a queue was at.
     more: [u8; 6],
     kind: Kind,
     outcome: Outcome,
@@ -124,6 +142,11 @@ enum Outcome {
     PushedFrom,
     Lost,
     BytesFull,
+    /// The ids do not fit: the table keeps them, and `second` has their hash.
+    Stored,
+    AtMaxItems,
+    AtMaxBytes,
+    LeaseLost,
 }
 
 impl Kept {
@@ -144,6 +167,18 @@ impl Kept {
                 };
                 more = [a, b, c, d, e, f];
                 (Outcome::Lost, i64::from_le_bytes(low))
+            }
+            (Kind::PushItems, Ok(Came::Stored(ids))) => (Outcome::Stored, hash_of(&ids)),
+            (Kind::PushItems, Err(Rejection::LeaseLost { place })) => {
+                (Outcome::LeaseLost, place.into())
+            }
+            (
+                Kind::PushItems | Kind::Push,
+                Err(Rejection::QueueAtLimit { batch, of_bytes, limit }),
+            ) => {
+                let [low @ .., 0, 0] = limit.to_le_bytes() else { return None };
+                more = low;
+                (if of_bytes { Outcome::AtMaxBytes } else { Outcome::AtMaxItems }, batch.into())
             }
             (Kind::PushItems, Err(Rejection::QueuesFull { .. })) => (Outcome::QueuesFull, 0),
             (Kind::PushItems, Err(Rejection::ItemsFull { .. })) => (Outcome::ItemsFull, 0),
@@ -172,9 +207,12 @@ impl Kept {
         })
     }
 
-    /// What it was answered. The limits are the state machine's, so they are those of then.
-    pub(super) fn result(&self, limits: Limits) -> Result<Came, Rejection> {
-        let value = self.second;
+    /// What it was answered. The limits are the state machine's, so they are those of then. `ids` are those that the table
+    /// keeps beside it.
+    pub(super) fn result(&self, limits: Limits, ids: Option<&NewIds>) -> Result<Came, Rejection> {
+        let (value, [a, b, c, d, e, f]) = (self.second, self.more);
+        let more = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
+        let place = u8::try_from(value).ok().filter(|_| self.kind == Kind::PushItems).unwrap_or(0);
         Ok(Came::Answer(match self.outcome {
             Outcome::Queue => Answer::Queue(value),
             Outcome::Destroyed => Answer::Destroyed,
@@ -193,9 +231,13 @@ impl Kept {
             Outcome::BytesFull => return Err(Rejection::BytesFull { limit: limits.bytes }),
             Outcome::PushedFrom => return Ok(Came::Pushed(value.cast_unsigned())),
             Outcome::Lost => {
-                let [a, b, c, d, e, f] = self.more;
-                let high = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
-                return Ok(Came::Lost(u128::from(high) << 64 | u128::from(value.cast_unsigned())));
+                return Ok(Came::Lost(u128::from(more) << 64 | u128::from(value.cast_unsigned())));
+            }
+            Outcome::Stored => return Ok(Came::Stored(ids.copied().unwrap_or_default())),
+            Outcome::LeaseLost => return Err(Rejection::LeaseLost { place }),
+            Outcome::AtMaxItems | Outcome::AtMaxBytes => {
+                let of_bytes = self.outcome == Outcome::AtMaxBytes;
+                return Err(Rejection::QueueAtLimit { batch: place, of_bytes, limit: more });
             }
         }))
     }
@@ -211,6 +253,13 @@ impl Kept {
             digest.add_bytes(&self.more);
         }
     }
+}
+
+fn hash_of(ids: &NewIds) -> i64 {
+    let mut digest = Digest::new();
+    ids.firsts.into_iter().for_each(|first| digest.add(first));
+    digest.add_bytes(&ids.skipped.to_le_bytes());
+    digest.finish().cast_signed()
 }
 
 /// What an answer to one of the seven calls comes to; none where it is another call's.
@@ -292,6 +341,8 @@ mod tests {
             Ok(Came::Pushed(1 << 50)),
             Ok(Came::Lost((1 << 100) - 2)),
             not_found,
+            Err(Rejection::QueueAtLimit { batch: 0, of_bytes: true, limit: (1 << 48) - 1 }),
+            Err(Rejection::LeaseLost { place: 99 }),
             Err(Rejection::NotInteger { queue }),
             Err(Rejection::QueuesFull { limit: 3 }),
             Err(Rejection::ItemsFull { limit: 5 }),
@@ -307,11 +358,11 @@ mod tests {
                 };
                 fitting += 1;
                 assert_eq!((kept.number, kept.sequence), (2, 9));
-                assert_eq!((kept.asked(), kept.result(limits)), (this, result));
+                assert_eq!((kept.asked(), kept.result(limits, None)), (this, result));
             }
         }
-        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 3 + 2 + 2 + 1 + 3 + 0.
-        assert_eq!(fitting, 12 + 13);
+        // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 4 + 2 + 2 + 1 + 5 + 0.
+        assert_eq!(fitting, 12 + 16);
         let other = Err(Rejection::QueueNotFound { queue: 8 });
         assert!(Kept::new(1, 1, Asked::Action(Action::Pop { queue }), other).is_none());
     }

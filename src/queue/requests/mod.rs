@@ -25,12 +25,14 @@ use std::sync::Arc;
 use self::kept::Kept;
 use super::{Digest, Limits};
 use crate::codec::Malformed;
+use crate::operation::work::NewIds;
 use crate::operation::{Executed, Rejection, RequestName};
 use crate::planted::{PlantedBug, planted};
 
 /// What an answer and a client count for, in bytes. Like the limits, these decide what is executed.
 const ANSWER_BYTES: u64 = 40;
 const CLIENT_BYTES: u64 = 280;
+const IDS_BYTES: u64 = 180;
 /// How many clients a request pushes out at most after the budget has shrunk: no call waits for all of them.
 const FORGOTTEN_AT_ONCE: usize = 100;
 
@@ -48,6 +50,8 @@ pub(super) struct Requests {
     forgotten_through: u64,
     /// How many answers are kept in all.
     answers: u64,
+    /// The ids that do not fit into their answers, by the sequences of those.
+    ids: BTreeMap<u64, NewIds>,
     /// The sum of the clients' digests.
     digest: u64,
     /// How much memory the table can take, in bytes.
@@ -117,6 +121,7 @@ impl Requests {
             last_used: BTreeMap::new(),
             forgotten_through: 0,
             answers: 0,
+            ids: BTreeMap::new(),
             digest: 0,
             budget: u64::MAX,
         }
@@ -129,7 +134,9 @@ impl Requests {
 
     /// About how much memory it takes, in bytes.
     pub(super) fn memory(&self) -> u64 {
-        self.clients.len() as u64 * CLIENT_BYTES + self.answers * ANSWER_BYTES
+        self.clients.len() as u64 * CLIENT_BYTES
+            + self.answers * ANSWER_BYTES
+            + self.ids.len() as u64 * IDS_BYTES
     }
 
     /// Plants a bug, if it is one of this table's.
@@ -160,7 +167,7 @@ impl Requests {
                 let first = Executed {
                     sequence: kept.sequence,
                     duplicate: true,
-                    result: kept.result(self.limits).map(Came::into_reply),
+                    result: self.result_of(kept).map(Came::into_reply),
                 };
                 if let Some(client) = self.take(&name.client) {
                     self.put(client, sequence);
@@ -188,7 +195,7 @@ impl Requests {
         let kept = Kept::new(name.number, executed.sequence, asked, result)
             .expect("the answer is one of the action's");
         let mut client = self.take(&name.client).unwrap_or_else(|| Client::new(&name.client));
-        client.add(kept, self.limits.answers_of_client);
+        self.add_answer(&mut client, kept, &result);
         self.put(client, executed.sequence);
         while self.answers > self.limits.answers {
             self.forget_least_used();
@@ -241,7 +248,7 @@ impl Requests {
             number: kept.number,
             asked: kept.asked(),
             sequence: kept.sequence,
-            result: kept.result(self.limits),
+            result: self.result_of(kept),
         }
     }
 
@@ -277,10 +284,23 @@ impl Requests {
             }
             let kept = Kept::new(*number, *sequence, *asked, *result)
                 .ok_or(Malformed("an answer is none of its action's"))?;
-            client.add(kept, most);
+            self.add_answer(&mut client, kept, result);
         }
         self.put(client, record.last_used);
         Ok(())
+    }
+
+    fn add_answer(&mut self, client: &mut Client, kept: Kept, result: &Result<Came, Rejection>) {
+        if let Ok(Came::Stored(ids)) = result {
+            self.ids.insert(kept.sequence, *ids);
+        }
+        if let Some(forgotten) = client.add(kept, self.limits.answers_of_client) {
+            self.ids.remove(&forgotten.sequence);
+        }
+    }
+
+    fn result_of(&self, kept: &Kept) -> Result<Came, Rejection> {
+        kept.result(self.limits, self.ids.get(&kept.sequence))
     }
 
     fn client(&self, name: &str) -> Option<&Client> {
@@ -307,6 +327,9 @@ impl Requests {
         let (last_used, client) = self.clients.pop_first().expect("answers are of clients");
         self.last_used.remove(&client.name);
         self.forgotten_through = last_used;
+        for kept in &client.answers {
+            self.ids.remove(&kept.sequence);
+        }
         self.answers -= client.answers.len() as u64;
         self.digest = self.digest.wrapping_sub(client.digest(last_used));
     }
@@ -322,16 +345,18 @@ impl Client {
         self.answers.get(place).filter(|kept| kept.number == number)
     }
 
-    /// Keeps an answer; of more than `most` forgets the one with the lowest number.
-    fn add(&mut self, kept: Kept, most: u64) {
+    /// Keeps an answer; of more than `most` forgets the one with the lowest number, and gives that.
+    fn add(&mut self, kept: Kept, most: u64) -> Option<Kept> {
+        let mut gone = None;
         if self.answers.len() as u64 >= most {
             let lowest = self.answers.first().map_or(0, |first| first.number);
             self.forgotten_through = lowest.min(kept.number).max(self.forgotten_through);
             if kept.number < lowest {
-                return;
+                return Some(kept);
             }
             let forgotten = self.answers.remove(0);
             self.answers_digest = self.answers_digest.wrapping_sub(digest_of(&forgotten));
+            gone = Some(forgotten);
         }
         // Most clients have few answers, so room for them doubles from one, not from four.
         if self.answers.len() == self.answers.capacity() {
@@ -340,6 +365,7 @@ impl Client {
         let place = self.answers.partition_point(|other| other.number < kept.number);
         self.answers.insert(place, kept);
         self.answers_digest = self.answers_digest.wrapping_add(digest_of(&kept));
+        gone
     }
 
     /// A hash of all that is kept, and of when it was last used.

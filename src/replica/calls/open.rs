@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::overload::Drain;
 use super::unsent::{Packed, Unsent};
-use crate::operation::work::Work;
 use crate::operation::{Action, Command, Executed, Operation};
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Reason, Refusal};
@@ -13,7 +12,7 @@ use crate::types::{Instant, Level, LocalSeq, in_words};
 
 /// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
 fn may_be_long(operation: &Operation) -> bool {
-    matches!(&operation.command, Command::Work(work) if matches!(**work, Work::Push { .. }))
+    matches!(&operation.command, Command::Work(work) if work.batches().next().is_some())
 }
 
 /// The fields of `Event::Call`.

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::operation::work::Work;
 use crate::operation::work::limits::MAX_IDS;
+use crate::operation::work::{Riders, Work};
 use crate::operation::{Command, Executed, Name, Operation, Upkeep};
 use crate::planted::planted;
 use crate::replica::Replica;
@@ -31,6 +31,7 @@ struct Receive {
     queues: Vec<Box<str>>,
     most: u32,
     lease: Option<u32>,
+    riders: Riders,
     until: Instant,
     /// While it waits: the empty answer that it got last. None while it is under way.
     empty: Option<Executed>,
@@ -106,10 +107,13 @@ impl Replica {
         let Command::Work(work) = &operation.command else {
             return;
         };
-        if let Work::Receive { queues, most, lease } = &**work {
+        if let Work::Receive { queues, most, lease, riders } = &**work
+            && riders.acks.is_empty()
+        {
             let (queues, most, lease) = (queues.clone(), *most, *lease);
             let (empty, is_over, woken) = (None, false, None);
-            let receive = Receive { queues, most, lease, until, empty, is_over, woken };
+            let riders = riders.clone();
+            let receive = Receive { queues, most, lease, riders, until, empty, is_over, woken };
             self.parked.receives.insert(call, receive);
             self.parked.ends.insert((until, call));
         }
@@ -175,11 +179,10 @@ impl Replica {
     /// Sends parked receives again for which there may be items: of each queue as many as it lacks, who waits longest first.
     fn wake_parked(&mut self) {
         let mut stirred = self.queues.take_stirred();
-        for name in std::mem::take(&mut self.parked.looked_at_again) {
+        stirred.extend(std::mem::take(&mut self.parked.looked_at_again));
+        stirred.retain(|name| self.parked.waiting.contains_key(name));
+        for name in stirred {
             let available = self.queues.available(&name);
-            stirred.push((name, available));
-        }
-        for (name, available) in stirred {
             let asked = self.parked.asked.get(&name).copied().unwrap_or(0);
             let mut free = available.saturating_sub(asked);
             let waiting = self.parked.waiting.get(&name).map_or(0, BTreeSet::len) as u64;
@@ -214,8 +217,11 @@ impl Replica {
         receive.empty = None;
         receive.woken = Some((name.clone(), most.into()));
         *self.parked.asked.entry(name.clone()).or_default() += u64::from(most);
-        let (queues, lease) = (receive.queues.clone(), receive.lease);
-        self.calls.unsent.add(call, Operation::new(Work::Receive { queues, most, lease }, None));
+        let (queues, lease, riders) =
+            (receive.queues.clone(), receive.lease, receive.riders.clone());
+        self.calls
+            .unsent
+            .add(call, Operation::new(Work::Receive { queues, most, lease, riders }, None));
         most.into()
     }
 
@@ -358,7 +364,12 @@ mod tests {
     #[test]
     fn an_answer_tells_how_long_ago_its_leases_can_have_begun() {
         let mut alone = Alone::start();
-        let receive = || Work::Receive { queues: vec!["mail".into()], most: 1, lease: None };
+        let receive = || Work::Receive {
+            queues: vec!["mail".into()],
+            most: 1,
+            lease: None,
+            riders: Default::default(),
+        };
         let push = || Work::Push {
             queue: "mail".into(),
             items: vec![Content::new(1, Vec::new(), b"job")],

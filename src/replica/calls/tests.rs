@@ -62,7 +62,12 @@ fn however_much_was_handed_to_one_that_is_gone_is_given_back() {
 #[test]
 fn ticks_that_cannot_leave_do_not_pile_up() {
     let mut replica = member();
-    let receive = Work::Receive { queues: vec!["mail".into()], most: 1, lease: None };
+    let receive = Work::Receive {
+        queues: vec!["mail".into()],
+        most: 1,
+        lease: None,
+        riders: Default::default(),
+    };
     for operation in [push(), Operation::new(receive, None)] {
         replica.queues.deliver(replica.me, &operation);
     }

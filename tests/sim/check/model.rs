@@ -63,7 +63,11 @@ impl Line {
     fn report(&self, id: QueueId) -> QueueSummary {
         let states = [State::Ready, State::Leased, State::Delayed, State::Dead];
         let counts = states.map(|state| self.count(state));
-        QueueSummary { name: self.name.clone(), id, settings: self.settings, counts }
+        let bytes = |item: &Known| {
+            if item.content.push_time() == 0 { 8 } else { item.content.payload_len() as u64 }
+        };
+        let bytes = self.items.values().map(bytes).sum();
+        QueueSummary { name: self.name.clone(), id, settings: self.settings, counts, bytes }
     }
 
     /// An item as a list shows it.
@@ -79,6 +83,8 @@ impl Line {
             last_error: item.error.clone(),
             state: item.state,
             time_left: Duration::from_secs(seconds),
+            expires: None,
+            worker: None,
         }
     }
 
@@ -156,7 +162,7 @@ impl Model {
                 }
                 Done::Pushed { first }
             }
-            Work::Receive { queues, most, lease } => self.receive(queues, *most, *lease),
+            Work::Receive { queues, most, lease, .. } => self.receive(queues, *most, *lease),
             Work::Ack { leases } => self.each(leases, |line, id, _| {
                 line.items.remove(&id);
             }),
@@ -216,6 +222,7 @@ impl Model {
                 let ids = match which {
                     Which::Ids(ids) => ids.clone(),
                     Which::State(state) => line.ids_in(*state),
+                    Which::Key(_) => Vec::new(),
                 };
                 let removed = ids.iter().filter(|id| line.items.remove(id).is_some()).count();
                 Done::Changed(removed as u32)
@@ -236,6 +243,7 @@ impl Model {
                 }
                 Done::Changed(retried)
             }
+            other => panic!("no simulated caller asks {other:?}"),
         })
     }
 
@@ -282,6 +290,8 @@ impl Model {
                     last_error: item.error.clone(),
                     state: State::Leased,
                     time_left: Duration::from_secs(seconds.into()),
+                    expires: None,
+                    worker: None,
                 });
             }
         }

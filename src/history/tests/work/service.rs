@@ -193,7 +193,12 @@ impl Service {
         if self.strikes(Bug::EmptyAnswer) {
             return Told::Handed(Vec::new());
         }
-        let one = |most| Work::Receive { queues: vec![queue.into()], most, lease: Some(1_000) };
+        let one = |most| Work::Receive {
+            queues: vec![queue.into()],
+            most,
+            lease: Some(1_000),
+            riders: Default::default(),
+        };
         if self.strikes(Bug::ItemLost) {
             // Somebody takes it, and nobody knows.
             if let Told::Handed(items) = self.apply(&one(1), None) {
@@ -287,7 +292,10 @@ impl Service {
                 let most = 1 + u32::try_from(self.random.below(3)).unwrap();
                 let lease = [Some(1), Some(3), Some(60), None][self.random.index(4)];
                 let waits = self.random.below(2) == 0;
-                self.receive(Work::Receive { queues, most, lease }, waits);
+                self.receive(
+                    Work::Receive { queues, most, lease, riders: Default::default() },
+                    waits,
+                );
             }
             12..17 => self.finish(),
             17..20 if self.kind.integers => self.integer(),
@@ -348,7 +356,12 @@ impl Service {
         let queue: Box<str> = "another".into();
         let items = vec![Content::new(1, Vec::new(), b"")];
         self.apply(&Work::Push { queue: queue.clone(), items }, None);
-        let one = Work::Receive { queues: vec![queue], most: 1, lease: Some(60) };
+        let one = Work::Receive {
+            queues: vec![queue],
+            most: 1,
+            lease: Some(60),
+            riders: Default::default(),
+        };
         let Told::Handed(other) = self.apply(&one, None) else {
             unreachable!("a receive is answered with items");
         };
@@ -430,7 +443,12 @@ impl Service {
             };
             self.call(go_on, false);
             for _ in 0..1_000 {
-                let one = Work::Receive { queues: vec![queue.clone()], most: 3, lease: Some(60) };
+                let one = Work::Receive {
+                    queues: vec![queue.clone()],
+                    most: 3,
+                    lease: Some(60),
+                    riders: Default::default(),
+                };
                 if self.receive(one, false) == 0 && self.queues.available(&(&*queue).into()) == 0 {
                     break;
                 }

@@ -28,7 +28,12 @@ fn fill(queues: &mut Queues, body: &str) {
 
 /// Lets items fail until hand-outs are refused, or none is left. Gives their leases.
 fn fail_all(queues: &mut Queues, as_what: Released) -> Vec<u64> {
-    let receive = || Work::Receive { queues: vec!["mail".into()], most: 100, lease: None };
+    let receive = || Work::Receive {
+        queues: vec!["mail".into()],
+        most: 100,
+        lease: None,
+        riders: Default::default(),
+    };
     let mut failed = Vec::new();
     while let Ok(Done::Received(items)) = call(queues, receive())
         && !items.is_empty()

@@ -18,6 +18,7 @@ fn random_work(random: &mut Random) -> Work {
             queues: vec![name(random), name(random)],
             most: 7,
             lease: lease(random),
+            riders: Default::default(),
         },
         2 => Work::Ack { leases: ids(random) },
         3 => Work::Renew { leases: ids(random), lease: lease(random) },
@@ -80,7 +81,13 @@ fn operations_have_these_bytes() {
             "08 0171 01 03 010062",
         ),
         (
-            Work::Receive { queues: vec![queue.clone()], most: 3, lease: Some(60) }.into(),
+            Work::Receive {
+                queues: vec![queue.clone()],
+                most: 3,
+                lease: Some(60),
+                riders: Default::default(),
+            }
+            .into(),
             "09 01 0171 03 3d",
         ),
         (Work::Ack { leases: vec![300] }.into(), "0a 01 ac02"),

@@ -132,7 +132,12 @@ fn integers_are_handed_out_while_there_is_room() {
     let full = Err(Rejection::BytesFull { limit });
     let pushed = Work::Push { queue: "mail".into(), items: vec![content("a")] };
     assert_eq!(call(&mut queues, pushed), full);
-    let more = Work::Receive { queues: vec!["7".into()], most: 1, lease: None };
+    let more = Work::Receive {
+        queues: vec!["7".into()],
+        most: 1,
+        lease: None,
+        riders: Default::default(),
+    };
     assert_eq!(call(&mut queues, more), full);
     // What was handed out goes on, and makes room.
     assert_eq!(release(&mut queues, items[0].lease, Released::Failed(Some(0)), "e"), NONE_LOST);

@@ -61,7 +61,10 @@ fn push(queues: &mut Queues, queue: &str, bodies: &[&str]) -> u64 {
 }
 
 fn receive(queues: &mut Queues, queue: &str, most: u32, lease: Option<u32>) -> Vec<Item> {
-    match call(queues, Work::Receive { queues: vec![queue.into()], most, lease }) {
+    match call(
+        queues,
+        Work::Receive { queues: vec![queue.into()], most, lease, riders: Default::default() },
+    ) {
         Ok(Done::Received(items)) => items,
         other => panic!("{other:?}"),
     }
@@ -275,7 +278,12 @@ fn named_pushes_and_acks_count_once() {
     assert_eq!(ask(1, pushed(5, "x")), (false, first.clone()));
     assert_eq!(ask(1, pushed(6, "x")), (true, first));
     assert_eq!(ask(1, pushed(6, "y")), (false, Err(Rejection::RequestReused)));
-    let received = Work::Receive { queues: vec!["mail".into()], most: 9, lease: None };
+    let received = Work::Receive {
+        queues: vec!["mail".into()],
+        most: 9,
+        lease: None,
+        riders: Default::default(),
+    };
     let (_, Ok(Reply::Done(Done::Received(items)))) = ask(2, received) else { panic!() };
     assert_eq!(items.len(), 1, "the queue has one");
     let ack = Work::Ack { leases: vec![items[0].lease, 77] };

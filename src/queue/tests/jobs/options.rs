@@ -6,12 +6,12 @@ use crate::test_tools::unhex;
 use crate::types::Level;
 
 fn set(count: Option<u64>) -> Work {
-    let changes = SettingChanges { lease: Some(7), test_count: count, ..Default::default() };
+    let changes = SettingChanges { lease: Some(7), max_items: count, ..Default::default() };
     Work::Set { queue: "q".into(), changes }
 }
 
 fn push_with(number: Option<i32>, push_time: u64) -> Work {
-    let options = ItemOptions { test_number: number, ..Default::default() };
+    let options = ItemOptions { priority: number, ..Default::default() };
     let item = Content::with_options(push_time, &options, vec![("k", "v")], b"b");
     Work::Push { queue: "q".into(), items: vec![item] }
 }
@@ -26,9 +26,9 @@ fn after(work: Work) -> Queues {
 fn only_operations_with_new_options_have_new_bytes_and_a_new_level() {
     for (work, level, bytes) in [
         (set(None), Level::WORK, "0d 0171 00 08 00"),
-        (set(Some(9)), Level::HIGHEST, "13 0171 0207 ff09 00"),
+        (set(Some(9)), Level::HIGHEST, "13 0171 0207 0409 00"),
         (push_with(None, 1), Level::WORK, "08 0171 01 07 01 01 016b0176 62"),
-        (push_with(Some(-1), 1), Level::HIGHEST, "08 0171 01 0a 01 41 fe01 00 016b0176 62"),
+        (push_with(Some(-1), 1), Level::HIGHEST, "08 0171 01 0a 01 41 0401 00 016b0176 62"),
     ] {
         let (operation, mut encoded) = (Operation::new(work, None), Vec::new());
         operation.encode(&mut encoded);
@@ -40,11 +40,11 @@ fn only_operations_with_new_options_have_new_bytes_and_a_new_level() {
 #[test]
 fn a_setting_is_in_snapshots_and_digests_and_can_return_to_its_default() {
     let Ok(Done::Settings(queue)) = call(&mut after(set(Some(9))), set(None)) else { panic!() };
-    assert_eq!(queue.settings, Settings { lease: 7, test_count: 9, ..Settings::default() });
+    assert_eq!(queue.settings, Settings { lease: 7, max_items: 9, ..Settings::default() });
     assert_ne!(after(set(Some(9))).digest(), after(set(Some(8))).digest());
 
     let mut queues = after(set(Some(9)));
-    call(&mut queues, set(Some(Settings::default().test_count))).unwrap();
+    call(&mut queues, set(Some(Settings::default().max_items))).unwrap();
     let Ok(Done::Settings(queue)) = call(&mut again(&queues), set(None)) else { panic!() };
     assert_eq!(queue.settings.changes(), SettingChanges { lease: Some(7), ..Default::default() });
 }
@@ -55,7 +55,7 @@ fn an_item_keeps_its_options_in_snapshots_before_and_after_a_hand_out() {
     assert_ne!(queues.digest(), after(push_with(Some(4), 1)).digest());
     for _ in 0..2 {
         let Item { content, lease, .. } = receive(&mut queues, "q", 1, None).remove(0);
-        assert_eq!(content.options().test_number, Some(3));
+        assert_eq!(content.options().priority, Some(3));
         assert_eq!((content.headers(), content.body()), (vec![("k", "v")], &b"b"[..]));
         assert_eq!(release(&mut queues, lease, Released::Untried(0), ""), NONE_LOST);
         queues = again(&queues);

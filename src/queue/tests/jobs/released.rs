@@ -19,7 +19,12 @@ fn random_command(random: &mut Random, queues: &Queues) -> Command {
             let items = vec![Content::new(9, vec![("kind", "é")], b"body"), content("12")];
             Work::Push { queue, items }
         }
-        6..15 => Work::Receive { queues: vec![queue, "7".into()], most: 3, lease: seconds },
+        6..15 => Work::Receive {
+            queues: vec![queue, "7".into()],
+            most: 3,
+            lease: seconds,
+            riders: Default::default(),
+        },
         15..21 => Work::Ack { leases },
         21..23 => Work::Renew { leases, lease: seconds },
         23..30 => {
@@ -128,7 +133,7 @@ fn receivers_hear_of_each_queue_that_has_more_to_hand_out() {
         let (after, stirred) = (queues.available(&name), queues.take_stirred());
         if after > before {
             rises += 1;
-            assert!(stirred.contains(&(name.clone(), after)), "{operation:?}");
+            assert!(stirred.contains(&name), "{operation:?}");
         }
     }
     assert!(rises > 100, "only {rises} operations made items available");

@@ -1,0 +1,133 @@
+//! The checks of requests that bring items: a push, a commit and a schedule.
+
+use std::sync::Arc;
+
+use super::request::Check;
+use super::times::{self, now};
+use crate::operation::work::limits::{
+    MAX_AHEAD, MAX_BODY, MAX_CRON, MAX_HEADER_BYTES, MAX_HEADERS, MAX_ITEMS, MAX_NAMES,
+    MAX_SCHEDULED,
+};
+use crate::operation::work::{Batch, Content, ItemOptions, Occurrence, Schedule, Work};
+use crate::proto;
+
+impl Check {
+    /// The items of a push or a batch, which begin to exist now. `field` is where they are in the request.
+    pub(super) fn items(&mut self, field: &str, items: &[proto::NewItem]) -> Vec<Content> {
+        if !(1..=MAX_ITEMS).contains(&items.len()) {
+            self.wrong(field, format!("has {} items, but may have 1 to {MAX_ITEMS}", items.len()));
+        }
+        let (now, items) = (now(), items.iter().enumerate().take(MAX_ITEMS));
+        items
+            .filter_map(|(place, item)| self.item(item, now, |it| format!("{field}[{place}].{it}")))
+            .collect()
+    }
+
+    pub(super) fn commit(&mut self, acks: Vec<u64>, pushes: Vec<proto::Batch>) -> Work {
+        self.any_ids("acks", &acks);
+        let items: usize = pushes.iter().map(|batch| batch.items.len()).sum();
+        if acks.is_empty() && pushes.is_empty() {
+            self.wrong("pushes", "is empty, and so is acks: a commit needs one of them");
+        } else if pushes.len() > MAX_NAMES {
+            self.wrong(
+                "pushes",
+                format!("has {} batches, but may have up to {MAX_NAMES}", pushes.len()),
+            );
+        } else if items > MAX_ITEMS {
+            self.wrong(
+                "pushes",
+                format!("has {items} items in all, but may have up to {MAX_ITEMS}"),
+            );
+        }
+        let batch = |(place, batch): (usize, proto::Batch)| Batch {
+            queue: self.name(&format!("pushes[{place}].queue"), batch.queue),
+            items: self.items(&format!("pushes[{place}].items"), &batch.items),
+        };
+        Work::Commit {
+            acks,
+            pushes: pushes.into_iter().enumerate().take(MAX_NAMES).map(batch).collect(),
+        }
+    }
+
+    pub(super) fn schedule(&mut self, schedule: proto::Schedule) -> Work {
+        let proto::Schedule { queue, name, cron, time_zone, item, next_time: _, last_time: _ } =
+            schedule;
+        let (queue, name) = (self.name("schedule.queue", queue), self.name("schedule.name", name));
+        let zone = if time_zone.is_empty() {
+            "UTC".into()
+        } else {
+            self.name("schedule.time_zone", time_zone)
+        };
+        if !(1..=MAX_CRON).contains(&cron.len()) {
+            self.wrong(
+                "schedule.cron",
+                format!("has {} bytes, but must have 1 to {MAX_CRON}", cron.len()),
+            );
+        }
+        let (item, field) = (item.unwrap_or_default(), |it| format!("schedule.item.{it}"));
+        let bytes = item.body.len() + header_bytes(&item);
+        if bytes > MAX_SCHEDULED {
+            let allowed =
+                format!("has {bytes} bytes with its headers, but may have up to {MAX_SCHEDULED}");
+            self.wrong(field("body"), allowed);
+        }
+        for (name, is_set) in
+            [("delay", item.delay.is_some()), ("due_time", item.due_time.is_some())]
+        {
+            if is_set {
+                self.wrong(field(name), "is set, but the schedule gives the time");
+            }
+        }
+        let item = self.item(&item, 0, field).unwrap_or_else(|| Content::new(0, Vec::new(), &[]));
+        let (name, cron, zone, next) =
+            (name.into(), cron.into(), zone.into(), Occurrence::default());
+        Work::SetSchedule { queue, schedule: Schedule { name, cron, zone, item, next, last: 0 } }
+    }
+
+    fn item(
+        &mut self,
+        item: &proto::NewItem,
+        now: u64,
+        field: impl Fn(&'static str) -> String,
+    ) -> Option<Content> {
+        let proto::NewItem { body, headers, .. } = item;
+        let (options, bytes) = (options(item, now), header_bytes(item));
+        if body.len() > MAX_BODY {
+            let allowed = format!("has {} bytes, but may have up to {MAX_BODY}", body.len());
+            self.wrong(field("body"), allowed);
+        } else if headers.len() > MAX_HEADERS {
+            let allowed =
+                format!("has {} headers, but may have up to {MAX_HEADERS}", headers.len());
+            self.wrong(field("headers"), allowed);
+        } else if bytes > MAX_HEADER_BYTES {
+            let allowed = format!("has {bytes} bytes, but may have up to {MAX_HEADER_BYTES}");
+            self.wrong(field("headers"), allowed);
+        } else if item.delay.is_some() && item.due_time.is_some() {
+            self.wrong(field("due_time"), "is set as well as delay: give one of them");
+        } else if self.in_range(&options, field) {
+            let headers = headers.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+            return Some(Content::with_options(now, &options, headers.collect(), body));
+        }
+        None
+    }
+}
+
+/// An option at its default is left out, so that the item stays plain. A time that cannot be read stays out of range.
+fn options(item: &proto::NewItem, now: u64) -> ItemOptions {
+    let proto::NewItem { group, delay, due_time, priority, key, ttl, body: _, headers: _ } = item;
+    let text = |text: &str| (!text.is_empty()).then(|| Arc::from(text));
+    let length = |length| times::length(length).unwrap_or(u64::MAX);
+    let time = |time| times::time(time).filter(|time| *time <= now + MAX_AHEAD).unwrap_or(u64::MAX);
+    ItemOptions {
+        group: text(group),
+        delay: delay.map(length).filter(|delay| *delay > 0),
+        due_time: due_time.map(time),
+        priority: Some(*priority).filter(|priority| *priority != 0),
+        key: text(key),
+        ttl: ttl.map(length),
+    }
+}
+
+fn header_bytes(item: &proto::NewItem) -> usize {
+    item.headers.iter().map(|(key, value)| key.len() + value.len()).sum()
+}

@@ -1,0 +1,128 @@
+//! What the calls of `Queues` are answered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::limits::MAX_NAMES;
+use super::{Content, Schedule, Settings, State};
+use crate::operation::{Name, QueueId};
+
+/// What a call of `Queues` is answered that could be done.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Done {
+    /// Push, or commit of at most one batch: the id of the first item; each of the others has the next one.
+    Pushed {
+        /// From 1; 0 if there are no items.
+        first: u64,
+    },
+    /// The same if an item was skipped, or there are several batches.
+    Stored(Box<NewIds>),
+    /// Receive: what was handed out.
+    Received(Vec<Item>),
+    /// Receive with acks: which of them were lost, as in [`Self::Lost`], and what was handed out.
+    Exchanged(u128, Vec<Item>),
+    /// Ack, renew, release: which of the leases do not count any more, a bit each, the first one's the lowest.
+    Lost(u128),
+    /// Set.
+    Settings(QueueSummary),
+    /// Delete, of a queue or a schedule.
+    Deleted,
+    /// List queues: a page, and whether more may follow its last one.
+    Queues(Vec<QueueSummary>, Option<Name>),
+    /// List items: a page, and after which id the next one begins, if more may follow. Get item: that item.
+    Items(Vec<Item>, Option<u64>),
+    /// Remove and retry: how many.
+    Changed(u32),
+    /// List schedules: a page, and whether more follow. Set schedule: that schedule.
+    Schedules(Vec<Schedule>, bool),
+}
+
+/// The ids that the items of a push or a commit got.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct NewIds {
+    /// For each batch, the id of its first item that was stored; 0 if there is none. The others have the next ids.
+    pub firsts: [u64; MAX_NAMES],
+    /// The items that were skipped because of their keys, a bit each, through all batches. The first one's is the lowest.
+    pub skipped: u128,
+}
+
+impl Done {
+    /// The ids that it gives to batches of these lengths, 0 for a skipped item. None unless it answers a push or a commit.
+    pub fn ids(&self, lengths: &[usize]) -> Option<Vec<u64>> {
+        let NewIds { firsts, mut skipped } = match self {
+            Self::Pushed { first } => NewIds { firsts: [*first; MAX_NAMES], skipped: 0 },
+            Self::Stored(ids) => **ids,
+            _ => return None,
+        };
+        let mut ids = Vec::with_capacity(lengths.iter().sum());
+        for (mut next, length) in firsts.into_iter().zip(lengths) {
+            for _ in 0..*length {
+                let is_stored = skipped & 1 == 0;
+                ids.push(if is_stored { next } else { 0 });
+                (next, skipped) = (next + u64::from(is_stored), skipped >> 1);
+            }
+        }
+        Some(ids)
+    }
+
+    /// The items that it hands out.
+    pub fn handed_out(&self) -> &[Item] {
+        match self {
+            Self::Received(items) | Self::Exchanged(_, items) => items,
+            _ => &[],
+        }
+    }
+}
+
+/// An item as callers see it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Item {
+    /// Its queue.
+    pub queue: Name,
+    /// Its id: unique in its queue, and higher than those of all items before it.
+    pub id: u64,
+    /// The number of its last hand-out, among those of all queues; 0 where it was never handed out.
+    pub lease: u64,
+    /// What was pushed.
+    pub content: Content,
+    /// How many hand-outs count.
+    pub attempts: u32,
+    /// Why the last attempt failed, if one did.
+    pub last_error: Option<Arc<str>>,
+    /// Where it stands.
+    pub state: State,
+    /// How long its lease or the delay of its retry lasts at least.
+    pub time_left: Duration,
+    /// When it expires, in milliseconds since 1970.
+    pub expires: Option<u64>,
+    /// The name of the worker that got it last.
+    pub worker: Option<Arc<str>>,
+}
+
+/// A queue as callers see it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct QueueSummary {
+    /// Its name.
+    pub name: Name,
+    /// Its id.
+    pub id: QueueId,
+    /// Its settings.
+    pub settings: Settings,
+    /// How many items are ready, leased, delayed and dead.
+    pub counts: [u64; 4],
+    /// The bytes of their bodies and headers.
+    pub bytes: u64,
+}
+
+impl QueueSummary {
+    /// How many items are in this state.
+    pub fn count(&self, state: State) -> u64 {
+        let [ready, leased, delayed, dead] = self.counts;
+        match state {
+            State::Ready => ready,
+            State::Leased => leased,
+            State::Delayed => delayed,
+            State::Dead => dead,
+        }
+    }
+}

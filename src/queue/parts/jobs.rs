@@ -1,0 +1,58 @@
+//! The parts of a queue that are no items: its kept keys and its schedules.
+
+use super::queues::counted;
+use super::{Each, KEPT_KEY, SCHEDULE, text, unsigned};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::operation::QueueId;
+use crate::operation::work::Schedule;
+use crate::operation::work::limits::MAX_NAME;
+use crate::queue::schedules::Stored;
+use crate::queue::{Queues, StoredQueue};
+
+impl Queues {
+    pub(super) fn encode_keys_and_schedules<E>(
+        &self,
+        (id, queue): (QueueId, &StoredQueue),
+        part: &mut Vec<u8>,
+        each: Each<'_, E>,
+    ) -> Result<(), E> {
+        let keys = queue.records().and_then(|work| work.lists.keys());
+        for (tick, key) in keys.into_iter().flat_map(|keys| keys.kept()) {
+            part.clear();
+            let mut writer = Writer::new(part);
+            unsigned(KEPT_KEY, *tick, &mut writer);
+            writer.count(key.len());
+            writer.bytes(key.as_bytes());
+            each(part)?;
+        }
+        for Stored { schedule, version, next_try } in self.schedules.of(id, "") {
+            part.clear();
+            let mut writer = Writer::new(part);
+            unsigned(SCHEDULE, *version, &mut writer);
+            writer.varint(*next_try);
+            schedule.encode(&mut writer);
+            each(part)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn take_kept_key(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let (tick, key) = (counted(reader)?, text(reader, MAX_NAME)?);
+        self.fill_last(|_, queue, _| {
+            let kept = queue.with_records(|work, _| {
+                work.lists.indexes.get_or_insert_default().keys.keep(&key, tick);
+            });
+            kept.ok_or(Malformed("a queue without settings keeps a key"))
+        })
+    }
+
+    pub(super) fn take_schedule(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let (version, next_try) = (reader.varint()?, counted(reader)?);
+        let stored = Stored { schedule: Schedule::decode(reader)?, version, next_try };
+        let queue = self.queues.last_key_value().ok_or(Malformed("a schedule is of no queue"))?;
+        if version > self.schedules.last_version || !self.schedules.insert(*queue.0, stored) {
+            return Err(Malformed("a schedule contradicts the rest of the state"));
+        }
+        Ok(())
+    }
+}
