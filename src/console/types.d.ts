@@ -95,7 +95,8 @@ interface QueueFacts {
 interface ErrorGroup {
   error: string;
   count: number;
-  ids: string[];
+  /** Exact: the replicas give no id above 2^53. */
+  ids: number[];
 }
 
 /** workers.json */
@@ -109,7 +110,7 @@ interface WorkerRow {
   queues: string[];
   asked_ms?: number;
   leased: number;
-  items: { queue: string; id: string; held_ms: number; attempts: number }[];
+  items: { queue: string; id: number; held_ms: number; attempts: number }[];
 }
 
 // The messages of queues.proto. Their JSON leaves out fields that have their default value.

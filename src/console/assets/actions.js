@@ -96,7 +96,7 @@ export function actOnGroup(action, queue, group) {
   ask(
     { title: [`${verb} ${counted(group.count, "dead item")} of `, line(queue), " with this error?"], content, verb, destroys },
     (task) => {
-      /** @type {Set<string>} */
+      /** @type {Set<number>} */
       const handled = new Set();
       return repeat(task, destroys ? "Removed" : "Retried", group.count, async () => {
         // The replica names 100 ids at a time. They are read now, because an item may have been retried since the question.

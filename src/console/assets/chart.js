@@ -19,9 +19,9 @@ const MARKERS = {
 /**
  * The chart that bears a finding out.
  * @param {"ready" | "rates" | "latency"} kind
- * @param {Content} where such as " in mail"; nothing for all queues
+ * @param {Content} where for the title, such as " in mail"
  * @param {{ time_ms: number, history: Series, events: Happening[] }} facts
- * @param {Counts} present
+ * @param {Counts & { name?: string }} present of a queue, or of all
  */
 export function historyChart(kind, where, { time_ms: now, history, events }, present) {
   /** @type {(name: string, tone: string, values: number[], latest?: number) => Curve} */
@@ -30,7 +30,7 @@ export function historyChart(kind, where, { time_ms: now, history, events }, pre
     const points = values.map((value, index) => [history.end_time_ms - (values.length - 1 - index) * history.step_ms, value]);
     return { name, tone, points: latest === undefined ? points : [...points, [now, latest]] };
   };
-  const event = events.find((one) => MARKERS[kind]?.[one.kind] && (where || !one.queue));
+  const event = events.find((one) => MARKERS[kind]?.[one.kind] && one.queue === (present.name ?? ""));
   const marker = event && { time: event.time_ms, text: `${clock(event.time_ms)} ${MARKERS[kind]?.[event.kind]}` };
   if (kind === "ready")
     return chart(["Ready items", where], [curve("ready", "accent", history.ready, present.ready)], now, marker);
@@ -89,7 +89,7 @@ function chart(title, curves, now, marker) {
 
   return h(
     "section",
-    { key: "chart", id: "chart" },
+    { key: "chart" },
     h(
       "figure",
       {},

@@ -6,6 +6,7 @@
 /** @typedef {Nested<Description | string | false | null | undefined>} Content */
 
 const SVG_TAGS = new Set(["svg", "g", "path", "line", "text"]);
+const SENTENCES = new Set(["h1", "h2", "p", "li", "td", "dd", "pre", "span"]);
 
 /** What each element was last described as. @type {WeakMap<Node, Description>} */
 const described = new WeakMap();
@@ -36,19 +37,19 @@ function flat(content) {
  * Makes the children of an element match. Fields keep what was typed into them.
  * @param {Element} parent
  * @param {Content} content
- * @param {boolean} gently for changes that the user did not ask for: selected text stays as it is, and a row that is in use
- *   stays, marked as gone, until the user leaves it
+ * @param {boolean} gently for changes that the user did not ask for: selected text, and a row that has the focus, stay
+ *   until the user leaves them. They are marked as outdated meanwhile
  */
 export function patch(parent, content, gently = false) {
   const unused = new Set(parent.childNodes);
   const nodes = flat(content).map((wanted) => {
     const node = take(unused, wanted) ?? create(wanted);
     if (typeof wanted !== "string") update(/** @type {Element} */ (node), wanted, gently);
-    else if (node.nodeValue !== wanted && !(gently && isSelected(node))) node.nodeValue = wanted;
+    else if (node.nodeValue !== wanted) node.nodeValue = wanted;
     return node;
   });
   for (const node of unused) {
-    if (gently && node instanceof HTMLTableRowElement && isInUse(node)) node.classList.add("gone");
+    if (gently && node instanceof HTMLTableRowElement && isInUse(node)) node.classList.add("outdated");
     else node.remove();
   }
   arrange(parent, nodes);
@@ -87,7 +88,7 @@ function create(wanted) {
 function update(element, wanted, gently) {
   const before = described.get(element)?.props ?? {};
   described.set(element, wanted);
-  if (element.classList.contains("gone")) element.classList.remove("gone");
+  if (element.classList.contains("outdated")) element.classList.remove("outdated");
   for (const name of Object.keys({ ...before, ...wanted.props })) {
     const value = wanted.props[name];
     if (name === "key" || value === before[name]) continue;
@@ -95,7 +96,14 @@ function update(element, wanted, gently) {
     else if (value === undefined || value === false) element.removeAttribute(name);
     else element.setAttribute(name, value === true ? "" : String(value));
   }
-  patch(element, wanted.children, gently);
+  // A sentence stays as a whole: half of the old one and half of the new one could say something false.
+  if (!(gently && SENTENCES.has(wanted.tag) && isSelected(element))) patch(element, wanted.children, gently);
+  else if (element.textContent !== textOf(wanted)) element.classList.add("outdated");
+}
+
+/** @param {Description | string} wanted @returns {string} */
+function textOf(wanted) {
+  return typeof wanted === "string" ? wanted : wanted.children.map(textOf).join("");
 }
 
 /** @param {Event} event */

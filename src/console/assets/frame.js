@@ -54,12 +54,10 @@ export function footer(route, status) {
   const words = Object.hasOwn(commands, route.view) ? commands[route.view] : undefined;
   return [
     h(
-      "span",
+      "span.seen",
       {},
-      "In a terminal: ",
-      command(...(words ?? ["queues", "--watch"])),
-      " For scripts: ",
-      h("code", {}, "/status.json"),
+      h("span", {}, "In a terminal: ", command(...(words ?? ["queues", "--watch"]))),
+      h("span", {}, "For scripts: ", h("code", {}, "/status.json")),
     ),
     h(
       "span.seen",

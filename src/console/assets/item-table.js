@@ -3,8 +3,8 @@
 import { call, STATES, stateName, stateOf } from "./api.js";
 import { preview } from "./body.js";
 import { h } from "./dom.js";
-import { clock, count, relative, seconds, span } from "./format.js";
-import { button, empty, entered, figure, itemLink, none, table } from "./parts.js";
+import { count, relative, seconds, span } from "./format.js";
+import { empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -57,7 +57,7 @@ export function itemSection(queue, state, route, items) {
     h(
       "a",
       { href: link("queues", queue.name, { state: one }), "aria-current": one === state && "true" },
-      one ?? "All items",
+      one ?? "Items",
       " ",
       h("b", {}, count(one ? queue[one] : all)),
     ),
@@ -70,19 +70,14 @@ export function itemSection(queue, state, route, items) {
       { key: "pages" },
       route.query.has("page") && h("a", { key: "first", href: link("queues", queue.name, { state }) }, "First page"),
       page && h("a", { key: "next", href: link("queues", queue.name, { state, page }) }, "Next page"),
-      h("span", {}, `The list is from ${clock(time)}.`),
+      reload(time),
     ),
   ];
-  const reload = button("Reload", () => dispatchEvent(new Event("acted")));
+
   return h(
     "section",
     { key: "items", id: "items" },
-    h(
-      "div.bar",
-      {},
-      h("nav.tabs", { "aria-label": "Items by state" }, tabs),
-      h("div.buttons", {}, itemSearch(queue.name), reload),
-    ),
+    h("div.bar", {}, h("nav.tabs", { "aria-label": "Items by state" }, tabs), itemSearch(queue.name)),
     items.show(draw),
   );
 }

@@ -4,10 +4,10 @@ import { removeItem, retryItem } from "./actions.js";
 import { call, hasReason, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
-import { clock, count, counted, moment, relative, seconds, span } from "./format.js";
+import { count, counted, moment, relative, seconds, span } from "./format.js";
 import { itemSearch } from "./item-table.js";
 import { Loaded } from "./loaded.js";
-import { button, empty, facts, itemLink, queueLink, section, verdict } from "./parts.js";
+import { button, empty, facts, itemLink, queueLink, reload, section, verdict } from "./parts.js";
 import { readQueue } from "./queue.js";
 import { link } from "./route.js";
 import { block, line } from "./text.js";
@@ -115,13 +115,13 @@ function itemView(queue, item, namesake, now) {
     namesake.id !== item.id && [" This number is also the key of item ", itemLink(queue.name, namesake.id), "."];
   return [
     verdict(
-      { ...top, advice: [top.advice, ` This is from ${clock(now)}.`, other] },
+      { ...top, advice: [top.advice, other] },
       h(
         "div.buttons",
         {},
         queue.may.manage && stateOf(item) === "dead" && button("Retry", () => retryItem(queue.name, item.id)),
         queue.may.manage && button("Remove…", () => removeItem(queue.name, item)),
-        button("Reload", () => dispatchEvent(new Event("acted"))),
+        reload(now),
       ),
     ),
     item.lastError && section("error", "Last error", undefined, block(item.lastError)),

@@ -1,7 +1,7 @@
 // Parts that several views use.
 
 import { h } from "./dom.js";
-import { count, moment } from "./format.js";
+import { clock, count, moment } from "./format.js";
 import { link } from "./route.js";
 import { line, shellWord } from "./text.js";
 
@@ -24,7 +24,9 @@ import { line, shellWord } from "./text.js";
  * @param {Content[]} more
  */
 export function verdict({ level, headline, advice }, ...more) {
-  return h("section.verdict", { key: "verdict", "data-level": level }, h("h1", {}, headline), h("p", {}, advice), more);
+  // With another level, the text is replaced even if it is selected.
+  const text = [h("h1", { key: level }, headline), h("p", { key: level }, advice)];
+  return h("section.verdict", { key: "verdict", "data-level": level }, text, more);
 }
 
 /** Further findings, by their headlines. @param {Content[]} lines */
@@ -133,6 +135,11 @@ export function itemLink(queue, id) {
  */
 export function button(label, act) {
   return h("button", { type: "button", key: typeof label === "string" && label, onclick: act }, label);
+}
+
+/** For what is not polled. @param {number} time when it was loaded */
+export function reload(time) {
+  return [button("Reload", () => dispatchEvent(new Event("acted"))), note(`as of ${clock(time)}`)];
 }
 
 /**

@@ -53,7 +53,7 @@ function hindrance(queue) {
     tag,
     level,
     headline,
-    advice: [flow(queue), " ", advice],
+    advice: [advice, " ", flow(queue)],
     chart: "ready",
   });
   const limited = grows(queue) && (queue.oldest_ms ?? 0) > LATE_MS ? "warning" : "note";
@@ -66,9 +66,9 @@ function hindrance(queue) {
         queue.ready > 0 ? "warning" : "note",
       );
     case "no_worker": {
-      const last = queue.asked_ms !== undefined && `The last worker asked ${span(queue.asked_ms / 1000)} ago. `;
+      const last = queue.asked_ms !== undefined && ` The last one asked ${span(queue.asked_ms / 1000)} ago.`;
       const start = ["Start a worker, such as ", command("work", queue.name, "--", "COMMAND"), "."];
-      return found("no worker", ["No worker takes from ", name, `: ${waiting(queue)}`], [last, start]);
+      return found("no worker", ["No worker takes from ", name, `: ${waiting(queue)}`], [start, last]);
     }
     case "max_leased":
       return found(

@@ -60,10 +60,16 @@ export function openQueue(route, redraw) {
         queue.may.read && schedules.ensure(status, () => loadSchedules(queue.name)),
       ]);
       const [first = queueIsWell(queue), ...further] = status.serving ? queueFindings(queue) : [notServing(status)];
+      /** @type {("ready" | "rates")[]} */
+      const charts = first.chart === "ready" ? ["ready", "rates"] : ["rates", "ready"];
       return () => [
         h("p.crumbs", {}, h("a", { href: link("") }, "Queues"), " / ", line(queue.name)),
         verdict(first, also(further.map(({ headline }) => headline)), actions(queue, state)),
-        historyChart(first.chart ?? "rates", [" in ", line(queue.name)], known, queue),
+        h(
+          "div.columns",
+          { key: "charts" },
+          charts.map((kind) => historyChart(kind, undefined, known, queue)),
+        ),
         figures(queue),
         known.errors.length > 0 && errorSection(known),
         queue.may.read
