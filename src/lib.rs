@@ -5,6 +5,7 @@
 //! callers   its caller must have the right for it
 //! runtime   the event loop hands it to the replica, carries out what comes back
 //! replica   multicast -> order -> log -> commit -> deliver: the ring; no I/O, clock or randomness of its own
+//! cron      when a schedule fires
 //! wire      datagrams: chunks, packed and sealed
 //! queue     the replicated state machine: operation in, answer out
 //! operation what callers ask and are answered, and its bytes
@@ -42,6 +43,8 @@ mod runtime;
 mod tls;
 mod watched;
 
+#[cfg(feature = "server")]
+mod cron;
 #[cfg(feature = "server")]
 mod replica;
 #[cfg(feature = "server")]

@@ -193,6 +193,18 @@ pub enum PlantedBug {
     DeleteBeforeMerged,
     /// Files are never merged, so one old item keeps a whole file.
     NoMerge,
+    /// A replica takes its own clock for the calendar.
+    OwnClockAlone,
+    /// A delay counts from the calendar, however far a wrong clock holds that back.
+    StampWithoutAgreement,
+    /// Nobody steps in where the first member sends no `Due` and no `Fire`.
+    FirstMemberKeepsCalendarAlone,
+    /// A receive does not wait for overdue expiries.
+    HandOutExpired,
+    /// A receive that is woken forgets that its acks were done.
+    WakeForgetsAcks,
+    /// A receive waits for items, though one of its acks was lost.
+    WaitAfterLostAck,
 }
 
 impl PlantedBug {

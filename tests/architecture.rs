@@ -17,10 +17,12 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("config", &["types", "entry", "planted", "queue"]),
     ("wire", &["codec", "entry", "types"]),
     ("operation", &["codec", "types"]),
+    ("cron", &["operation"]),
     ("queue", &["operation", "blocks", "codec", "types", "planted"]),
     (
         "replica",
         &[
+            "cron",
             "wire",
             "entry",
             "blocks",
@@ -62,6 +64,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         "api",
         &[
             "console",
+            "cron",
             "runtime",
             "replica",
             "operation",
@@ -107,6 +110,7 @@ const FOR_ALL: [&str; 2] = ["text", "test_tools"];
 /// Each room of `src/replica`, and its doors: the files that other rooms may import.
 const DOORS: &[(&str, &[&str])] = &[
     ("calls", &["open"]),
+    ("calendar", &[]),
     ("ring", &["state"]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),

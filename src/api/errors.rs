@@ -226,6 +226,7 @@ fn row(failure: Failure) -> Row {
                     "NO_MAJORITY"
                 }
                 Unavailable::ShuttingDown => "SHUTTING_DOWN",
+                Unavailable::ClocksDiffer => "CLOCKS_DIFFER",
                 Unavailable::UpgradeUnderWay { waiting_for } => {
                     let ids: Vec<_> = waiting_for.iter().map(|id| id.0.to_string()).collect();
                     metadata.push(("waiting_for", ids.join(",")));
@@ -649,6 +650,11 @@ mod tests {
                     false,
                 ),
                 (Code::Unavailable, "UPGRADE_UNDER_WAY", "outcome=not_executed waiting_for=1"),
+                "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
+            ),
+            (
+                unavailable(Unavailable::ClocksDiffer, false),
+                (Code::Unavailable, "CLOCKS_DIFFER", "outcome=not_executed"),
                 "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
             ),
             (

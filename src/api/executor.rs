@@ -196,7 +196,7 @@ impl Executor {
             let (wait, screen) = (wait.clone(), screen.clone());
             match self.replica.submit_with(operation.clone(), left, wait, screen).await {
                 Err(Stopped::Refused(Refusal::Unavailable {
-                    reason: Unavailable::UpgradeUnderWay { .. },
+                    reason: Unavailable::UpgradeUnderWay { .. } | Unavailable::ClocksDiffer,
                     ..
                 })) if begun.elapsed() + TRIED_EVERY < longest => {}
                 answer => {

@@ -182,6 +182,9 @@ impl Scrape {
         let help = "The round trip to another replica";
         let round_trips = peers().map(|(id, peer)| (id, peer.round_trip));
         families.seconds_of_each("peer_round_trip", help, round_trips)?;
+        let help = "How far another replica's wall clock is ahead of this one's; none while it is not heard";
+        let offsets = peers().filter_map(|(id, peer)| Some((id, peer.clock_offset? as f64 / 1e3)));
+        families.ratios("peer_clock_offset_seconds", help, offsets)?;
         let help = "How long ago another replica was heard; none that never was";
         let unheard = peers().filter_map(|(id, peer)| Some((id, peer.unheard_for?)));
         families.seconds_of_each("peer_unheard", help, unheard)

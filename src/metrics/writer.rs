@@ -52,7 +52,7 @@ impl Families<'_> {
         self.labelled((name, help, Some(&Unit::Seconds)), samples)
     }
 
-    /// The same for parts of a whole.
+    /// The same for parts of a whole, and other fractions.
     pub(super) fn ratios<'s, const N: usize>(
         &mut self,
         name: &str,

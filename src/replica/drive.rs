@@ -59,6 +59,7 @@ impl Replica {
         let before = self.writes.last();
         self.plant_in_ring(now, effects);
         self.raise_level_if_all_take_part();
+        self.keep_calendar(now);
         self.run_ring(now, effects);
         if self.writes.last() > before {
             self.write_delivered(effects);
@@ -151,6 +152,7 @@ impl Replica {
             self.calls.first_deadline(),
             self.parked.due(),
             self.tick_due(),
+            self.calendar.due(),
             self.wish.due(),
             self.fetch_due(),
             self.copies.due(),

@@ -253,6 +253,8 @@ pub enum Unavailable {
         /// Which, in id order.
         waiting_for: Vec<ReplicaId>,
     },
+    /// The call counts from now, and no majority of the clocks agrees on when that is.
+    ClocksDiffer,
 }
 
 /// Whether a replica can answer calls.

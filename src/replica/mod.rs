@@ -14,6 +14,7 @@
 //!
 //! ```text
 //! calls      calls, from their arrival to their answer
+//! calendar   the time of day: due times, expiries and schedules
 //! ring       one operation in one view
 //! log        what this replica holds, and what it gave to storage
 //! repair     datagrams of the ring that were lost
@@ -35,6 +36,7 @@ mod drive;
 
 // The rooms.
 mod bodies;
+mod calendar;
 mod calls;
 mod catch_up;
 mod datagrams;
@@ -75,6 +77,7 @@ pub use view::View;
 
 use self::backoff::Jitter;
 use self::bodies::Keeper;
+use self::calendar::Calendar;
 use self::calls::open::Calls;
 use self::calls::parked::Parked;
 use self::calls::ticks::Ticks;
@@ -128,6 +131,7 @@ pub struct Replica {
     calls: Calls,
     parked: Parked,
     ticks: Ticks,
+    calendar: Calendar,
     /// Its last message; 0 before the first.
     last_local: LocalSeq,
     messages: Messages,
@@ -198,6 +202,7 @@ impl Replica {
             calls: Calls::default(),
             parked: Parked::default(),
             ticks: Ticks::default(),
+            calendar: Calendar::default(),
             last_local: LocalSeq(0),
             messages: Messages::new(replicas, message_window),
             incoming: Incoming::new(&config),

@@ -98,6 +98,8 @@ pub struct PeerReport {
     pub delivered: Seq,
     /// The round trip to it.
     pub round_trip: Duration,
+    /// How far its wall clock is ahead of this replica's, in milliseconds; none if that is not known.
+    pub clock_offset: Option<i64>,
 }
 
 impl Replica {
@@ -152,6 +154,7 @@ impl Replica {
             acked: self.latest_ring().map_or(Seq(0), |ring| ring.acks.of(id)),
             delivered: self.peers.delivered_by(id),
             round_trip: self.peers.round_trip_to(id).smoothed(),
+            clock_offset: self.clock_offset_of(id, now),
         }
     }
 

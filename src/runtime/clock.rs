@@ -1,8 +1,16 @@
-//! The monotonic clock that a replica is told.
+//! The clocks that a replica is told.
+
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::types::Instant;
 
-/// Counts from its making.
+/// The wall clock, in milliseconds since 1970.
+pub(crate) fn wall_clock() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// The monotonic clock. It counts from its making.
 #[derive(Clone, Copy)]
 pub(crate) struct Clock(std::time::Instant);
 

@@ -13,7 +13,7 @@ use tracing::{debug, info, trace, warn};
 
 use super::body_thread::BodyThread;
 use super::calls::Calls;
-use super::clock::Clock;
+use super::clock::{Clock, wall_clock};
 use super::copies::{CopyThread, Done, Job};
 use super::counters::Counters;
 use super::disk_thread::DiskThread;
@@ -230,6 +230,7 @@ impl EventLoop {
     fn take_in(&mut self, woken: Option<Submission>) -> Result<bool, Failure> {
         self.counters.turns += 1;
         let now = self.clock.now();
+        self.replica.set_wall_clock(now, wall_clock());
         self.take_progress(now)?;
         self.replica.set_answers_wait(self.shared.waiting_answers.load(Relaxed) >= WAITING_ANSWERS);
         let now = self.take_copies().unwrap_or(now);

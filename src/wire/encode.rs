@@ -143,7 +143,8 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
     }
 }
 
-fn capacity(Capacity { level, windows, unasked, brake, fill }: &Capacity, writer: &mut Writer<'_>) {
+fn capacity(capacity: &Capacity, writer: &mut Writer<'_>) {
+    let Capacity { level, windows, unasked, brake, fill, clock } = capacity;
     writer.u8(CAPACITY);
     writer.u8(level.0);
     writer.count(windows.len());
@@ -152,6 +153,8 @@ fn capacity(Capacity { level, windows, unasked, brake, fill }: &Capacity, writer
         number(bytes.min(MAX_NUMBER), writer);
     }
     writer.bool(fill.is_short);
+    writer.bool(fill.is_tight);
+    number(MAX_NUMBER.min(*clock), writer);
 }
 
 /// What differs between the fragments of a transfer has a fixed length: the system sends datagrams of one length in a run.

@@ -102,6 +102,8 @@ pub struct Capacity {
     pub brake: u32,
     /// How full it is.
     pub fill: Fill,
+    /// Its wall clock, in milliseconds since 1970; 0 if it has none.
+    pub clock: u64,
 }
 
 /// How full a replica is. All amounts are in bytes.
@@ -115,6 +117,8 @@ pub struct Fill {
     pub bodies: u64,
     /// Whether its disk is nearly full.
     pub is_short: bool,
+    /// Whether its disk is too full even for a commit that acks.
+    pub is_tight: bool,
 }
 
 /// The bytes of a body that one of its blocks has; empty past its end.

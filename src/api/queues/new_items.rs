@@ -5,8 +5,7 @@ use std::sync::Arc;
 use super::request::Check;
 use super::times::{self, now};
 use crate::operation::work::limits::{
-    MAX_AHEAD, MAX_BODY, MAX_CRON, MAX_HEADER_BYTES, MAX_HEADERS, MAX_ITEMS, MAX_NAMES,
-    MAX_SCHEDULED,
+    MAX_AHEAD, MAX_BODY, MAX_HEADER_BYTES, MAX_HEADERS, MAX_ITEMS, MAX_NAMES, MAX_SCHEDULED,
 };
 use crate::operation::work::{Batch, Content, ItemOptions, Occurrence, Schedule, Work};
 use crate::proto;
@@ -53,16 +52,9 @@ impl Check {
         let proto::Schedule { queue, name, cron, time_zone, item, next_time: _, last_time: _ } =
             schedule;
         let (queue, name) = (self.name("schedule.queue", queue), self.name("schedule.name", name));
-        let zone = if time_zone.is_empty() {
-            "UTC".into()
-        } else {
-            self.name("schedule.time_zone", time_zone)
-        };
-        if !(1..=MAX_CRON).contains(&cron.len()) {
-            self.wrong(
-                "schedule.cron",
-                format!("has {} bytes, but must have 1 to {MAX_CRON}", cron.len()),
-            );
+        let zone = if time_zone.is_empty() { "UTC".to_owned() } else { time_zone };
+        if let Err(invalid) = crate::cron::check(&cron, &zone) {
+            self.wrong(format!("schedule.{}", invalid.field), invalid.why);
         }
         let (item, field) = (item.unwrap_or_default(), |it| format!("schedule.item.{it}"));
         let bytes = item.body.len() + header_bytes(&item);

@@ -125,6 +125,7 @@ fn peer(peer: &PeerReport) -> proto::Peer {
         suspected: peer.suspected.clone().unwrap_or_default(),
         delivered: peer.delivered.0,
         round_trip_us: u64::try_from(peer.round_trip.as_micros()).unwrap_or(u64::MAX),
+        clock_offset_ms: peer.clock_offset,
     }
 }
 

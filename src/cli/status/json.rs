@@ -27,6 +27,7 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
             "suspected": peer.suspected,
             "delivered": peer.delivered,
             "round_trip_us": peer.round_trip_us,
+            "clock_offset_ms": peer.clock_offset_ms,
         })
     };
     let security = status.security.as_ref().map(|security| {

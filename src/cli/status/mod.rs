@@ -1,5 +1,6 @@
 //! `ftqueue status`: how a cluster is, by what all its replicas say.
 
+mod clocks;
 mod diagnosis;
 mod json;
 mod room;
@@ -95,6 +96,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         let diagnosis = if is_refused { REFUSED.to_owned() } else { diagnose(&answers) };
         writeln!(out, "{}\n", wrapped(&diagnosis))?;
         room::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
+        clocks::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         writeln!(out, "{table}")?;
         let mut remarks = table::remarks(&answers, arguments.verbose);

@@ -1,10 +1,12 @@
 //! The calls that wait for an answer: first to be multicast, then to be delivered; none past its deadline.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::overload::Drain;
 use super::unsent::{Packed, Unsent};
+use crate::operation::work::Work;
 use crate::operation::{Action, Command, Executed, Operation};
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Reason, Refusal};
@@ -12,7 +14,8 @@ use crate::types::{Instant, Level, LocalSeq, in_words};
 
 /// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
 fn may_be_long(operation: &Operation) -> bool {
-    matches!(&operation.command, Command::Work(work) if work.batches().next().is_some())
+    let Command::Work(work) = &operation.command else { return false };
+    work.batches().next().is_some() || matches!(**work, Work::SetSchedule { .. })
 }
 
 /// The fields of `Event::Call`.
@@ -34,21 +37,49 @@ impl Replica {
         if operation.level() > self.queues.level().max(Level::WORK) {
             self.raise_level();
         }
-        self.calls.begin(now, id, operation, deadline);
+        self.calls.begin(now, id, may_be_long(&operation), deadline);
+        self.send_or_hold(now, id, operation);
     }
 
-    /// Why a call is refused at once, if it is.
-    pub(in crate::replica) fn refusal_of(&mut self, now: Instant, call: &Call) -> Option<Refusal> {
+    /// Makes a call fit to be sent, or says why it is refused at once.
+    pub(in crate::replica) fn admit(
+        &mut self,
+        now: Instant,
+        mut call: Call,
+    ) -> Result<Call, Refusal> {
+        self.strip_unknown_riders(&mut call);
+        if let Some(refusal) = self.refusal_of(now, &call) {
+            return Err(refusal);
+        }
+        self.stamp(now, &mut call.operation)?;
+        Ok(call)
+    }
+
+    /// Until all replicas know riders, a receive goes without them, so that workers go on during an upgrade. Its answer shows
+    /// that the acks are still to do, and comes at once: their leases run meanwhile.
+    pub(in crate::replica) fn strip_unknown_riders(&self, call: &mut Call) {
+        if self.awaits_upgrade(&call.operation).is_some()
+            && let Command::Work(work) = &mut call.operation.command
+            && let Work::Receive { riders, .. } = Arc::make_mut(work)
+            && !std::mem::take(riders).acks.is_empty()
+        {
+            call.wait_until = None;
+        }
+    }
+
+    fn refusal_of(&mut self, now: Instant, call: &Call) -> Option<Refusal> {
         let operation = &call.operation;
         let adds_items = may_be_long(operation)
             || matches!(operation.command, Command::Action(Action::Push { .. }));
+        let acks =
+            || matches!(&operation.command, Command::Work(work) if !work.leases().is_empty());
         Some(if self.lacks_room() == Some(Reason::StorageFull) {
             Refusal::StorageFull
         } else if let Some((reason, detail)) = self.cannot_answer(now) {
             Refusal::Unavailable { reason, sent: false, detail }
         } else if let Some((reason, detail)) = self.awaits_upgrade(operation) {
             Refusal::Unavailable { reason, sent: false, detail }
-        } else if adds_items && let Some(refusal) = self.refusal_for_disks(now) {
+        } else if adds_items && let Some(refusal) = self.refusal_for_disks(now, acks()) {
             refusal
         } else if call.deadline <= now {
             let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
@@ -105,9 +136,10 @@ impl Replica {
         };
         self.refuse_parked((reason.clone(), detail.clone()), effects);
         for call in self.calls.take_waiting() {
+            let sent = self.parked.has_acked(call);
             self.parked.remove(call);
             let (reason, detail) = (reason.clone(), detail.clone());
-            let refusal = Refusal::Unavailable { reason, sent: false, detail };
+            let refusal = Refusal::Unavailable { reason, sent, detail };
             effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
         }
     }
@@ -180,9 +212,7 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
-    fn begin(&mut self, now: Instant, call: CallId, operation: Operation, deadline: Instant) {
-        let is_push = may_be_long(&operation);
-        self.unsent.add(call, operation);
+    fn begin(&mut self, now: Instant, call: CallId, is_push: bool, deadline: Instant) {
         self.deadlines.insert((deadline, call));
         let known = self.open.insert(call, Open { is_push, since: now, deadline, sent: None });
         assert!(known.is_none(), "a call has its own id");

@@ -2,10 +2,11 @@
 //! it, and sends it again once there may be something for it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use crate::operation::work::limits::MAX_IDS;
-use crate::operation::work::{Riders, Work};
-use crate::operation::{Command, Executed, Name, Operation, Upkeep};
+use crate::operation::work::{Done, Riders, Work};
+use crate::operation::{Command, Executed, Name, Operation, Reply, Upkeep};
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Refusal, Unavailable};
@@ -31,7 +32,9 @@ struct Receive {
     queues: Vec<Box<str>>,
     most: u32,
     lease: Option<u32>,
-    riders: Riders,
+    worker: Option<Arc<str>>,
+    /// Whether its first operation has done its acks. No later one has any.
+    has_acked: bool,
     until: Instant,
     /// While it waits: the empty answer that it got last. None while it is under way.
     empty: Option<Executed>,
@@ -50,6 +53,11 @@ impl Parked {
     /// How many there are.
     pub(in crate::replica) fn len(&self) -> usize {
         self.receives.len()
+    }
+
+    /// Whether a receive has done its acks, so that no refusal can say that nothing was executed.
+    pub(super) fn has_acked(&self, call: CallId) -> bool {
+        self.receives.get(&call).is_some_and(|receive| receive.has_acked)
     }
 
     fn enter(&mut self, call: CallId) {
@@ -107,13 +115,18 @@ impl Replica {
         let Command::Work(work) = &operation.command else {
             return;
         };
-        if let Work::Receive { queues, most, lease, riders } = &**work
-            && riders.acks.is_empty()
-        {
-            let (queues, most, lease) = (queues.clone(), *most, *lease);
-            let (empty, is_over, woken) = (None, false, None);
-            let riders = riders.clone();
-            let receive = Receive { queues, most, lease, riders, until, empty, is_over, woken };
+        if let Work::Receive { queues, most, lease, riders } = &**work {
+            let receive = Receive {
+                queues: queues.clone(),
+                most: *most,
+                lease: *lease,
+                worker: riders.worker.clone(),
+                has_acked: false,
+                until,
+                empty: None,
+                is_over: false,
+                woken: None,
+            };
             self.parked.receives.insert(call, receive);
             self.parked.ends.insert((until, call));
         }
@@ -127,14 +140,29 @@ impl Replica {
         executed: Option<Executed>,
         effects: &mut Vec<Effect>,
     ) -> Option<Executed> {
-        let Some(executed) = executed else {
+        let Some(mut executed) = executed else {
             self.calls.unsent.upload_again(call);
             return None;
         };
         self.parked.returned(call);
         if let Some(receive) = self.parked.receives.get_mut(&call) {
-            let may_wait = !receive.is_over && self.calls.is_open(call);
-            if may_wait && executed.result.is_ok() && executed.leases().is_empty() {
+            let found_nothing = match &executed.result {
+                Ok(Reply::Done(Done::Received(items))) => items.is_empty(),
+                // A worker must hear at once that it has lost a lease.
+                Ok(Reply::Done(Done::Exchanged(lost, items))) => {
+                    items.is_empty() && (*lost == 0 || planted!(self, WaitAfterLostAck))
+                }
+                _ => false,
+            };
+            if receive.has_acked && !planted!(self, WakeForgetsAcks) {
+                let items = match executed.result {
+                    Ok(Reply::Done(Done::Received(items))) => items,
+                    _ => Vec::new(),
+                };
+                executed.result = Ok(Reply::Done(Done::Exchanged(0, items)));
+            }
+            receive.has_acked |= matches!(executed.result, Ok(Reply::Done(Done::Exchanged(..))));
+            if found_nothing && !receive.is_over && self.calls.is_open(call) {
                 receive.empty = Some(executed);
                 if !planted!(self, WaitUnwatched) {
                     self.queues.watch();
@@ -148,10 +176,12 @@ impl Replica {
         Some(executed)
     }
 
-    /// Adds the operations that workers need next: parked receives that can get items now, and a tick for their leases.
+    /// Adds the operations that workers need next: parked receives that can get items now, a tick for their leases, and what
+    /// the calendar calls for.
     pub(in crate::replica) fn serve_workers(&mut self, now: Instant) {
-        self.wake_parked();
+        self.wake_parked(now);
         self.tick(now);
+        self.keep_calendar(now);
     }
 
     /// Gives back the items in an answer whose caller is gone.
@@ -177,9 +207,10 @@ impl Replica {
     }
 
     /// Sends parked receives again for which there may be items: of each queue as many as it lacks, who waits longest first.
-    fn wake_parked(&mut self) {
+    fn wake_parked(&mut self, now: Instant) {
         let mut stirred = self.queues.take_stirred();
         stirred.extend(std::mem::take(&mut self.parked.looked_at_again));
+        // Counting what is available takes time in a queue with groups.
         stirred.retain(|name| self.parked.waiting.contains_key(name));
         for name in stirred {
             let available = self.queues.available(&name);
@@ -192,7 +223,7 @@ impl Replica {
                 && let Some(call) =
                     self.parked.waiting.get(&name).and_then(|calls| calls.first().copied())
             {
-                free = free.saturating_sub(self.wake(call, &name, share));
+                free = free.saturating_sub(self.wake(now, call, &name, share));
                 if planted!(self, WakeOne) {
                     break;
                 }
@@ -204,7 +235,7 @@ impl Replica {
     }
 
     /// Sends a parked receive again, for a share of a queue's items; gives how many it asks for.
-    fn wake(&mut self, call: CallId, name: &Name, share: u64) -> u64 {
+    fn wake(&mut self, now: Instant, call: CallId, name: &Name, share: u64) -> u64 {
         self.parked.leave(call);
         if !self.calls.is_open(call) {
             self.parked.remove(call);
@@ -217,11 +248,10 @@ impl Replica {
         receive.empty = None;
         receive.woken = Some((name.clone(), most.into()));
         *self.parked.asked.entry(name.clone()).or_default() += u64::from(most);
-        let (queues, lease, riders) =
-            (receive.queues.clone(), receive.lease, receive.riders.clone());
-        self.calls
-            .unsent
-            .add(call, Operation::new(Work::Receive { queues, most, lease, riders }, None));
+        let (queues, lease) = (receive.queues.clone(), receive.lease);
+        let riders = Riders { acks: Vec::new(), worker: receive.worker.clone() };
+        let again = Operation::new(Work::Receive { queues, most, lease, riders }, None);
+        self.send_or_hold(now, call, again);
         most.into()
     }
 
@@ -259,8 +289,8 @@ impl Replica {
         let calls: Vec<CallId> = self.parked.receives.keys().copied().collect();
         for call in calls {
             let parked = self.parked.receives.get_mut(&call);
-            if parked.is_some_and(|receive| receive.empty.is_none()) {
-                // It is under way, and has its answer soon.
+            if parked.is_some_and(|receive| receive.empty.is_none() || receive.has_acked) {
+                // It is under way, and has its answer soon. Or its answer has to tell that the acks are done.
                 self.end_wait(call, effects);
                 continue;
             }

@@ -1,6 +1,7 @@
 //! The operations that wait to be multicast, and which of them the next message takes (docs/internals/protocol.md, R1).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem::{Discriminant, discriminant};
 
 use bytes::Bytes;
 
@@ -68,6 +69,10 @@ pub(super) struct Packed {
 pub(crate) struct Unsent {
     /// What is no caller's. It goes first: there is little of it.
     upkeep: VecDeque<Waiting>,
+    /// What the calendar calls for. There can be much of it, so it takes at most half of a message.
+    timed: VecDeque<(Discriminant<Upkeep>, Waiting)>,
+    /// Receives that must not leave yet, each with the time of the calendar when it came, once that is known.
+    held: BTreeMap<CallId, (Operation, Option<u64>)>,
     /// Callers' operations. Ids rise with time.
     by_age: BTreeMap<CallId, Waiting>,
     by_length: BTreeSet<(usize, CallId)>,
@@ -81,7 +86,7 @@ pub(crate) struct Unsent {
 }
 
 impl Unsent {
-    pub(super) fn add(&mut self, call: CallId, operation: Operation) {
+    pub(crate) fn add(&mut self, call: CallId, operation: Operation) {
         self.insert(call, Waiting::new(operation));
     }
 
@@ -107,7 +112,39 @@ impl Unsent {
         self.upkeep.insert(place, waiting);
     }
 
-    /// Whether anything waits that is no caller's.
+    /// Sends `Due` or `Fire`.
+    pub(crate) fn add_timed(&mut self, upkeep: Upkeep) {
+        let (kind, waiting) = (discriminant(&upkeep), Waiting::new(Operation::new(upkeep, None)));
+        self.bytes += waiting.len();
+        self.timed.push_back((kind, waiting));
+    }
+
+    /// Whether one of that kind waits.
+    pub(crate) fn has_timed(&self, like: &Upkeep) -> bool {
+        self.timed.iter().any(|(kind, _)| *kind == discriminant(like))
+    }
+
+    /// Keeps a call's operation until [`Self::release`] lets it go.
+    pub(crate) fn hold(&mut self, call: CallId, operation: Operation, since: Option<u64>) {
+        self.held.insert(call, (operation, since));
+    }
+
+    pub(crate) fn holds_any(&self) -> bool {
+        !self.held.is_empty()
+    }
+
+    /// Lets the held operations go that pass a test.
+    pub(crate) fn release(
+        &mut self,
+        mut is_free: impl FnMut(&Operation, &mut Option<u64>) -> bool,
+    ) {
+        let free = self.held.extract_if(.., |_, (operation, since)| is_free(operation, since));
+        for (call, (operation, _)) in free.collect::<Vec<_>>() {
+            self.add(call, operation);
+        }
+    }
+
+    /// Whether anything waits that is no caller's, and not the calendar's.
     pub(super) fn has_upkeep(&self) -> bool {
         !self.upkeep.is_empty()
     }
@@ -115,6 +152,7 @@ impl Unsent {
     /// Whether [`Self::pack`] has anything to take if long operations must wait.
     pub(crate) fn has_short(&self, limit: usize) -> bool {
         self.has_upkeep()
+            || !self.timed.is_empty()
             || self
                 .shortest_first()
                 .next()
@@ -123,12 +161,13 @@ impl Unsent {
 
     /// How many callers' operations have not left whole.
     pub(super) fn len(&self) -> usize {
-        self.by_age.len() + usize::from(self.upload.is_some())
+        self.by_age.len() + self.held.len() + usize::from(self.upload.is_some())
     }
 
     /// Their calls.
     pub(super) fn calls(&self) -> Vec<CallId> {
-        self.by_age.keys().chain(self.upload.iter().map(|upload| &upload.call)).copied().collect()
+        let uploading = self.upload.iter().map(|upload| &upload.call);
+        self.by_age.keys().chain(self.held.keys()).chain(uploading).copied().collect()
     }
 
     /// How many bytes have yet to leave.
@@ -163,6 +202,13 @@ impl Unsent {
             message.calls.push(None);
             self.bytes -= next.len();
             self.upkeep.pop_front();
+        }
+        while message.payload.len() < limit / 2
+            && let Some((_, next)) = self.timed.pop_front()
+        {
+            next.write(&mut message.payload);
+            message.calls.push(None);
+            self.bytes -= next.len();
         }
         let for_shortest = if only_short { limit } else { limit / 2 };
         while let Some(&(steps, call)) = self.by_length.first()
@@ -231,6 +277,7 @@ impl Unsent {
     /// A call has ended. If its operation has not left whole, it never will.
     pub(super) fn forget(&mut self, call: CallId) {
         self.remove(call);
+        self.held.remove(&call);
         self.upload.take_if(|upload| upload.call == call);
         self.uploaded.remove(&call);
     }

@@ -130,6 +130,7 @@ impl Replica {
                 let promised = header.promised;
                 let heartbeat = Heartbeat { sent_at, delivered, leaving, promised, heard: &heard };
                 self.on_heartbeat(now, from, &heartbeat);
+                self.note_transit(now, from, &heard);
                 self.tell_who_lacks_view(header);
             }
             Chunk::Prepare { number } => self.on_prepare(now, sender, number, effects),

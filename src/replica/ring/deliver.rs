@@ -99,14 +99,14 @@ impl Replica {
         calls
     }
 
-    /// Tells the clock of leases and the metrics what a message did.
+    /// Tells the clock of leases, the calendar and the metrics what a message did.
     pub(super) fn note_executed(&mut self, name: MessageName, operations: &[Operation]) {
         for operation in operations {
-            if let Command::Upkeep(upkeep) = &operation.command
-                && matches!(**upkeep, Upkeep::Sweep { .. })
-            {
+            let Command::Upkeep(upkeep) = &operation.command else { continue };
+            if matches!(**upkeep, Upkeep::Sweep { .. }) {
                 self.swept();
             }
+            self.note_upkeep(upkeep, name.member() == self.me);
         }
         // Each event counts at one replica, so that those of all can be added up.
         let events = self.queues.take_events();

@@ -28,11 +28,10 @@ impl Replica {
         call: Call,
         effects: &mut Vec<Effect>,
     ) {
-        match self.refusal_of(now, &call) {
-            None => self.open_call(now, call),
-            Some(why) => {
-                effects.push(Effect::Answer { call: call.id, result: Err(why), sent: None })
-            }
+        let id = call.id;
+        match self.admit(now, call) {
+            Ok(call) => self.open_call(now, call),
+            Err(why) => effects.push(Effect::Answer { call: id, result: Err(why), sent: None }),
         }
     }
 

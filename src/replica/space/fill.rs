@@ -23,6 +23,7 @@ impl Replica {
             state: self.queues.state_memory(),
             bodies: self.queues.bodies().bytes(),
             is_short: self.disk_is_short(),
+            is_tight: self.disk_is_tight(),
         }
     }
 
@@ -59,7 +60,18 @@ impl Replica {
     pub(super) fn reserve(&self) -> u64 {
         let Some(Space { size, .. }) = self.fills.space else { return 0 };
         let snapshot = self.queues.state_memory() + self.queues.bodies().loose_bytes();
-        snapshot + self.config.log_bytes.min(size / 8)
+        snapshot + self.log_reserve(size)
+    }
+
+    fn log_reserve(&self, disk_size: u64) -> u64 {
+        self.config.log_bytes.min(disk_size / 8)
+    }
+
+    /// Whether half of the log's part of the reserve is gone too.
+    fn disk_is_tight(&self) -> bool {
+        let is_tight =
+            |space: Space| space.free + self.log_reserve(space.size) / 2 < self.reserve();
+        self.fills.is_short && self.fills.space.is_some_and(is_tight) || self.cannot_spill()
     }
 
     /// Whether its disk is nearly full.
@@ -86,9 +98,15 @@ impl Replica {
         self.fills.learns_to_free
     }
 
-    /// The refusal of a push, if disks are too full for one.
-    pub(in crate::replica) fn refusal_for_disks(&self, now: Instant) -> Option<Refusal> {
-        let short = self.connected(now).filter(|id| self.fill_of(id).is_some_and(|it| it.is_short));
+    /// The refusal of a push, if disks are too full for one. A push that also acks can use some of the reserve: otherwise, the
+    /// first stage of a pipeline could never drain its backlog.
+    pub(in crate::replica) fn refusal_for_disks(
+        &self,
+        now: Instant,
+        acks: bool,
+    ) -> Option<Refusal> {
+        let is_full = |fill: Fill| if acks { fill.is_tight } else { fill.is_short };
+        let short = self.connected(now).filter(|id| self.fill_of(id).is_some_and(is_full));
         (!short.is_empty() && (self.able(now) - short).len() < self.quorum.size())
             .then(|| Refusal::DisksShort { replicas: short.iter().collect() })
     }

@@ -40,6 +40,7 @@ impl Replica {
             unasked: small(self.incoming.share()),
             brake: self.wanted_brake(now),
             fill: self.fill(),
+            clock: self.own_clock(now),
         };
         self.outbox.for_all(Chunk::Capacity(Box::new(capacity)));
     }
@@ -61,6 +62,7 @@ impl Replica {
         self.incoming.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.note_fill(now, from.id, capacity.fill);
+        self.note_clock(now, from.id, capacity.clock);
         self.note_level(from, capacity.level);
         self.note_brake(from.id, capacity.brake);
     }

@@ -283,10 +283,19 @@ fn transfers() {
         "16  0e 030400 8210 8008  07000000 00 0500000000000000",
     );
 
-    let fill = Fill { memory: 300, state: 2, bodies: 3, is_short: true };
-    let capacity =
-        Capacity { level: Level::WIDE, windows: vec![16, 300], unasked: 69, brake: 0, fill };
-    assert_chunk(Chunk::Capacity(Box::new(capacity)), "17 02  02 10 ac02  45 00  ac02 02 03 01");
+    let fill = Fill { memory: 300, state: 2, bodies: 3, is_short: true, is_tight: false };
+    let capacity = Capacity {
+        level: Level::WIDE,
+        windows: vec![16, 300],
+        unasked: 69,
+        brake: 0,
+        fill,
+        clock: 129,
+    };
+    assert_chunk(
+        Chunk::Capacity(Box::new(capacity)),
+        "17 02  02 10 ac02  45 00  ac02 02 03 01 00  8101",
+    );
 
     let stub = crate::types::Stub { number: 5, length: 300, check: 7 };
     assert_chunk(Chunk::NoBody { stub, is_sure: true }, "18  05 ac02 0700000000000000  01");

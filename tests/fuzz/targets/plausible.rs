@@ -140,7 +140,9 @@ impl Plausible {
                     state: amount(input),
                     bodies: amount(input),
                     is_short: byte(input).is_multiple_of(2),
+                    is_tight: byte(input).is_multiple_of(2),
                 },
+                clock: amount(input),
             })),
             _ => Chunk::Entry(self.entry(input)),
         }

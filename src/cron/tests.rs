@@ -1,0 +1,180 @@
+use super::*;
+use crate::test_tools::Random;
+
+const MINUTE: u64 = 60_000;
+const DAY: u64 = 24 * 60 * MINUTE;
+
+fn at(text: &str) -> u64 {
+    text.parse::<Timestamp>().unwrap().as_millisecond() as u64
+}
+
+fn assert_fires(cron: &str, zone: &str, after: &str, expected: &[&str]) {
+    let table = Timetable::new(cron, zone).unwrap();
+    let mut due = table.first_after(at(after));
+    for time in expected {
+        assert_eq!(due.time, at(time), "{cron} in {zone}: {time}");
+        due = table.firing(due, due.time).1;
+    }
+}
+
+#[test]
+fn a_skipped_time_fires_at_the_end_of_the_gap_and_a_repeated_one_once() {
+    let (spring, autumn) = ("2026-03-29T00:00+01", "2026-10-25T01:40+02");
+    let berlin = |cron, after, times| assert_fires(cron, "Europe/Berlin", after, times);
+    berlin("15,30 2 * * *", spring, &["2026-03-29T03:00+02", "2026-03-30T02:15+02"]);
+    berlin("30 2 * * *", autumn, &["2026-10-25T02:30+02", "2026-10-26T02:30+01"]);
+    berlin("30 * * * *", autumn, &["2026-10-25T02:30+02", "2026-10-25T02:30+01"]);
+}
+
+#[test]
+fn a_day_of_the_month_or_of_the_week_is_enough() {
+    let times = ["2026-01-09T00:00Z", "2026-01-13T00:00Z", "2026-01-16T00:00Z"];
+    assert_fires("0 0 13 jan Fri", "", "2026-01-03T00:00Z", &times);
+    assert_fires("0 0 * * 7", "UTC", "2026-01-03T00:00Z", &["2026-01-04T00:00Z"]);
+    assert_fires("0 0 29 2 *", "UTC", "2096-03-01T00:00Z", &["2104-02-29T00:00Z"]);
+}
+
+#[test]
+fn a_local_time_fires_once_though_two_databases_disagree() {
+    let due =
+        Timetable::new("0 9 * * *", "Etc/GMT-2").unwrap().first_after(at("2026-05-01T00:00Z"));
+    let other = Timetable::new("0 9 * * *", "Etc/GMT-1").unwrap();
+    for now in [due.time, due.time + 90 * MINUTE] {
+        let (fired, next) = other.firing(due, now);
+        assert_eq!((fired, next.time), (due.time, at("2026-05-02T09:00+01")));
+    }
+}
+
+#[test]
+fn a_refusal_names_the_field_and_the_mistake() {
+    for (cron, why) in [
+        ("", "needs 5 fields, not 0"),
+        ("@daily", "needs 5 fields, not 1"),
+        ("0 0 0 * * *", "needs 5 fields, not 6"),
+        ("60 * * * *", "has an invalid minute: use 0 to 59"),
+        ("*/0 * * * *", "has an invalid minute"),
+        ("*/90 * * * *", "has a step above 60 for the minute"),
+        ("* 22-2 * * *", "has an invalid hour"),
+        ("* 1,,2 * * *", "has an invalid hour"),
+        ("* * L * *", "has an invalid day of month"),
+        ("* * ? * *", "has an invalid day of month"),
+        ("* * * MON *", "has an invalid month"),
+        ("* * * * 5#2", "has an invalid day of week"),
+        ("* * * * +MON", "has an invalid day of week"),
+        ("0 0 30,31 2 *", "never occurs"),
+        (&"1,".repeat(101), "is longer than 200 bytes"),
+    ] {
+        let invalid = check(cron, "UTC").unwrap_err();
+        assert!(invalid.field == "cron" && invalid.why.starts_with(why), "{cron}: {invalid:?}");
+    }
+    for zone in ["Mars/Olympus", "Etc/Unknown", "+01:00", "../UTC"] {
+        assert_eq!(check("* * * * *", zone).unwrap_err().field, "time_zone", "{zone}");
+    }
+}
+
+#[test]
+fn junk_is_refused_or_has_a_next_time() {
+    let mut random = Random::new(1);
+    let mut accepted = 0;
+    for _ in 0..20_000 {
+        let mut cron = b"*/15 1-5,22 29 FEB-dec MON-FRI/2".to_vec();
+        for _ in 0..=random.below(3) {
+            let (place, letters) = (random.index(cron.len()), b"0123456789*,-/ LW#?+@\xff");
+            match random.below(3) {
+                0 => drop(cron.remove(place)),
+                _ => cron[place] = letters[random.index(letters.len())],
+            }
+        }
+        if let Ok(table) = Timetable::new(&String::from_utf8_lossy(&cron), "Pacific/Apia") {
+            accepted += 1;
+            let now = random.of_any_length(45);
+            let (fired, next) = table.firing(table.first_after(0), now);
+            assert!(fired <= now && now < next.time && next.time < now + 9 * 366 * DAY);
+            assert_eq!(table.first_after(u64::MAX), NEVER);
+        }
+    }
+    assert!(accepted > 500, "{accepted}");
+}
+
+/// A field's text, and the values that it stands for.
+fn random_field(random: &mut Random, least: u64, most: u64) -> (String, Vec<u64>) {
+    let (mut texts, mut values) = (Vec::new(), Vec::new());
+    for _ in 0..=random.below(3) {
+        // Clocks change in the first hours.
+        let span = if random.below(2) == 0 { 4 } else { most - least + 1 };
+        let from = least + random.below(span);
+        let (to, step) = (from + random.below(most - from + 1), 1 + random.below(4));
+        let (text, from, to, step) = match random.below(5) {
+            0 => (format!("*/{step}"), least, most, step),
+            1 => (format!("{from}-{to}/{step}"), from, to, step),
+            _ => (from.to_string(), from, from, 1),
+        };
+        texts.push(text);
+        values.extend((from..=to).step_by(step as usize));
+    }
+    (texts.join(","), values)
+}
+
+#[test]
+fn the_times_are_those_of_somebody_who_looks_at_the_clock_each_minute() {
+    // Changes of an hour, of half an hour, at midnight, of two hours, and of a whole day.
+    let changes = [
+        ("Europe/Berlin", "2026-03-29T01:00Z"),
+        ("America/New_York", "2026-11-01T06:00Z"),
+        ("Australia/Lord_Howe", "2026-04-04T15:00Z"),
+        ("Australia/Lord_Howe", "2026-10-03T15:30Z"),
+        ("America/Santiago", "2024-09-08T04:00Z"),
+        ("America/Havana", "2024-11-03T05:00Z"),
+        ("Antarctica/Troll", "2026-10-25T01:00Z"),
+        ("Pacific/Apia", "2011-12-30T10:00Z"),
+    ];
+    let (mut random, mut compared) = (Random::new(2), 0);
+    for (name, change) in changes.into_iter().cycle().take(400) {
+        let zone = TimeZoneDatabase::bundled().get(name).unwrap();
+        let offset = |time: u64| milliseconds(zone.to_offset(whole_second(time as i64).unwrap()));
+        assert_ne!(offset(at(change) - 1), offset(at(change)), "{name}");
+        let fields = [(0, 59), (0, 23), (1, 31), (0, 6)].map(|(least, most)| {
+            match random.below(if most == 6 || most == 31 { 2 } else { 5 }) {
+                0 => ("*".to_owned(), (least..=most).collect()),
+                _ => random_field(&mut random, least, most),
+            }
+        });
+        let [minutes, hours, days, weekdays] = &fields;
+        let cron = format!("{} {} {} * {}", minutes.0, hours.0, days.0, weekdays.0);
+        let names = |local: u64| {
+            let civil = Offset::UTC.to_datetime(whole_second(local as i64).unwrap());
+            let by_month = days.1.contains(&(civil.day() as u64));
+            let by_week = weekdays.1.contains(&((local / DAY + 4) % 7));
+            let needs_both = days.0 == "*" || weekdays.0 == "*";
+            minutes.1.contains(&(civil.minute() as u64))
+                && hours.1.contains(&(civil.hour() as u64))
+                && if needs_both { by_month && by_week } else { by_month || by_week }
+        };
+        let is_hourly = (0..24).all(|hour| hours.1.contains(&hour));
+        let start = at(change) - DAY;
+        let (mut highest, mut times) = (start.saturating_add_signed(offset(start)), Vec::new());
+        for time in (start + MINUTE..start + 2 * DAY).step_by(MINUTE as usize) {
+            let local = time.saturating_add_signed(offset(time));
+            let mut passed = (highest + MINUTE..=local).step_by(MINUTE as usize);
+            if if is_hourly { names(local) } else { passed.any(names) } {
+                times.push(time);
+            }
+            highest = highest.max(local);
+        }
+        let (Some(first), Some(last)) = (times.first(), times.last()) else { continue };
+        let table = Timetable::new(&cron, name).unwrap();
+        let due = table.first_after(start);
+        assert_eq!(due.time, *first, "{cron} in {name}");
+        let mut probes: Vec<u64> = times.iter().flat_map(|time| [time - 1, *time]).collect();
+        probes.retain(|time| time.abs_diff(at(change)) < DAY / 8);
+        probes.extend((0..20).map(|_| at(change) - DAY / 12 + random.below(DAY / 6)));
+        for now in probes.into_iter().filter(|now| (first..last).contains(&now)) {
+            let place = times.partition_point(|time| *time <= now);
+            let (fired, next) = table.firing(due, now);
+            assert_eq!([fired, next.time], times[place - 1..=place], "{cron} in {name} at {now}");
+            assert_eq!(table.first_after(now).time, next.time, "{cron} in {name} at {now}");
+            compared += 1;
+        }
+    }
+    assert!(compared > 10_000, "{compared}");
+}

@@ -1,0 +1,303 @@
+//! The calendar's rules, each by itself. The simulator has them together with faults.
+
+use std::collections::BTreeMap;
+
+use crate::config::Config;
+use crate::operation::work::{Batch, Content, Done, ItemOptions, Riders, Schedule, State, Work};
+use crate::operation::{Operation, Reply};
+use crate::replica::calls::open::Call;
+use crate::replica::{CallId, Effect, Event, Readiness, Refusal, Replica, Space};
+use crate::types::{Incarnation, Instant, ReplicaId};
+use crate::wire::{ClusterId, ClusterKey, Heard};
+
+/// A whole minute of the calendar, and an hour.
+const NOON: u64 = 1_800_000_000_000;
+const HOUR: u64 = 3_600_000;
+
+fn at(milliseconds: u64) -> Instant {
+    Instant(milliseconds * 1_000_000)
+}
+
+fn one_of(replicas: usize) -> Replica {
+    let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+    Replica::new(Config::new(ReplicaId(0), replicas).unwrap(), Incarnation(7), &key, 1, at(0))
+}
+
+/// A heartbeat arrives at `now` that echoes one of `echo`.
+fn hear(replica: &mut Replica, id: u8, (echo, now): (u64, u64), clock: u64) {
+    let echo = (echo * 1_000) as u32;
+    let heard = Heard { replica: ReplicaId(0), incarnation: Incarnation(7), echo, held_for: 0 };
+    replica.note_transit(at(now), ReplicaId(id), &[heard]);
+    replica.note_clock(at(now), ReplicaId(id), clock);
+}
+
+#[test]
+fn one_wrong_clock_moves_the_calendar_only_back_and_then_nothing_counts_from_it() {
+    let (ahead, behind) = (NOON + HOUR, NOON - HOUR);
+    for (own, others, calendar, agrees) in [
+        (NOON, &[][..], None, false),
+        (NOON, &[NOON], Some(NOON), true),
+        (ahead, &[NOON, NOON], Some(NOON), true),
+        (behind, &[NOON, NOON], Some(NOON), true),
+        (NOON, &[ahead], Some(NOON), false),
+        (NOON, &[behind], Some(behind), false),
+        (NOON, &[NOON - 5_000], Some(NOON - 5_000), true),
+        (NOON, &[NOON - 5_001], Some(NOON - 5_001), false),
+    ] {
+        let mut replica = one_of(3);
+        replica.set_wall_clock(at(0), own);
+        (1..).zip(others).for_each(|(id, clock)| hear(&mut replica, id, (0, 0), *clock));
+        assert_eq!(replica.calendar_time(at(40)), calendar.map(|time| time + 40), "{others:?}");
+        assert_eq!(replica.agreed_time(at(40)).is_some(), agrees, "{own} {others:?}");
+    }
+}
+
+#[test]
+fn what_was_heard_before_or_during_a_pause_does_not_count() {
+    // The monotonic clock goes on while a process is stopped, but not while a machine sleeps.
+    for woken in [60_000, 10] {
+        let mut replica = one_of(3);
+        replica.set_wall_clock(at(0), NOON);
+        hear(&mut replica, 1, (0, 0), NOON);
+        replica.set_wall_clock(at(woken), NOON + 60_000);
+        assert_eq!(replica.calendar_time(at(woken)), None);
+        hear(&mut replica, 1, (0, 60_000), NOON + 25);
+        assert_eq!(replica.calendar_time(at(60_000)), None);
+    }
+}
+
+/// A replica without others, whose disk takes a millisecond.
+struct Alone {
+    replica: Replica,
+    /// In milliseconds; the wall clock shows so much more.
+    now: u64,
+    offset: u64,
+    writes: u64,
+    calls: u64,
+    answers: BTreeMap<u64, Result<Done, Refusal>>,
+}
+
+impl Alone {
+    fn start() -> Self {
+        let (replica, answers) = (one_of(1), BTreeMap::new());
+        let mut alone = Self { replica, now: 0, offset: NOON, writes: 0, calls: 0, answers };
+        alone.pass(2_000);
+        assert_eq!(*alone.replica.readiness(), Readiness::Ready);
+        alone
+    }
+
+    fn pass(&mut self, milliseconds: u64) {
+        for _ in 0..milliseconds {
+            self.now += 1;
+            let (now, mut effects) = (at(self.now), Vec::new());
+            self.replica.set_wall_clock(now, self.offset + self.now);
+            self.replica.handle(now, Event::Synced { writes: self.writes }, &mut effects);
+            if self.replica.next_timeout() <= now {
+                self.replica.handle(now, Event::Timeout, &mut effects);
+            }
+            self.replica.settle(now, &mut effects);
+            self.replica.send(now, &mut effects);
+            assert!(self.replica.next_timeout() > now, "it spins");
+            self.note(effects);
+        }
+    }
+
+    fn note(&mut self, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => self.writes += 1,
+                Effect::Answer { call, result, .. } => {
+                    let done = result.map(|executed| match executed.result {
+                        Ok(Reply::Done(done)) => done,
+                        other => panic!("{other:?}"),
+                    });
+                    self.answers.insert(call.0, done);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn tell(&mut self, event: Event) {
+        let mut effects = Vec::new();
+        self.replica.set_wall_clock(at(self.now), self.offset + self.now);
+        self.replica.handle(at(self.now), event, &mut effects);
+        self.note(effects);
+    }
+
+    fn begin(&mut self, work: Work) -> u64 {
+        self.calls += 1;
+        let (call, operation) = (CallId(self.calls), Operation::new(work, None));
+        let (deadline, wait_until) = (at(self.now + 90_000), Some(at(self.now + 80_000)));
+        self.tell(Event::Call { call, operation, deadline, wait_until });
+        self.calls
+    }
+
+    /// A call's answer, and how many milliseconds that took from now.
+    fn end(&mut self, call: u64) -> (Done, u64) {
+        let began = self.now;
+        while !self.answers.contains_key(&call) {
+            self.pass(1);
+        }
+        (self.answers.remove(&call).unwrap().unwrap(), self.now - began)
+    }
+
+    fn call(&mut self, work: Work) -> (Done, u64) {
+        let call = self.begin(work);
+        self.end(call)
+    }
+
+    /// How many items are in a state. The call must be quick.
+    fn count(&mut self, state: State) -> u64 {
+        match self.call(Work::Set { queue: "mail".into(), changes: Default::default() }) {
+            (Done::Settings(queue), ..20) => queue.count(state),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn schedule(&mut self, name: &str, zone: &str) -> u64 {
+        let (name, cron, zone) = (name.into(), "* * * * *".into(), zone.into());
+        let (item, next) = (item(None, None), Default::default());
+        let schedule = Schedule { name, cron, zone, item, next, last: 0 };
+        self.begin(Work::SetSchedule { queue: "mail".into(), schedule })
+    }
+}
+
+fn item(delay: Option<u64>, ttl: Option<u64>) -> Content {
+    Content::with_options(1, &ItemOptions { delay, ttl, ..Default::default() }, Vec::new(), b"job")
+}
+
+fn push(items: Vec<Content>) -> Work {
+    Work::Push { queue: "mail".into(), items }
+}
+
+fn receive(acks: &[u64]) -> Work {
+    let riders = Riders { acks: acks.to_vec(), worker: Some("ann".into()) };
+    Work::Receive { queues: vec!["mail".into()], most: 1, lease: None, riders }
+}
+
+#[test]
+fn a_delay_ends_on_time_and_a_far_one_costs_nothing_until_the_clock_steps() {
+    let mut alone = Alone::start();
+    alone.begin(push(vec![item(Some(1_234), None), item(Some(HOUR), None)]));
+    let (done, took) = alone.call(receive(&[]));
+    assert!((1_234..1_250).contains(&took), "{took} ms");
+    alone.call(Work::Ack { leases: vec![done.handed_out()[0].lease] });
+    let waiting = alone.begin(receive(&[]));
+    alone.pass(3_000);
+    let writes = alone.writes;
+    alone.pass(20_000);
+    assert_eq!(alone.writes, writes);
+    alone.offset += HOUR;
+    assert!(alone.end(waiting).1 < 20);
+}
+
+#[test]
+fn many_items_that_are_due_at_once_drain_quickly_between_calls() {
+    let mut alone = Alone::start();
+    for _ in 0..500 {
+        alone.begin(push(vec![item(Some(HOUR), None); 100]));
+    }
+    alone.end(alone.calls);
+    alone.offset += 2 * HOUR;
+    let began = alone.now;
+    assert!(alone.count(State::Delayed) > 0);
+    while alone.count(State::Ready) < 50_000 {
+        assert!(alone.now - began < 100);
+    }
+}
+
+#[test]
+fn a_receive_gets_no_item_that_expired_during_an_outage() {
+    let mut alone = Alone::start();
+    for _ in 0..30 {
+        alone.begin(push(vec![item(None, Some(HOUR)); 100]));
+    }
+    alone.end(alone.calls);
+    alone.call(push(vec![item(None, None)]));
+    alone.offset += 2 * HOUR;
+    let (done, took) = alone.call(receive(&[]));
+    assert!(done.handed_out()[0].id == 3_001 && took < 20, "{done:?} after {took} ms");
+}
+
+#[test]
+fn all_schedules_fire_once_a_minute_beside_some_that_cannot_be_read() {
+    let mut alone = Alone::start();
+    for number in 0..200 {
+        // As a newer version sends it: it is due before all others.
+        let (name, cron, zone) = (format!("new{number}").into(), "* * * * *".into(), "Moon".into());
+        let (item, next) = (item(None, None), Default::default());
+        let schedule = Schedule { name, cron, zone, item, next, last: 0 };
+        let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
+        alone.replica.queues.deliver(alone.replica.me, &operation);
+    }
+    for number in 0..9_800 {
+        alone.schedule(&format!("s{number}"), "Asia/Tokyo");
+    }
+    alone.end(alone.calls);
+    alone.pass(100);
+    let writes = alone.writes;
+    alone.pass(59_990 - alone.now);
+    assert_eq!(alone.writes, writes);
+    alone.pass(500);
+    assert_eq!(alone.count(State::Ready), 9_800);
+    alone.offset += HOUR;
+    alone.pass(1_500);
+    assert_eq!(alone.count(State::Ready), 2 * 9_800);
+}
+
+#[test]
+fn a_receive_acks_once_and_waits_unless_a_lease_was_lost() {
+    let mut alone = Alone::start();
+    alone.call(push(vec![item(None, None)]));
+    let lease = alone.call(receive(&[])).0.handed_out()[0].lease;
+    let waiting = alone.begin(receive(&[lease]));
+    alone.pass(100);
+    assert_eq!(alone.count(State::Leased), 0);
+    let (done, took) = alone.call(receive(&[lease]));
+    assert!(done == Done::Exchanged(1, Vec::new()) && took < 20, "{done:?} after {took} ms");
+    alone.call(push(vec![item(None, None)]));
+    let (Done::Exchanged(0, items), _) = alone.end(waiting) else { panic!("the ack is not told") };
+    assert_eq!(items[0].worker.as_deref(), Some("ann"));
+
+    let waiting = alone.begin(receive(&[items[0].lease]));
+    alone.pass(100);
+    alone.tell(Event::EndWaits);
+    assert_eq!(alone.end(waiting), (Done::Exchanged(0, Vec::new()), 0));
+}
+
+#[test]
+fn during_an_upgrade_a_receive_goes_without_riders() {
+    for (acks, waits) in [(&[][..], true), (&[1], false)] {
+        let (id, operation) = (CallId(1), Operation::new(receive(acks), None));
+        let mut call = Call { id, operation, deadline: at(9), wait_until: Some(at(8)) };
+        one_of(3).strip_unknown_riders(&mut call);
+        assert_eq!(call.operation.level(), crate::types::Level::WORK);
+        assert_eq!(call.wait_until.is_some(), waits);
+    }
+}
+
+#[test]
+fn a_commit_that_acks_can_use_some_of_the_reserve() {
+    let mut alone = Alone::start();
+    alone.replica.config.log_bytes = 100 << 20;
+    for (free, expected) in
+        [(99 << 20, [true, true, false, false]), (49 << 20, [true, true, true, false])]
+    {
+        alone.tell(Event::Space(Space { size: 1 << 40, free, stored: 0 }));
+        let batch = Batch { queue: "mail".into(), items: vec![item(None, None)] };
+        let commit = |acks: &[u64], batches| Work::Commit {
+            acks: acks.to_vec(),
+            pushes: vec![batch.clone(); batches],
+        };
+        let calls = [
+            alone.schedule("nightly", "UTC"),
+            alone.begin(commit(&[], 1)),
+            alone.begin(commit(&[1], 1)),
+            alone.begin(commit(&[1], 0)),
+        ];
+        let is_refused =
+            |call| matches!(alone.answers.get(&call), Some(Err(Refusal::DisksShort { .. })));
+        assert_eq!(calls.map(is_refused), expected);
+    }
+}
