@@ -53,8 +53,10 @@ pub struct Finding {
 pub struct Findings {
     counts: [usize; Class::ALL.len()],
     kept: Vec<Finding>,
-    /// How many calls were left out because calls of unknown outcome leave open what they had to be answered.
+    /// How many calls were left out, whole or in part, because the history leaves open what they had to be answered.
     pub unchecked: usize,
+    /// The queues whose calls were left out, because they use what the check does not know. In the order of their names.
+    pub unjudged: Vec<String>,
 }
 
 impl Findings {

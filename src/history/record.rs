@@ -187,7 +187,9 @@ impl Record<'_> {
             ("executed", "QUEUES_FULL", Action::Create { .. }) => {
                 Rejection::QueuesFull { limit: 0 }
             }
-            ("executed", "ITEMS_FULL", Action::Push { .. }) => Rejection::ItemsFull { limit: 0 },
+            ("executed", "ITEMS_FULL" | "QUEUE_AT_LIMIT", Action::Push { .. }) => {
+                Rejection::ItemsFull { limit: 0 }
+            }
             ("executed", "REQUEST_REUSED", _) => Rejection::RequestReused,
             ("executed", "ITEM_NOT_INTEGER", Action::Pop { queue } | Action::Top { queue }) => {
                 Rejection::NotInteger { queue }

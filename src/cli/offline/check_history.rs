@@ -69,6 +69,8 @@ struct CheckVerdict<'a> {
     stale: usize,
     /// Calls that were left out.
     unchecked: usize,
+    /// Queues that use what the check does not know.
+    unjudged_queues: &'a [String],
     findings: Vec<FindingRecord<'a>>,
 }
 
@@ -137,6 +139,15 @@ impl<'a> Verdict<'a> {
                 count => format!("; {count} calls are left out"),
             };
             lines.push(format!("{}: {findings}{left_out}", check.check));
+            if !check.unjudged_queues.is_empty() {
+                let names =
+                    check.unjudged_queues.iter().map(|name| name.escape_debug().to_string());
+                let names: Vec<_> = names.collect();
+                lines.push(format!(
+                    "  not judged, because of options of items, a policy, commits or schedules: {}",
+                    names.join(", ")
+                ));
+            }
             for finding in &check.findings {
                 let places: Vec<String> = finding.lines.iter().map(usize::to_string).collect();
                 let places = match places.len() {
@@ -159,6 +170,7 @@ fn verdict<'a>(check: &'static str, findings: &'a Findings) -> CheckVerdict<'a> 
         reordered: findings.count(Class::Reordered),
         stale: findings.count(Class::Stale),
         unchecked: findings.unchecked,
+        unjudged_queues: &findings.unjudged,
         findings: findings
             .each()
             .map(|finding| FindingRecord {

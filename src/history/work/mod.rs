@@ -36,6 +36,8 @@ pub enum Asked {
         most: usize,
         /// Whether it may wait: then it may take several places in the order.
         waits: bool,
+        /// The leases that it acks first.
+        acks: Vec<u64>,
     },
     /// Ack.
     Ack {
@@ -93,6 +95,13 @@ pub enum Asked {
         /// Which items; none for all dead ones.
         ids: Vec<u64>,
     },
+    /// Commit, GetItem, the calls of schedules, and calls with options of items, limits on hand-outs or a key.
+    Other {
+        /// The queues in which it can do what the check does not know.
+        queues: Vec<Name>,
+        /// The leases that it acks: all of them, or none.
+        acks: Vec<u64>,
+    },
 }
 
 /// What becomes of an item that is given back.
@@ -113,6 +122,10 @@ pub enum Told {
     Pushed(Vec<u64>),
     /// Receive.
     Handed(Vec<Item>),
+    /// Receive whose acks were done: the leases that did not count any more, and the items.
+    Exchanged(Vec<u64>, Vec<Item>),
+    /// [`Asked::Other`]: it succeeded.
+    Done,
     /// Ack, Renew, Release: the leases that do not count any more.
     Lost(Vec<u64>),
     /// SetQueue, with one queue, and ListQueues.
@@ -144,6 +157,8 @@ pub struct Item {
     pub lasts: u64,
     /// What it holds.
     pub body: Body,
+    /// Whether it has a due time, an expiry, a priority, a group or a key.
+    pub has_options: bool,
 }
 
 /// A queue in an answer.
@@ -157,6 +172,8 @@ pub struct ListedQueue {
     pub paused: bool,
     /// How many items are ready, leased, delayed and dead.
     pub counts: [u64; 4],
+    /// Whether its policy limits hand-outs, or removes dead items.
+    pub has_limits: bool,
 }
 
 /// What an item holds.

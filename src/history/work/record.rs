@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::json::{Number, PREFIX, Signed, Span};
 use super::{Asked, Back, Body, Call, Item, ListedQueue, Told};
@@ -60,11 +61,67 @@ struct Request<'a> {
     state: Option<serde_json::Value>,
     #[serde(alias = "pageToken", borrow)]
     page_token: Cow<'a, str>,
+    acks: Vec<Number>,
+    pushes: Vec<Target>,
+    schedule: Option<Target>,
+    policy: Policy,
+    key: Option<IgnoredAny>,
+}
+
+/// A batch of a commit, or a schedule.
+#[derive(Deserialize)]
+struct Target {
+    queue: String,
+}
+
+/// The parts of a policy that change what becomes of plain items.
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Policy {
+    #[serde(alias = "maxLeased")]
+    max_leased: Option<Number>,
+    #[serde(alias = "maxPerHour")]
+    max_per_hour: Option<Number>,
+    #[serde(alias = "keepDead")]
+    keep_dead: Option<Span>,
+}
+
+impl Policy {
+    fn has_limits(&self) -> bool {
+        [self.max_leased, self.max_per_hour].iter().flatten().any(|limit| limit.0 > 0)
+            || self.keep_dead.is_some_and(|span| span.0 > 0)
+    }
 }
 
 #[derive(Deserialize)]
 struct NewItem {
     body: Option<Body>,
+    #[serde(flatten)]
+    options: Options,
+}
+
+/// The options of an item, in a request or a response.
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Options {
+    group: String,
+    key: String,
+    priority: Option<Signed>,
+    delay: Option<IgnoredAny>,
+    ttl: Option<IgnoredAny>,
+    #[serde(alias = "dueTime")]
+    due_time: Option<IgnoredAny>,
+    #[serde(alias = "expireTime")]
+    expire_time: Option<IgnoredAny>,
+}
+
+impl Options {
+    fn are_set(&self) -> bool {
+        !self.group.is_empty()
+            || !self.key.is_empty()
+            || self.priority.as_ref().is_some_and(|priority| priority.0 != 0)
+            || [self.delay, self.ttl, self.due_time, self.expire_time].iter().any(Option::is_some)
+    }
 }
 
 /// The same of all responses.
@@ -81,6 +138,8 @@ struct Response<'a> {
     queues: Vec<QueueRecord<'a>>,
     #[serde(alias = "nextPageToken", borrow)]
     next_page_token: Cow<'a, str>,
+    #[serde(alias = "acksDone")]
+    acks_done: bool,
     removed: Number,
     retried: Number,
     sequence: Option<Number>,
@@ -99,6 +158,8 @@ struct ItemRecord<'a> {
     #[serde(default, alias = "timeLeft")]
     time_left: Span,
     body: Option<Body>,
+    #[serde(flatten)]
+    options: Options,
 }
 
 #[derive(Deserialize)]
@@ -117,6 +178,8 @@ struct QueueRecord<'a> {
     delayed: Number,
     #[serde(default)]
     dead: Number,
+    #[serde(default)]
+    policy: Policy,
 }
 
 /// Why there is no answer.
@@ -172,7 +235,8 @@ impl<'a> Line<'a> {
                 ("executed", reason) => {
                     let result = match reason {
                         "QUEUE_NOT_FOUND" => Told::NoQueue,
-                        "QUEUES_FULL" | "ITEMS_FULL" | "REQUEST_REUSED" => Told::Refused,
+                        "QUEUES_FULL" | "ITEMS_FULL" | "REQUEST_REUSED" | "QUEUE_AT_LIMIT"
+                        | "SCHEDULES_FULL" | "LEASE_LOST" | "ITEM_NOT_FOUND" => Told::Refused,
                         _ => {
                             return Err(format!(
                                 "{} is not executed with reason {reason:?}",
@@ -208,7 +272,15 @@ impl<'a> Line<'a> {
         };
         let (leases, ids) = (numbers(&request.leases), numbers(&request.ids));
         let delay = request.delay.unwrap_or_default().0;
+        let other = |queues| Asked::Other { queues, acks: numbers(&request.acks) };
+        let targets = request.pushes.iter().chain(&request.schedule);
         Ok(match self.op.strip_prefix(PREFIX).unwrap_or_default() {
+            "Commit" | "SetSchedule" => other(targets.map(|it| Name::from(&*it.queue)).collect()),
+            "GetItem" | "ListSchedules" => other(Vec::new()),
+            "DeleteSchedule" => other(vec![queue()?]),
+            "Push" if request.items.iter().any(|it| it.options.are_set()) => other(vec![queue()?]),
+            "SetQueue" if request.policy.has_limits() => other(vec![queue()?]),
+            "RemoveItems" if request.key.is_some() => other(vec![queue()?]),
             "Push" => {
                 let items = request.items.iter().map(|item| item.body.unwrap_or(Body::Unknown));
                 Asked::Push { queue: queue()?, items: items.collect() }
@@ -217,6 +289,7 @@ impl<'a> Line<'a> {
                 queues: request.queues.iter().map(|queue| Name::from(&**queue)).collect(),
                 most: request.max_items.map_or(1, |most| most.0.max(1) as usize),
                 waits: request.wait.is_none_or(|wait| wait.0 > 0),
+                acks: numbers(&request.acks),
             },
             "Ack" => Asked::Ack { leases },
             "Renew" => Asked::Renew { leases, lasts: request.lease_duration.map(|span| span.0) },
@@ -259,7 +332,11 @@ fn told_of(asked: &Asked, response: &Response<'_>) -> Result<Told, String> {
         Asked::Receive { .. } if response.items.iter().any(|item| item.lease.0 == 0) => {
             return Err("a Receive is answered with items that have a lease".to_owned());
         }
+        Asked::Receive { .. } if response.acks_done => {
+            Told::Exchanged(numbers(&response.lost), items())
+        }
         Asked::Receive { .. } => Told::Handed(items()),
+        Asked::Other { .. } => Told::Done,
         Asked::Ack { .. } | Asked::Renew { .. } | Asked::Release { .. } => {
             Told::Lost(numbers(&response.lost))
         }
@@ -283,6 +360,7 @@ fn item(record: &ItemRecord<'_>) -> Item {
         attempts: record.attempts.0,
         lasts: record.time_left.0,
         body: record.body.unwrap_or(Body::Unknown),
+        has_options: record.options.are_set(),
     }
 }
 
@@ -292,5 +370,6 @@ fn queue_of(record: &QueueRecord<'_>) -> ListedQueue {
         id: record.queue_id.map(|id| id.0),
         paused: record.paused,
         counts: [record.ready, record.leased, record.delayed, record.dead].map(|count| count.0),
+        has_limits: record.policy.has_limits(),
     }
 }

@@ -1,7 +1,7 @@
 //! The calls as the state machine has them: tests drive it, and check what it answers.
 
 use super::{Asked, Back, Body, Item, ListedQueue, Told};
-use crate::operation::work::{self, Done, Released, Which, Work};
+use crate::operation::work::{self, Content, Done, Released, Settings, Which, Work};
 use crate::operation::{Rejection, Reply};
 
 const SECOND: u64 = 1_000_000_000;
@@ -12,11 +12,23 @@ fn nanoseconds(seconds: u32) -> u64 {
 
 impl Asked {
     /// What an operation asks. `waits`: whether a receive may wait.
-    ///
-    /// # Panics
-    /// If histories have no record for its call.
     pub fn of(work: &Work, waits: bool) -> Self {
+        let other = |queues: Vec<&str>| Self::Other {
+            queues: queues.into_iter().map(Into::into).collect(),
+            acks: work.leases().to_vec(),
+        };
         match work {
+            Work::Commit { .. } => other(work.batches().map(|(queue, _)| queue).collect()),
+            Work::GetItem { .. } | Work::ListSchedules { .. } => other(Vec::new()),
+            Work::SetSchedule { queue, .. }
+            | Work::DeleteSchedule { queue, .. }
+            | Work::Remove { queue, which: Which::Key(_) } => other(vec![queue]),
+            Work::Push { queue, items } if !items.iter().all(Content::is_plain) => {
+                other(vec![queue])
+            }
+            Work::Set { queue, changes } if has_limits(&Settings::DEFAULT.with(changes)) => {
+                other(vec![queue])
+            }
             Work::Push { queue, items } => Self::Push {
                 queue: (&**queue).into(),
                 items: items.iter().map(|item| Body::of(item.body())).collect(),
@@ -25,6 +37,7 @@ impl Asked {
                 queues: queues.iter().map(|queue| (&**queue).into()).collect(),
                 most: *most as usize,
                 waits,
+                acks: work.leases().to_vec(),
             },
             Work::Ack { leases } => Self::Ack { leases: leases.clone() },
             Work::Renew { leases, lease } => {
@@ -58,11 +71,6 @@ impl Asked {
             Work::Retry { queue, ids } => {
                 Self::Retry { queue: (&**queue).into(), ids: ids.clone() }
             }
-            Work::Commit { .. }
-            | Work::GetItem { .. }
-            | Work::SetSchedule { .. }
-            | Work::DeleteSchedule { .. }
-            | Work::ListSchedules { .. } => panic!("no history records {work:?}"),
         }
     }
 }
@@ -75,19 +83,19 @@ impl Told {
             Err(Rejection::NameNotFound) => return Self::NoQueue,
             Ok(Reply::Answer(_)) | Err(_) => return Self::Refused,
         };
+        let lost = |bits: &u128| {
+            let lost = work.leases().iter().enumerate().filter(|(place, _)| bits >> place & 1 == 1);
+            lost.map(|(_, lease)| *lease).collect()
+        };
         match (work, done) {
+            _ if matches!(Asked::of(work, false), Asked::Other { .. }) => Self::Done,
             (Work::Push { items, .. }, Done::Pushed { first }) => {
                 Self::Pushed((*first..).take(items.len()).collect())
             }
-            (
-                Work::Ack { leases } | Work::Renew { leases, .. } | Work::Release { leases, .. },
-                Done::Lost(lost),
-            ) => {
-                let lost = leases.iter().enumerate().filter(|(place, _)| lost >> place & 1 == 1);
-                Self::Lost(lost.map(|(_, lease)| *lease).collect())
-            }
-            (_, Done::Received(items) | Done::Exchanged(_, items)) => {
-                Self::Handed(items.iter().map(item).collect())
+            (_, Done::Lost(bits)) => Self::Lost(lost(bits)),
+            (_, Done::Received(items)) => Self::Handed(items.iter().map(item).collect()),
+            (_, Done::Exchanged(bits, items)) => {
+                Self::Exchanged(lost(bits), items.iter().map(item).collect())
             }
             (_, Done::Settings(of)) => Self::Queues(vec![queue(of)]),
             (_, Done::Deleted) => Self::Deleted,
@@ -96,9 +104,7 @@ impl Told {
                 Self::Page(items.iter().map(item).collect(), next.is_none())
             }
             (_, Done::Changed(count)) => Self::Changed((*count).into()),
-            (_, Done::Pushed { .. } | Done::Stored(_) | Done::Lost(_) | Done::Schedules(..)) => {
-                Self::Refused
-            }
+            (_, Done::Pushed { .. } | Done::Stored(_) | Done::Schedules(..)) => Self::Refused,
         }
     }
 }
@@ -111,6 +117,7 @@ fn item(item: &work::Item) -> Item {
         attempts: item.attempts.into(),
         lasts: u64::try_from(item.time_left.as_nanos()).unwrap_or(u64::MAX),
         body: Body::of(item.content.body()),
+        has_options: !item.content.is_plain(),
     }
 }
 
@@ -120,5 +127,10 @@ fn queue(queue: &work::QueueSummary) -> ListedQueue {
         id: Some(queue.id),
         paused: queue.settings.paused,
         counts: queue.counts,
+        has_limits: has_limits(&queue.settings),
     }
+}
+
+fn has_limits(settings: &Settings) -> bool {
+    settings.max_leased > 0 || settings.max_per_hour > 0 || settings.keep_dead > 0
 }

@@ -37,6 +37,7 @@ impl Shared {
                 shared.names.extend(named);
             }
             match &call.action {
+                Asked::Other { queues, .. } => shared.used.extend(queues.iter().cloned()),
                 Asked::Receive { queues, waits, .. } => {
                     shared.waits |= waits;
                     shared.used.extend(queues.iter().cloned());
@@ -78,7 +79,7 @@ impl Shared {
 
 impl Asked {
     /// The one queue that the call names.
-    fn named(&self) -> Option<&Name> {
+    pub(in crate::history) fn named(&self) -> Option<&Name> {
         match self {
             Self::Push { queue, .. }
             | Self::Set { queue, .. }

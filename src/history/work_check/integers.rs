@@ -17,7 +17,7 @@ impl Replay<'_> {
                 let of = &mut self.queues[queue];
                 // A queue that the history creates is taken to be new.
                 if of.pushed == 0 && of.most() == 0 && !self.open.is_lost {
-                    of.is_new();
+                    of.is_made();
                 }
                 return;
             }
@@ -35,6 +35,9 @@ impl Replay<'_> {
             self.findings.unchecked += 1;
             return;
         };
+        if self.leaves_out(name) {
+            return;
+        }
         let queue = self.queue(name);
         match (call.action, answer) {
             (Action::Push { item, .. }, _) => self.add(at, queue, None, Body::Integer(item)),

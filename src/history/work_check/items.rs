@@ -141,7 +141,7 @@ impl Replay<'_> {
                 None => self.comes(at, item),
             }
         }
-        let Some((is_first, is_last)) = whole.filter(|_| !self.may_be_removed(at, queue)) else {
+        let Some((is_first, is_last)) = whole.filter(|_| !self.may_be_dropped(at, queue)) else {
             return;
         };
         let from = if is_first { Some(0) } else { items.first().map(|first| first.id) };
@@ -167,10 +167,11 @@ impl Replay<'_> {
 
     /// How many items a queue has.
     pub(super) fn counted(&mut self, at: At, told: &ListedQueue) {
-        if !self.both.shared.uses(&told.name) {
+        if !self.both.shared.uses(&told.name) || self.unjudged.contains(&told.name) {
             return;
         }
         let queue = self.queue(&told.name);
+        self.queues[queue].lacks_limits = true;
         self.queues[queue].paused = Some(told.paused);
         self.queues[queue].was_paused |= told.paused;
         let all = told.counts.iter().copied().fold(0, u64::saturating_add);
@@ -191,7 +192,7 @@ impl Replay<'_> {
         let of = &self.queues[queue];
         let unknown = self.open.queue(queue).pushed(at.latest).saturating_sub(of.strangers);
         let most = of.most() + unknown;
-        if of.before.is_none() && count > most {
+        if of.before.is_none() && of.lacks_schedules && count > most {
             let what = format!("a queue is said to have {count} items, and has {most}");
             self.findings.add(Class::Unexpected, vec![at.call], what);
         }
@@ -204,7 +205,7 @@ impl Replay<'_> {
             let is_open = self.open.queue(queue).pushed(at.latest) > of.strangers;
             self.check_most(at, queue, count);
             let of = &self.queues[queue];
-            if count >= of.most() && !is_open && of.before.is_none() {
+            if count >= of.most() && !is_open && of.before.is_none() && of.lacks_schedules {
                 let ended: Vec<usize> = of.live.values().chain(&of.unnamed).copied().collect();
                 ended.into_iter().for_each(|item| self.end_item(item, at.call));
             } else if count > 0 {
@@ -225,7 +226,7 @@ impl Replay<'_> {
             sure += u64::from(known.is_some_and(|item| item.epoch == self.queues[queue].epoch));
             ended.extend(item.filter(|item| self.items[*item].end.is_none()));
         }
-        if count < sure && !self.may_be_removed(at, queue) {
+        if count < sure && !self.may_be_dropped(at, queue) {
             let what = format!("{count} items were removed, and {sure} of these were there");
             self.findings.add(Class::Stale, vec![at.call], what);
         } else if count > possible {

@@ -12,6 +12,7 @@ impl Replay<'_> {
         if items.len() > most {
             self.found(Class::Unexpected, &[at.call], "more items came than were asked for");
         }
+        self.findings.unchecked += usize::from(queues.iter().any(|it| self.unjudged.contains(it)));
         for item in items {
             if !queues.contains(&item.queue) {
                 self.found(Class::Unexpected, &[at.call], "an item came of another queue");
@@ -34,6 +35,11 @@ impl Replay<'_> {
             let by = self.by_lease.get(&last).and_then(|item| self.items[*item].handed);
             let calls: Vec<usize> = by.map(|by| by.call).into_iter().chain([at.call]).collect();
             self.found(Class::Reordered, &calls, "the lease's number is not above all before");
+        }
+        if self.unjudged.contains(&given.queue) {
+            self.handed += 1;
+            self.unjudged_leases.insert(given.lease);
+            return;
         }
         let item = self.identify(at, queue, given.id, given.body);
         self.comes_first(at, item);
@@ -131,7 +137,11 @@ impl Replay<'_> {
         let may_be_taken =
             self.open.queue(queue).receives.may_be(at.latest) && self.unknown_since(ready) > 0;
         let may_be_paused = self.open.queue(queue).pauses.may_be(at.latest);
-        if may_be_taken || may_be_paused || self.queues[queue].was_paused {
+        if may_be_taken
+            || may_be_paused
+            || self.queues[queue].was_paused
+            || !self.queues[queue].lacks_limits
+        {
             return;
         }
         let work = &self.both.work.calls[at.call - self.both.calls.calls.len()];
@@ -187,12 +197,28 @@ impl Replay<'_> {
         None
     }
 
+    /// These leases were acked with another call, by now at the latest.
+    pub(super) fn acked_by_now(&mut self, at: At, leases: &[u64], lost: &[u64]) {
+        for lease in leases.iter().filter(|lease| !lost.contains(lease)) {
+            match self.by_lease.get(lease).copied() {
+                // A removal that came after the ack may have named it too.
+                Some(item) if self.items[item].end.is_some() => {}
+                _ => {
+                    if let Some(item) = self.claim(at, *lease, false) {
+                        self.end_item(item, at.call);
+                    }
+                }
+            }
+        }
+    }
+
     /// A lease counts that nobody is known to have got.
     fn check_strange(&mut self, at: At, lease: u64, is_lost: bool) {
         // One of before the history, or of a receive of unknown outcome.
         let is_old =
             self.least_ids.is_some() && self.leases.first().is_none_or(|first| lease < *first);
-        if !is_lost && !is_old && !self.open.receives.may_be(at.latest) {
+        let is_unjudged = self.unjudged_leases.contains(&lease);
+        if !is_lost && !is_old && !is_unjudged && !self.open.receives.may_be(at.latest) {
             self.found(
                 Class::Unexpected,
                 &[at.call],

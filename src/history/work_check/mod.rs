@@ -1,6 +1,7 @@
 //! The check of the calls of `Queues`, and of the calls of `FTQueue` on the same queues.
 //!
 //! ```text
+//! unjudged  the queues that use what this check does not know
 //! open      what the calls of unknown outcome may have done
 //! replay    goes through the calls in their order; `leases`, `items` and `integers` judge them, `presence` knows
 //!           which items are there
@@ -18,5 +19,6 @@ mod open;
 mod presence;
 mod queue;
 mod replay;
+mod unjudged;
 
 pub(super) use self::replay::check;

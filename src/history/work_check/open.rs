@@ -121,6 +121,15 @@ impl Open {
             {
                 strange.note(call.invoked);
             }
+            // A receive acks at some time before its answer, and a commit that was tried twice can say that its own acks were lost.
+            if let Asked::Receive { acks, .. } | Asked::Other { acks, .. } = &call.action
+                && call.outcome != Outcome::NotExecuted
+            {
+                acks.iter().for_each(|lease| open.lease_mut(*lease).ack.note(call.invoked));
+                if acks.iter().any(|lease| handed.binary_search(lease).is_err()) {
+                    strange.note(call.invoked);
+                }
+            }
             if !call.is_unknown() && !is_again {
                 continue;
             }
@@ -176,7 +185,10 @@ impl Open {
                 leases.iter().for_each(|lease| self.lease_mut(*lease).ack.note(began));
             }
             // Who renews for as long as before does not shorten the lease.
-            Asked::Renew { lasts: None, .. } | Asked::ListQueues | Asked::ListItems { .. } => {}
+            Asked::Renew { lasts: None, .. }
+            | Asked::ListQueues
+            | Asked::ListItems { .. }
+            | Asked::Other { .. } => {}
             Asked::Renew { leases, .. } | Asked::Release { leases, .. } => {
                 leases.iter().for_each(|lease| self.lease_mut(*lease).release.note(began));
             }

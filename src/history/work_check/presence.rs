@@ -33,6 +33,10 @@ impl Replay<'_> {
         if may_be_paused && (of.paused != Some(false) || is_open) {
             return;
         }
+        if may_be_paused && !of.lacks_limits {
+            self.findings.unchecked += usize::from(!of.fresh.is_empty() || !of.returned.is_empty());
+            return;
+        }
         let (fresh, returned) = (std::mem::take(&mut of.fresh), std::mem::take(&mut of.returned));
         for waiting in fresh.into_iter().chain(returned) {
             self.pass_over(at, waiting, Missed::Empty);
@@ -124,7 +128,7 @@ impl Replay<'_> {
         of.paused = None;
         of.is_opaque = false;
         if !self.open.is_lost {
-            of.is_new();
+            of.is_made();
         }
     }
 }

@@ -96,6 +96,9 @@ pub(super) struct KnownQueue {
     pub(super) was_paused: bool,
     /// It may have items from before the history, with ids below this one.
     pub(super) before: Option<u64>,
+    /// Whether it is known to have no schedule, and no limits, from before the history.
+    pub(super) lacks_schedules: bool,
+    pub(super) lacks_limits: bool,
     /// The sequence at which dead items were retried last, of which nobody knows which.
     pub(super) retried: u64,
 }
@@ -118,6 +121,8 @@ impl KnownQueue {
             paused: before.is_none().then_some(false),
             was_paused: false,
             before,
+            lacks_schedules: before.is_none(),
+            lacks_limits: before.is_none(),
             retried: 0,
         }
     }
@@ -127,7 +132,13 @@ impl KnownQueue {
         (self.live.len() + self.unnamed.len()) as u64
     }
 
-    /// It is known to be new, or to have nothing of before.
+    /// It was made during the history.
+    pub(super) fn is_made(&mut self) {
+        self.is_new();
+        (self.lacks_schedules, self.lacks_limits) = (true, true);
+    }
+
+    /// It is known to have no items of before.
     pub(super) fn is_new(&mut self) {
         self.before = None;
         self.paused.get_or_insert(false);

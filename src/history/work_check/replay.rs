@@ -1,9 +1,10 @@
 //! Goes through the calls in the order of their sequences, and compares each answer with what is known by then.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::open::{Names, Open};
 use super::queue::{Item, KnownQueue, Mark};
+use super::unjudged::unjudged;
 use crate::history::order::{Both, Placed};
 use crate::history::work::{Asked, Body, Call, Told};
 use crate::history::{Class, Findings, Outcome};
@@ -42,6 +43,9 @@ pub(super) struct Replay<'a> {
     /// The lowest id that a push to a queue was answered; none for a history that begins with the first call of all.
     pub(super) least_ids: Option<HashMap<usize, u64>>,
     pub(super) patience: Option<Patience>,
+    /// The queues that are left out, and the leases of their items.
+    pub(super) unjudged: BTreeSet<Name>,
+    pub(super) unjudged_leases: HashSet<u64>,
 }
 
 /// How long workers may wait, and when they did.
@@ -88,7 +92,10 @@ impl<'a> Replay<'a> {
                 continue;
             };
             match (&call.action, result) {
-                (Asked::Receive { queues, .. }, Told::Handed(items)) => {
+                (
+                    Asked::Receive { queues, .. },
+                    Told::Handed(items) | Told::Exchanged(_, items),
+                ) => {
                     leases.extend(items.iter().map(|item| item.lease));
                     if patience.is_some() {
                         for queue in queues {
@@ -128,6 +135,8 @@ impl<'a> Replay<'a> {
             handed: 0,
             least_ids: (!from_start).then_some(least_ids),
             patience: patience.map(|most| Patience { most, waits }),
+            unjudged: unjudged(&both.work.calls),
+            unjudged_leases: HashSet::new(),
         }
     }
 
@@ -135,7 +144,20 @@ impl<'a> Replay<'a> {
         let Outcome::Executed { result, .. } = &call.outcome else {
             unreachable!("the order has executed calls only");
         };
+        if call.action.named().is_some_and(|name| self.leaves_out(name)) {
+            return;
+        }
         match (&call.action, result) {
+            (Asked::Other { acks, .. }, _) => {
+                self.findings.unchecked += 1;
+                if *result == Told::Done {
+                    self.acked_by_now(at, acks, &[]);
+                }
+            }
+            (Asked::Receive { queues, most, acks, .. }, Told::Exchanged(lost, items)) => {
+                self.acked_by_now(at, acks, lost);
+                self.receive(at, queues, *most, items);
+            }
             (Asked::Push { queue, items }, Told::Pushed(ids)) => {
                 let queue = self.queue(queue);
                 self.push(at, queue, ids, items);
@@ -209,6 +231,7 @@ impl<'a> Replay<'a> {
                 self.found_of_pushed(Class::Lost, item, &[by], "was passed over and never came");
             }
         }
+        self.findings.unjudged = self.unjudged.iter().map(Name::to_string).collect();
         self.findings
     }
 }
@@ -256,6 +279,18 @@ impl Replay<'_> {
             }));
         }
         number
+    }
+
+    /// Whether a call of this queue is left out. Counts it if so.
+    pub(super) fn leaves_out(&mut self, name: &Name) -> bool {
+        let is_left_out = self.unjudged.contains(name);
+        self.findings.unchecked += usize::from(is_left_out);
+        is_left_out
+    }
+
+    /// The same as [`Self::may_be_removed`], or a policy from before the history may have removed dead items.
+    pub(super) fn may_be_dropped(&self, at: At, queue: usize) -> bool {
+        self.may_be_removed(at, queue) || !self.queues[queue].lacks_limits
     }
 
     /// This moment.

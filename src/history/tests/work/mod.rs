@@ -1,5 +1,6 @@
 //! The check of work queues: what the state machine answers is right, and what a wrong one answers is found.
 
+mod options;
 mod rules;
 mod service;
 

@@ -33,8 +33,9 @@ fn receive(items: &[(u64, u64, u64)]) -> (Asked, Told) {
         attempts: *attempts,
         lasts: 10 * SECOND,
         body: Body::Other(*id),
+        has_options: false,
     };
-    let asked = Asked::Receive { queues: vec![mail()], most: 1, waits: false };
+    let asked = Asked::Receive { queues: vec![mail()], most: 1, waits: false, acks: Vec::new() };
     (asked, Told::Handed(items.iter().map(item).collect()))
 }
 
@@ -43,7 +44,7 @@ fn ack(lease: u64, is_lost: bool) -> (Asked, Told) {
 }
 
 fn counts(counts: [u64; 4]) -> (Asked, Told) {
-    let queue = ListedQueue { name: mail(), id: Some(1), paused: false, counts };
+    let queue = ListedQueue { name: mail(), id: Some(1), paused: false, counts, has_limits: false };
     (Asked::Set { queue: mail(), pauses: false }, Told::Queues(vec![queue]))
 }
 
@@ -177,7 +178,13 @@ fn h2_one_worker_has_an_item_at_a_time() {
 #[test]
 fn h3_nothing_is_ready_when_the_answer_is_empty() {
     fn pause(story: &mut [(u64, (Asked, Told))]) {
-        let queue = ListedQueue { name: mail(), id: None, paused: true, counts: [2, 1, 0, 0] };
+        let queue = ListedQueue {
+            has_limits: false,
+            name: mail(),
+            id: None,
+            paused: true,
+            counts: [2, 1, 0, 0],
+        };
         let asked = Asked::Set { queue: mail(), pauses: true };
         story[2] = (2, (asked, Told::Queues(vec![queue])));
     }
@@ -268,9 +275,9 @@ fn both(popped: &[Option<i64>]) -> History {
         IntegerCall { action, invoked, returned: Some(invoked + 1), outcome, tries: Tries::ONE }
     };
     let (id, lease, attempts, lasts, body) = (1, 1, 1, 10 * SECOND, Body::Integer(1));
-    let item = Item { queue: seven.clone(), id, lease, attempts, lasts, body };
+    let item = Item { has_options: false, queue: seven.clone(), id, lease, attempts, lasts, body };
     let work = Call {
-        action: Asked::Receive { queues: vec![seven], most: 1, waits: true },
+        action: Asked::Receive { acks: Vec::new(), queues: vec![seven], most: 1, waits: true },
         invoked: 0,
         returned: Some(5 * SECOND + 1),
         outcome: Outcome::Executed { sequence: 5, result: Told::Handed(vec![item]) },

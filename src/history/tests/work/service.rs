@@ -371,7 +371,7 @@ impl Service {
         let (queues, most, waits) = (vec![item.queue.clone()], 1, false);
         let result = Told::Handed(vec![item]);
         self.work.push(WorkCall {
-            action: Asked::Receive { queues, most, waits },
+            action: Asked::Receive { queues, most, waits, acks: Vec::new() },
             invoked,
             returned,
             outcome: Outcome::Executed { sequence: self.sequence, result },
