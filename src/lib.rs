@@ -76,9 +76,10 @@ mod types;
 mod test_tools;
 
 pub use client::{
-    Answered, CallError, Client, ClientOptions, Endpoint, InvalidEndpoint, Item, ItemState, Job,
-    Named, NewItem, NewJob, Outcome, Page, Queue, QueueInfo, QueueSettings, QueueUpdate, Receive,
-    ReceiveOptions, Received, Release, Remove, Trouble, Worker,
+    Answered, CallError, Client, ClientOptions, Commit, Endpoint, InvalidEndpoint, Item, ItemState,
+    Job, Named, NewItem, NewJob, NewSchedule, Outcome, Page, Policy, Queue, QueueInfo,
+    QueueSettings, QueueUpdate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
+    Trouble, Worker,
 };
 pub use operation::{QueueId, RequestName};
 

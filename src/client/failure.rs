@@ -176,6 +176,11 @@ impl Failure {
         }
     }
 
+    /// Whether this replica does not know the method. Another one may, during an upgrade.
+    pub(crate) fn is_unknown_method(&self) -> bool {
+        self.code == Code::Unimplemented
+    }
+
     /// Whether the replicas do not know any more whether a request of this name was executed.
     pub(crate) fn is_forgotten(&self) -> bool {
         self.cause == FailureCause::Replica && self.reason == REQUEST_FORGOTTEN

@@ -58,8 +58,8 @@ pub(crate) use location::Location;
 pub use options::ClientOptions;
 pub(crate) use queues::push_request;
 pub use queues::{
-    Item, ItemState, Job, NewItem, NewJob, Page, Queue, QueueInfo, QueueSettings, QueueUpdate,
-    Receive, ReceiveOptions, Received, Release, Remove,
+    Commit, Item, ItemState, Job, NewItem, NewJob, NewSchedule, Page, Policy, Queue, QueueInfo,
+    QueueSettings, QueueUpdate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
 };
 pub use worker::{Trouble, Worker};
 

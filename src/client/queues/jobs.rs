@@ -4,11 +4,12 @@
 //! private fields. What a caller gives wraps its request message: a new option is one method. What a caller gets derefs to
 //! the fixed type: a new result is a private field and a method.
 
+use std::mem::take;
 use std::ops::Deref;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use super::duration;
-use super::types::{Item, NewItem, Queue, QueueSettings, Receive};
+use super::types::{Item, NewItem, Receive};
+use super::{duration, given, time};
 use crate::proto;
 
 /// An item to send with [`Client::send_jobs`](crate::Client::send_jobs). A body alone or a [`NewItem`] converts to one.
@@ -27,6 +28,60 @@ impl NewJob {
         self.0.headers.insert(key.into(), value.into());
         self
     }
+
+    /// No worker gets it sooner than this after it is sent: up to 366 days. Not together with [`Self::due_time`].
+    #[must_use]
+    pub fn delay(mut self, delay: Duration) -> Self {
+        self.0.delay = Some(duration(delay));
+        self
+    }
+
+    /// No worker gets it before this time, by the replicas' clocks: up to 366 days ahead. A past time means now.
+    #[must_use]
+    pub fn due_time(mut self, time: SystemTime) -> Self {
+        self.0.due_time = Some(time.into());
+        self
+    }
+
+    /// It is dead if no worker has it this long after it is due, or else sent: 1 ms to 366 days.
+    #[must_use]
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        self.0.ttl = Some(duration(ttl));
+        self
+    }
+
+    /// From -9 to 9; 0 by default. Higher priorities are handed out first.
+    #[must_use]
+    pub fn priority(mut self, priority: i32) -> Self {
+        self.0.priority = priority;
+        self
+    }
+
+    /// Its group, such as a customer: up to 100 bytes; empty for none. Groups take turns. By default a group runs one job at a
+    /// time, in order.
+    #[must_use]
+    pub fn group(mut self, group: impl Into<String>) -> Self {
+        self.0.group = group.into();
+        self
+    }
+
+    /// Its key: up to 100 bytes; empty for none. It is skipped, with the id 0, if a job with this key waits in the queue. See
+    /// also [`QueueUpdate::keep_keys`](crate::QueueUpdate::keep_keys).
+    #[must_use]
+    pub fn key(mut self, key: impl Into<String>) -> Self {
+        self.0.key = key.into();
+        self
+    }
+
+    /// The same options and headers with another body.
+    pub(crate) fn with_body(&self, body: Vec<u8>) -> Self {
+        Self(proto::NewItem { body: body.into(), ..self.0.clone() })
+    }
+
+    /// Its length in a request, in bytes.
+    pub(crate) fn encoded_len(&self) -> usize {
+        prost::Message::encoded_len(&self.0)
+    }
 }
 
 impl<T: Into<NewItem>> From<T> for NewJob {
@@ -40,6 +95,12 @@ impl<T: Into<NewItem>> From<T> for NewJob {
 pub struct Job {
     item: Item,
     is_body_lost: bool,
+    group: Option<String>,
+    key: Option<String>,
+    priority: i32,
+    due_time: Option<SystemTime>,
+    expire_time: Option<SystemTime>,
+    worker: Option<String>,
 }
 
 impl Job {
@@ -47,11 +108,50 @@ impl Job {
     pub fn is_body_lost(&self) -> bool {
         self.is_body_lost
     }
+
+    /// Its group, if it has one.
+    pub fn group(&self) -> Option<&str> {
+        self.group.as_deref()
+    }
+
+    /// Its key, if it has one.
+    pub fn key(&self) -> Option<&str> {
+        self.key.as_deref()
+    }
+
+    /// Its priority, from -9 to 9.
+    pub fn priority(&self) -> i32 {
+        self.priority
+    }
+
+    /// When it is or was due, if it was sent with a delay or a due time. For the job of a schedule, the time of its cron.
+    pub fn due_time(&self) -> Option<SystemTime> {
+        self.due_time
+    }
+
+    /// When it expires, if it does.
+    pub fn expire_time(&self) -> Option<SystemTime> {
+        self.expire_time
+    }
+
+    /// The name of the worker that got it last, as that worker gave it.
+    pub fn worker(&self) -> Option<&str> {
+        self.worker.as_deref()
+    }
 }
 
 impl From<proto::Item> for Job {
-    fn from(item: proto::Item) -> Self {
-        Self { is_body_lost: item.body_lost, item: item.into() }
+    fn from(mut item: proto::Item) -> Self {
+        Self {
+            is_body_lost: item.body_lost,
+            group: given(take(&mut item.group)),
+            key: given(take(&mut item.key)),
+            priority: item.priority,
+            due_time: time(item.due_time),
+            expire_time: time(item.expire_time),
+            worker: given(take(&mut item.worker)),
+            item: item.into(),
+        }
     }
 }
 
@@ -97,6 +197,20 @@ impl ReceiveOptions {
     pub fn wait(self, wait: Duration) -> Self {
         Self { wait, ..self }
     }
+
+    /// Acks up to 100 leases first, which saves a call. They do not wait for a job to come.
+    #[must_use]
+    pub fn acks(mut self, leases: impl IntoIterator<Item = u64>) -> Self {
+        self.request.acks = leases.into_iter().collect();
+        self
+    }
+
+    /// The worker's name, which operators see on its jobs: up to 100 bytes.
+    #[must_use]
+    pub fn worker(mut self, name: impl Into<String>) -> Self {
+        self.request.worker = name.into();
+        self
+    }
 }
 
 impl Default for ReceiveOptions {
@@ -121,70 +235,8 @@ impl From<Receive> for ReceiveOptions {
 pub struct Received {
     /// The jobs that are leased to the caller. None: the wait is over.
     pub jobs: Vec<Job>,
-}
-
-impl From<proto::ReceiveResponse> for Received {
-    fn from(answer: proto::ReceiveResponse) -> Self {
-        Self { jobs: answer.items.into_iter().map(Job::from).collect() }
-    }
-}
-
-/// Changes to a queue's settings. The default changes nothing.
-#[derive(Clone, PartialEq, Default, Debug)]
-pub struct QueueUpdate(pub(super) proto::SetQueueRequest);
-
-impl QueueUpdate {
-    /// Whether the queue hands out nothing.
-    #[must_use]
-    pub fn paused(mut self, paused: bool) -> Self {
-        self.0.paused = Some(paused);
-        self
-    }
-
-    /// The lease of a receive that names none: 1 s to 12 h.
-    #[must_use]
-    pub fn lease(mut self, lease: Duration) -> Self {
-        self.0.lease_duration = Some(duration(lease));
-        self
-    }
-
-    /// After how many failed attempts an item is dead: up to 1,000,000, or 0 for never.
-    #[must_use]
-    pub fn max_attempts(mut self, attempts: u32) -> Self {
-        self.0.max_attempts = Some(attempts);
-        self
-    }
-}
-
-impl From<QueueSettings> for QueueUpdate {
-    fn from(QueueSettings { paused, lease, max_attempts }: QueueSettings) -> Self {
-        let lease_duration = lease.map(duration);
-        Self(proto::SetQueueRequest { paused, lease_duration, max_attempts, ..Default::default() })
-    }
-}
-
-/// A queue's settings and counts. It derefs to [`Queue`], so `info.name` and `info.ready` work.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct QueueInfo {
-    queue: Queue,
-}
-
-impl From<proto::Queue> for QueueInfo {
-    fn from(queue: proto::Queue) -> Self {
-        Self { queue: queue.into() }
-    }
-}
-
-impl From<QueueInfo> for Queue {
-    fn from(info: QueueInfo) -> Self {
-        info.queue
-    }
-}
-
-impl Deref for QueueInfo {
-    type Target = Queue;
-
-    fn deref(&self) -> &Queue {
-        &self.queue
-    }
+    /// The leases among the [acks](ReceiveOptions::acks) that no longer count.
+    pub lost: Vec<u64>,
+    /// Whether an earlier try of this call may have been executed. Then the leases that it acked are among the lost ones.
+    pub was_repeated: bool,
 }

@@ -2,28 +2,74 @@
 
 use std::time::Duration;
 
-use prost::Message as _;
+use prost::Message;
 
+use super::older::{explained, has_options, push_by_commit, require};
 use crate::client::ask::on_the_wire;
 use crate::client::link::{Link, decode};
 use crate::client::{Answered, Ask, Failure};
 use crate::operation::RequestName;
 use crate::proto::{
-    AckRequest, AckResponse, DeleteQueueRequest, DeleteQueueResponse, ListItemsRequest,
-    ListItemsResponse, ListQueuesRequest, ListQueuesResponse, PushRequest, PushResponse,
-    ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
-    RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
-    SetQueueRequest, SetQueueResponse,
+    AckRequest, AckResponse, CommitRequest, CommitResponse, DeleteQueueRequest,
+    DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse, GetItemRequest,
+    GetItemResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
+    ListSchedulesRequest, ListSchedulesResponse, PushRequest, PushResponse, ReceiveRequest,
+    ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse,
+    RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse, SetQueueRequest,
+    SetQueueResponse, SetScheduleRequest, SetScheduleResponse,
 };
+
+/// One try of a method.
+macro_rules! call {
+    ($link:expr, $method:literal, $request:expr, $patience:expr) => {{
+        let path = concat!("/ftqueue.v1.Queues/", $method);
+        let answer = $link.unary(path, $request.encode_to_vec(), $patience).await;
+        decode(answer.map_err(|failure| explained(failure, concat!("the call ", $method)))?)?
+    }};
+}
 
 /// A call that has a name: however often it is sent, it is executed once.
 macro_rules! named {
-    ($request:ident, $response:ident, $method:literal $(, $wait:ident)?) => {
+    ($request:ident, $response:ident, $method:literal) => {
         impl Ask for $request {
             type Answer = $response;
 
             fn is_named(&self) -> bool {
                 true
+            }
+
+            fn wait(&self) -> Duration {
+                time_to_upload(self)
+            }
+
+            async fn send(
+                &self,
+                link: Link,
+                name: Option<&RequestName>,
+                patience: Duration,
+            ) -> Result<Answered<$response>, Failure> {
+                let request = Self { request: name.map(on_the_wire), ..self.clone() };
+                let answer: $response = call!(link, $method, request, patience);
+                answered(answer.sequence, answer.duplicate, answer)
+            }
+        }
+    };
+}
+
+/// A call without a name. Whether it can be tried again though it may have been executed is said of each. `new` names what
+/// a request has that an older replica would ignore.
+macro_rules! nameless {
+    ($request:ident, $response:ident, $method:literal, repeatable: $is_repeatable:literal
+        $(, wait: $wait:ident)? $(, new: $new:ident)?) => {
+        impl Ask for $request {
+            type Answer = $response;
+
+            fn is_named(&self) -> bool {
+                false
+            }
+
+            fn is_repeatable(&self) -> bool {
+                $is_repeatable
             }
 
             $(fn wait(&self) -> Duration {
@@ -33,73 +79,69 @@ macro_rules! named {
             async fn send(
                 &self,
                 link: Link,
-                name: Option<&RequestName>,
-                patience: Duration,
-            ) -> Result<Answered<$response>, Failure> {
-                let request = Self { request: name.map(on_the_wire), ..self.clone() };
-                let path = concat!("/ftqueue.v1.Queues/", $method);
-                let answer = link.unary(path, request.encode_to_vec(), patience).await?;
-                let answer: $response = decode(answer)?;
-                answered(answer.sequence, answer.duplicate, answer)
-            }
-        }
-    };
-}
-
-/// A call without a name. Whether it can be tried again though it may have been executed is said of each.
-macro_rules! nameless {
-    ($request:ident, $response:ident, $method:literal, $is_repeatable:expr $(, $wait:expr)?) => {
-        impl Ask for $request {
-            type Answer = $response;
-
-            fn is_named(&self) -> bool {
-                false
-            }
-
-            fn is_repeatable(&self) -> bool {
-                let is_repeatable: fn(&Self) -> bool = $is_repeatable;
-                is_repeatable(self)
-            }
-
-            $(fn wait(&self) -> Duration {
-                let wait: fn(&Self) -> Duration = $wait;
-                wait(self)
-            })?
-
-            async fn send(
-                &self,
-                link: Link,
                 _: Option<&RequestName>,
                 patience: Duration,
             ) -> Result<Answered<$response>, Failure> {
-                let path = concat!("/ftqueue.v1.Queues/", $method);
-                let answer = link.unary(path, self.encode_to_vec(), patience).await?;
-                let answer: $response = decode(answer)?;
+                $(let patience = match $new(self) {
+                    Some(what) => require(&link, what, patience).await?,
+                    None => patience,
+                };)?
+                let answer: $response = call!(link, $method, self, patience);
                 answered(answer.sequence, false, answer)
             }
         }
     };
 }
 
-named!(PushRequest, PushResponse, "Push", time_to_upload);
+impl Ask for PushRequest {
+    type Answer = PushResponse;
+
+    fn is_named(&self) -> bool {
+        true
+    }
+
+    fn wait(&self) -> Duration {
+        time_to_upload(self)
+    }
+
+    async fn send(
+        &self,
+        link: Link,
+        name: Option<&RequestName>,
+        patience: Duration,
+    ) -> Result<Answered<PushResponse>, Failure> {
+        if self.items.iter().any(has_options) {
+            return push_by_commit(self, link, name, patience).await;
+        }
+        let request = Self { request: name.map(on_the_wire), ..self.clone() };
+        let answer: PushResponse = call!(link, "Push", request, patience);
+        answered(answer.sequence, answer.duplicate, answer)
+    }
+}
+
+named!(CommitRequest, CommitResponse, "Commit");
 named!(AckRequest, AckResponse, "Ack");
 // No item is lost if an answer is: its lease ends by itself, and the item is handed out again.
-nameless!(ReceiveRequest, ReceiveResponse, "Receive", |_| true, wait_of);
+nameless!(ReceiveRequest, ReceiveResponse, "Receive", repeatable: true, wait: wait_of);
 // Twice is as good as once.
-nameless!(RenewRequest, RenewResponse, "Renew", |_| true);
-nameless!(SetQueueRequest, SetQueueResponse, "SetQueue", |_| true);
+nameless!(RenewRequest, RenewResponse, "Renew", repeatable: true);
+nameless!(SetQueueRequest, SetQueueResponse, "SetQueue", repeatable: true, new: policy);
+nameless!(SetScheduleRequest, SetScheduleResponse, "SetSchedule", repeatable: true);
+nameless!(DeleteScheduleRequest, DeleteScheduleResponse, "DeleteSchedule", repeatable: true);
 // What was released has another lease when it is handed out again, so the second try finds nothing to release.
-nameless!(ReleaseRequest, ReleaseResponse, "Release", |_| true);
+nameless!(ReleaseRequest, ReleaseResponse, "Release", repeatable: true);
 // Between two tries somebody may make a queue of the same name.
-nameless!(DeleteQueueRequest, DeleteQueueResponse, "DeleteQueue", |_| false);
-nameless!(ListQueuesRequest, ListQueuesResponse, "ListQueues", |_| true);
-nameless!(ListItemsRequest, ListItemsResponse, "ListItems", |_| true);
+nameless!(DeleteQueueRequest, DeleteQueueResponse, "DeleteQueue", repeatable: false);
+nameless!(ListQueuesRequest, ListQueuesResponse, "ListQueues", repeatable: true);
+nameless!(ListItemsRequest, ListItemsResponse, "ListItems", repeatable: true);
+nameless!(GetItemRequest, GetItemResponse, "GetItem", repeatable: true);
+nameless!(ListSchedulesRequest, ListSchedulesResponse, "ListSchedules", repeatable: true);
 // The second try would do it to other items, or count none.
-nameless!(RemoveItemsRequest, RemoveItemsResponse, "RemoveItems", |_| false);
-nameless!(RetryItemsRequest, RetryItemsResponse, "RetryItems", |_| false);
+nameless!(RemoveItemsRequest, RemoveItemsResponse, "RemoveItems", repeatable: false, new: key);
+nameless!(RetryItemsRequest, RetryItemsResponse, "RetryItems", repeatable: false);
 
 /// A long push takes seconds on a slow link, and until all replicas are upgraded. A second try would only add to that load.
-fn time_to_upload(request: &PushRequest) -> Duration {
+fn time_to_upload(request: &impl Message) -> Duration {
     const PER_MIB: Duration = Duration::from_secs(10);
     match request.encoded_len() >> 10 {
         ..64 => Duration::ZERO,
@@ -110,6 +152,14 @@ fn time_to_upload(request: &PushRequest) -> Duration {
 fn wait_of(request: &ReceiveRequest) -> Duration {
     let wait = request.wait.and_then(|wait| Duration::try_from(wait).ok());
     wait.unwrap_or_default()
+}
+
+fn policy(request: &SetQueueRequest) -> Option<&'static str> {
+    request.policy.is_some().then_some("a queue's policy")
+}
+
+fn key(request: &RemoveItemsRequest) -> Option<&'static str> {
+    (!request.key.is_empty()).then_some("keys")
 }
 
 fn answered<T>(sequence: u64, duplicate: bool, answer: T) -> Result<Answered<T>, Failure> {

@@ -1,27 +1,31 @@
 //! Work queues: the calls of `ftqueue.v1.Queues`, with the same tries, names and timeouts as the others.
 
+mod commit;
 mod fixed;
 mod jobs;
 mod messages;
+mod older;
+mod receive;
+mod schedules;
+mod settings;
 mod types;
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use tokio::time::Instant;
-
-pub use self::jobs::{Job, NewJob, QueueInfo, QueueUpdate, ReceiveOptions, Received};
+pub use self::commit::Commit;
+pub use self::jobs::{Job, NewJob, ReceiveOptions, Received};
+pub use self::schedules::{NewSchedule, Schedule};
+pub use self::settings::{Policy, QueueInfo, QueueUpdate};
 pub use self::types::{
     Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Release, Remove,
 };
-use super::{Answered, CallError, Called, Client, ClientOptions, Named};
+use super::{Answered, CallError, Called, Client, Failure, Named};
+use crate::proto::get_item_request::By;
 use crate::proto::{
-    AckRequest, AckResponse, DeleteQueueRequest, ListItemsRequest, ListQueuesRequest, PushRequest,
-    PushResponse, ReceiveRequest, ReleaseRequest, RemoveItemsRequest, RenewRequest,
+    AckRequest, AckResponse, DeleteQueueRequest, GetItemRequest, ListItemsRequest,
+    ListQueuesRequest, PushRequest, PushResponse, ReleaseRequest, RemoveItemsRequest, RenewRequest,
     RetryItemsRequest, SetQueueRequest, item,
 };
-
-/// The longest wait of a single call: a replica ends a call after 60 s.
-const LONGEST_WAIT: Duration = Duration::from_secs(20);
 
 /// Work queues, by name.
 ///
@@ -44,9 +48,12 @@ const LONGEST_WAIT: Duration = Duration::from_secs(20);
 impl Client {
     /// Appends items to a queue, all or none, and gives their ids. Makes the queue if there is none. At most 100 items, with
     /// 1 MiB in all. Counts once, however often it is tried. Above 64 KiB it may take 10 s a MiB longer than the timeout.
+    /// An item that is skipped because of its [key](NewJob::key) has the id 0.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `ITEMS_FULL` or `QUEUES_FULL` where there is no room.
+    /// A [`CallError`]; its reason is `QUEUE_AT_LIMIT`, `ITEMS_FULL` or `QUEUES_FULL` if there is no room. Options such as a
+    /// delay are never ignored: until all replicas know them, the reason is `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`. A delay or
+    /// a ttl fails with `CLOCKS_DIFFER` while the replicas disagree about the time.
     pub async fn send_jobs<I: Into<NewJob>>(
         &self,
         queue: &str,
@@ -55,36 +62,6 @@ impl Client {
         let request = push_request(queue, items);
         let count = request.items.len();
         self.call(request).await.typed(|answer| ids(answer, count))
-    }
-
-    /// Leases items to the caller: of the first of these queues (up to 8) that has any. Waits if there are none, also for
-    /// queues that do not exist yet. No items: the wait is over.
-    ///
-    /// No item can be lost. If an answer is, or if this call is dropped, the lease of its items ends by itself, and others get
-    /// them. So a receive is tried again like a read.
-    ///
-    /// # Errors
-    /// A [`CallError`], as of each call.
-    pub async fn receive_jobs(
-        &self,
-        queues: &[&str],
-        options: ReceiveOptions,
-    ) -> Result<Answered<Received>, CallError> {
-        let ReceiveOptions { request, wait } = options;
-        let end = Instant::now() + wait.min(ClientOptions::LONGEST_TIMEOUT);
-        loop {
-            let wait = end.saturating_duration_since(Instant::now());
-            let request = ReceiveRequest {
-                queues: queues.iter().map(|&name| name.to_owned()).collect(),
-                wait: Some(duration(wait.min(LONGEST_WAIT))),
-                ..request.clone()
-            };
-            let received = self.call(request).await.typed(|answer| Some(Received::from(answer)))?;
-            // A replica waits a little less than it is asked to, so that its answer comes in time.
-            if !received.answer.jobs.is_empty() || Instant::now() >= end {
-                return Ok(received);
-            }
-        }
     }
 
     /// Removes items that are done, by their leases (up to 100), and gives the leases that no longer count: others do that
@@ -125,20 +102,31 @@ impl Client {
         self.call(request).await.typed(|answer| Some(answer.lost))
     }
 
-    /// Changes a queue's settings, and gives the queue as it is then. Makes the queue if there is none.
+    /// Changes a queue's settings and policy, all or none, and gives the queue as it is then. Makes the queue if there is none.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUES_FULL` where there is no room.
+    /// A [`CallError`]; its reason is `QUEUES_FULL` if there is no room. Until all replicas know policies, an update with one
+    /// fails with `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`.
     pub async fn update_queue(
         &self,
         queue: &str,
         update: QueueUpdate,
     ) -> Result<Answered<QueueInfo>, CallError> {
         let request = SetQueueRequest { queue: queue.to_owned(), ..update.0 };
-        self.call(request).await.typed(|answer| answer.queue.map(QueueInfo::from))
+        let has_policy = request.policy.is_some();
+        let mut called = self.call(request).await;
+        // The replica on this connection knows policies. But a proxy can pass each call to another one.
+        if let Ok(Answered { answer, .. }) = &called.result
+            && has_policy
+            && answer.queue.as_ref().is_some_and(|queue| queue.policy.is_none())
+        {
+            let why = "an older replica changed the settings, but ignored the policy: upgrade it, and call again";
+            called.result = Err(Failure::bad_answer(why));
+        }
+        called.typed(|answer| answer.queue.map(QueueInfo::from))
     }
 
-    /// Deletes a queue and all its items, leased ones too. Not tried again where it may have been executed: somebody could
+    /// Deletes a queue with its schedules and all its items, leased ones too. Not tried again where it may have been executed: somebody could
     /// have made the queue again.
     ///
     /// # Errors
@@ -188,6 +176,39 @@ impl Client {
         self.call(request).await.typed(read)
     }
 
+    /// The job with this id, in any state. Changes nothing.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `ITEM_NOT_FOUND` if the job is done or removed, and `QUEUE_NOT_FOUND` if there is no
+    /// such queue.
+    pub async fn get_job(&self, queue: &str, id: u64) -> Result<Answered<Job>, CallError> {
+        self.get(queue, By::Id(id)).await
+    }
+
+    /// The newest job with this key, in any state. Changes nothing.
+    ///
+    /// # Errors
+    /// As [`Self::get_job`].
+    pub async fn get_job_by_key(&self, queue: &str, key: &str) -> Result<Answered<Job>, CallError> {
+        self.get(queue, By::Key(key.to_owned())).await
+    }
+
+    async fn get(&self, queue: &str, by: By) -> Result<Answered<Job>, CallError> {
+        let request = GetItemRequest { queue: queue.to_owned(), by: Some(by) };
+        self.call(request).await.typed(|answer| answer.item.map(Job::from))
+    }
+
+    /// Removes the first 1,000 items with this key, leased ones too, and gives their number. [`Self::remove_items`] removes
+    /// by id. Not tried again if it may have been executed.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
+    pub async fn remove_by_key(&self, queue: &str, key: &str) -> Result<Answered<u32>, CallError> {
+        let (queue, key) = (queue.to_owned(), key.to_owned());
+        let request = RemoveItemsRequest { queue, key, ..RemoveItemsRequest::default() };
+        self.call(request).await.typed(|answer| Some(answer.removed))
+    }
+
     /// Removes items, leased ones too, and gives their number. Not tried again where it may have been executed.
     ///
     /// # Errors
@@ -201,12 +222,8 @@ impl Client {
             Remove::Ids(ids) => (ids.to_vec(), None),
             Remove::State(state) => (Vec::new(), Some(state)),
         };
-        let request = RemoveItemsRequest {
-            queue: queue.to_owned(),
-            ids,
-            state: number(state),
-            key: String::new(),
-        };
+        let (queue, state) = (queue.to_owned(), number(state));
+        let request = RemoveItemsRequest { queue, ids, state, key: String::new() };
         self.call(request).await.typed(|answer| Some(answer.removed))
     }
 
@@ -269,6 +286,15 @@ fn ack(leases: &[u64]) -> AckRequest {
 fn duration(duration: Duration) -> prost_types::Duration {
     let longest = prost_types::Duration { seconds: i64::MAX, nanos: 0 };
     duration.try_into().unwrap_or(longest)
+}
+
+/// None for a text that is not set.
+fn given(text: String) -> Option<String> {
+    Some(text).filter(|text| !text.is_empty())
+}
+
+fn time(time: Option<prost_types::Timestamp>) -> Option<SystemTime> {
+    time?.try_into().ok()
 }
 
 fn page(size: u32, after: Option<&str>) -> (i32, String) {

@@ -97,9 +97,9 @@ pub enum ItemState {
     Ready,
     /// A worker has it.
     Leased,
-    /// It waits for the time of its next attempt.
+    /// It waits for its due time, or for the time of its next attempt.
     Delayed,
-    /// Its last attempt failed. It stays until it is retried or removed.
+    /// Its last attempt failed, or it expired. It stays until it is retried or removed.
     Dead,
     /// One that this version of the client does not know.
     Unknown,
@@ -168,9 +168,9 @@ pub struct Queue {
     pub ready: u64,
     /// How many items a worker has.
     pub leased: u64,
-    /// How many items wait for the time of their next attempt.
+    /// How many items wait for their due time, or for the time of their next attempt.
     pub delayed: u64,
-    /// How many items failed their last attempt.
+    /// How many items failed their last attempt, or expired.
     pub dead: u64,
 }
 
@@ -229,8 +229,8 @@ pub struct Release {
 }
 
 impl Release {
-    /// The attempt failed, for this reason: the item's last error, of which 1,000 bytes are kept. There is another attempt 1 s
-    /// after the first, twice as long after each further one, and 10 min at most.
+    /// The attempt failed, for this reason: the item's last error, of which 1,000 bytes are kept. By default there is another
+    /// attempt 1 s after the first, twice as long after each further one, and 10 min at most: see [`Policy`](crate::Policy).
     pub fn failed(error: impl Into<String>) -> Self {
         Self { error: error.into(), ..Self::default() }
     }

@@ -1,7 +1,7 @@
 //! One call as a series of tries: at which replica, for how long, and what is known in the end.
 //!
 //! A round tries each replica once, the one that answered last first. After a round there is a pause. Rounds go on to
-//! the deadline.
+//! the deadline, unless no replica knows the method.
 
 mod round;
 
@@ -138,7 +138,7 @@ pub(super) async fn call<C: Cluster>(
         }
         let now = Instant::now();
         let left = deadline.saturating_duration_since(now);
-        if left < LEAST_ROUND {
+        if left < LEAST_ROUND || last_round.iter().all(|(_, failure)| failure.is_unknown_method()) {
             let (location, failure) = most_telling(last_round);
             let result = Err(in_all(failure, maybe_executed));
             return Tried { location, result, maybe_executed };
@@ -176,7 +176,7 @@ fn patience(cluster: &impl Cluster, left: Duration, replicas: usize) -> Duration
 
 fn allows_retry(cluster: &impl Cluster, failure: &Failure) -> bool {
     let harmless = cluster.is_repeatable() || failure.outcome == Outcome::NotExecuted;
-    harmless && failure.allows_retry()
+    harmless && (failure.allows_retry() || failure.is_unknown_method())
 }
 
 fn any_unknown(failures: &[(Location, Failure)]) -> bool {
@@ -194,7 +194,9 @@ fn most_telling(mut failures: Vec<(Location, Failure)>) -> (Location, Failure) {
     if let Some(why) = nobody(&failures) {
         return (failures.swap_remove(0).0, why);
     }
-    let told = failures.into_iter().min_by_key(|(_, failure)| failure.cause);
+    let told = failures
+        .into_iter()
+        .min_by_key(|(_, failure)| (failure.cause, failure.is_unknown_method()));
     told.expect("a round has a failure")
 }
 

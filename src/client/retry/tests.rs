@@ -280,7 +280,7 @@ async fn a_verdict_ends_the_call() {
         ),
         // It says nothing of the try before it.
         (
-            Try::Refuse(Code::Unimplemented, "METHOD_UNKNOWN", Outcome::NotExecuted),
+            Try::Refuse(Code::PermissionDenied, "RIGHT_MISSING", Outcome::NotExecuted),
             Outcome::Unknown,
         ),
     ] {

@@ -28,6 +28,11 @@ impl Asked {
         self.steady.elapsed().max(self.wall.elapsed().unwrap_or_default())
     }
 
+    /// Whether an item that this call brought has enough of its lease left to start its job.
+    pub(super) fn is_fresh(self, item: &Item) -> bool {
+        self.longest_age() < item.time_left / 3
+    }
+
     /// What is left of a time that began with the call.
     fn rest_of(self, time: Duration) -> Duration {
         time.saturating_sub(self.steady.elapsed())
@@ -53,7 +58,7 @@ impl Worker {
         items: &mut Vec<Job>,
         received: Asked,
     ) -> Result<Asked, CallError> {
-        if items.iter().all(|item| received.longest_age() < item.time_left / 3) {
+        if items.iter().all(|item| received.is_fresh(item)) {
             return Ok(received);
         }
         loop {
@@ -120,26 +125,22 @@ impl Worker {
         }
     }
 
-    /// Acks an item or gives it back, however long no replica can be reached: what is done should not be done again.
-    pub(super) async fn settle(&self, item: &Item, result: Result<(), Release>) {
+    /// Acks an item or gives it back, however long no replica can be reached: what is done should not be done again. Gives
+    /// whether the lease no longer counted, as far as that is certain.
+    pub(super) async fn settle(&self, item: &Item, release: Option<Release>) -> bool {
         let leases = [item.lease];
         let mut maybe_done = false;
         loop {
-            let settled = match &result {
-                Ok(()) => self.client.ack(&leases).await,
-                Err(release) => self.client.release(&leases, release.clone()).await,
+            let settled = match &release {
+                None => self.client.ack(&leases).await,
+                Some(release) => self.client.release(&leases, release.clone()).await,
             };
             match settled {
-                Ok(settled) => {
-                    if result.is_ok() && !settled.answer.is_empty() && !maybe_done {
-                        self.tell(Trouble::Lost(item));
-                    }
-                    return;
-                }
+                Ok(lost) => return !lost.answer.is_empty() && !maybe_done,
                 Err(error) => {
                     self.tell(Trouble::Failed(&error));
                     if !error.is_temporary() {
-                        return;
+                        return false;
                     }
                     maybe_done |= error.outcome() == Outcome::Unknown;
                     sleep(PAUSE).await;

@@ -1,11 +1,14 @@
 //! A worker: receives items, runs a job for each, and keeps their leases while it does.
 
+mod finish;
 mod leases;
+mod name;
 mod pace;
 
 use std::fmt;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::task::{JoinError, JoinSet};
@@ -13,7 +16,7 @@ use tokio::time::sleep;
 
 use self::leases::{Asked, Unkept};
 use self::pace::Pace;
-use super::{CallError, Client, Item, Job, Receive, Release};
+use super::{CallError, Client, Commit, Item, Job, Receive, ReceiveOptions, Received, Release};
 
 /// The most items of one receive.
 const MOST: usize = 100;
@@ -51,6 +54,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub struct Worker {
     client: Client,
     queues: Vec<String>,
+    name: String,
     parallel: usize,
     lease: Option<Duration>,
     time_limit: Option<Duration>,
@@ -76,6 +80,8 @@ pub enum Trouble<'a> {
     Abandoned(&'a Item),
     /// Jobs keep failing. Until one succeeds, the worker pauses this long before each item.
     Slowed(Duration),
+    /// A queue has had no room for the item's follow-ups for over a second. The worker keeps the lease, and keeps trying.
+    Blocked(&'a Item, &'a CallError),
 }
 
 impl Worker {
@@ -85,6 +91,7 @@ impl Worker {
         Self {
             client,
             queues,
+            name: name::of_this_process(),
             parallel: 1,
             lease: None,
             time_limit: None,
@@ -92,6 +99,12 @@ impl Worker {
             stop_unrenewed: false,
             tell: None,
         }
+    }
+
+    /// The name that operators see on this worker's jobs: up to 100 bytes. The default is `host:pid`.
+    #[must_use]
+    pub fn name(self, name: impl Into<String>) -> Self {
+        Self { name: name.into(), ..self }
     }
 
     /// Runs up to so many jobs at a time; 0 counts as 1.
@@ -165,57 +178,125 @@ impl Worker {
         Start: Fn(Job) -> Running,
         Running: Future<Output = Result<(), Release>> + Send + 'static,
     {
+        let stage = move |item| {
+            let running = job(item);
+            async move { running.await.map(|()| Commit::default()) }
+        };
+        self.run_stage(stage, stop).await
+    }
+
+    /// As [`Self::run_jobs`], for a stage of a pipeline: a job gives its follow-ups, and the worker commits them with its ack.
+    /// So they are sent exactly once, even if the job runs twice.
+    ///
+    /// While a queue has no room for them, the worker keeps the lease and tries again. If it is stopped meanwhile, it gives the
+    /// item back as untried. If they are refused for another reason, such as a missing right, the attempt has failed.
+    ///
+    /// ```no_run
+    /// # async fn run(client: ftqueue::Client) -> Result<(), ftqueue::CallError> {
+    /// use ftqueue::{Commit, Job, Release, Worker};
+    ///
+    /// async fn shout(job: Job) -> Result<Commit, Release> {
+    ///     Ok(Commit::default().send("loud", [job.body.to_ascii_uppercase()]))
+    /// }
+    ///
+    /// Worker::new(client, ["quiet"]).run_stage(shout, std::future::pending()).await
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// As [`Self::run`].
+    pub async fn run_stage<Start, Running>(
+        &self,
+        job: Start,
+        stop: impl Future<Output = ()>,
+    ) -> Result<(), CallError>
+    where
+        Start: Fn(Job) -> Running,
+        Running: Future<Output = Result<Commit, Release>> + Send + 'static,
+    {
         let mut stop = pin!(stop);
+        let (pace, is_stopping) = (Pace::new(self.max_backoff), Arc::new(AtomicBool::new(false)));
+        // Owns `job`, which need not be `Sync`.
+        let shared = (pace.clone(), is_stopping.clone());
+        let start = move |jobs: &mut JoinSet<_>, (item, since): (Job, Asked)| {
+            let (pace, is_stopping) = shared.clone();
+            pace.started();
+            let running = job(item.clone());
+            jobs.spawn(self.clone().see_through(item.into(), since, running, pace, is_stopping));
+        };
+        // A job's ack can bring the next item, which takes over its place.
         let mut jobs = JoinSet::new();
-        let pace = Pace::new(self.max_backoff);
         let (mut items, mut was_answered) = (Vec::new(), false);
-        let ended = loop {
-            // A receive is not given up when a job ends: an answer on its way would be lost, and its items late.
-            let next = async {
-                if jobs.len() == self.parallel {
-                    jobs.join_next().await;
+        let ended = 'working: loop {
+            while let Some(ended) = jobs.try_join_next() {
+                if let Ok(Some(next)) = ended {
+                    start(&mut jobs, next);
                 }
-                while jobs.try_join_next().is_some() {}
-                let most = pace.turn(self.parallel - jobs.len()).await;
-                let asked = Asked::now();
-                items = self.receive(most, &mut was_answered).await?;
-                self.confirm(&mut items, asked).await
-            };
-            let confirmed = tokio::select! {
-                biased;
-                () = &mut stop => break Ok(()),
-                confirmed = next => confirmed,
-            };
-            match confirmed {
-                Ok(since) => {
-                    for item in items.drain(..) {
-                        pace.started();
-                        let running = job(item.clone());
-                        let item = Item::from(item);
-                        jobs.spawn(self.clone().see_through(item, since, running, pace.clone()));
+            }
+            let free = self.parallel - jobs.len();
+            let confirmed = {
+                // A receive is not given up when a job ends: an answer on its way would be lost, and its items late.
+                let mut filling = pin!(async {
+                    let most = pace.turn(free).await;
+                    let asked = Asked::now();
+                    items = self.next_items(most, &mut was_answered).await?;
+                    self.confirm(&mut items, asked).await
+                });
+                loop {
+                    tokio::select! {
+                        biased;
+                        () = &mut stop => break 'working Ok(()),
+                        confirmed = &mut filling, if free > 0 => break confirmed,
+                        Some(ended) = jobs.join_next() => match ended {
+                            Ok(Some(next)) => start(&mut jobs, next),
+                            _ if free == 0 => continue 'working,
+                            _ => {}
+                        },
                     }
                 }
+            };
+            match confirmed {
+                Ok(since) => items.drain(..).for_each(|item| start(&mut jobs, (item, since))),
                 Err(error) => break Err(error),
             }
         };
+        is_stopping.store(true, Ordering::Relaxed);
         self.give_back(&items).await;
-        while jobs.join_next().await.is_some() {}
+        while let Some(ended) = jobs.join_next().await {
+            if let Ok(Some((next, _))) = ended {
+                self.give_back(&[next]).await;
+            }
+        }
         ended
     }
 
-    /// The next items; none after a failure that may pass.
-    async fn receive(&self, free: usize, was_answered: &mut bool) -> Result<Vec<Job>, CallError> {
+    /// How to receive so many items at most.
+    fn options(&self, most: usize) -> ReceiveOptions {
+        let max_items = u32::try_from(most.min(MOST)).unwrap_or(1);
+        let options = Receive { max_items, lease: self.lease, ..Receive::default() };
+        ReceiveOptions::from(options).worker(&self.name)
+    }
+
+    async fn receive(&self, options: ReceiveOptions) -> Result<Received, CallError> {
         let queues: Vec<_> = self.queues.iter().map(String::as_str).collect();
-        let max_items = u32::try_from(free.min(MOST)).unwrap_or(1);
-        let mut options = Receive { max_items, lease: self.lease, ..Receive::default() };
+        Ok(self.client.receive_jobs(&queues, options).await?.answer)
+    }
+
+    /// The next items; none after a failure that may pass.
+    async fn next_items(
+        &self,
+        free: usize,
+        was_answered: &mut bool,
+    ) -> Result<Vec<Job>, CallError> {
+        let mut options = self.options(free);
         if !*was_answered {
             // A call that waits for items also tries to connect for that long, and a wrong setting would show late.
-            options.wait = Duration::ZERO;
+            options = options.wait(Duration::ZERO);
         }
-        match self.client.receive_jobs(&queues, options.into()).await {
+        match self.receive(options).await {
             Ok(received) => {
                 *was_answered = true;
-                Ok(received.answer.jobs)
+                Ok(received.jobs)
             }
             // Later, it is more likely a file that is being replaced.
             Err(error) if error.failure().is_misconfigured && !*was_answered => Err(error),
@@ -229,18 +310,20 @@ impl Worker {
         }
     }
 
-    /// Runs the job of an item to its end.
+    /// Runs the job of an item to its end. Gives the item that came with its ack, if one did.
     async fn see_through(
         self,
         item: Item,
         since: Asked,
-        running: impl Future<Output = Result<(), Release>> + Send + 'static,
+        running: impl Future<Output = Result<Commit, Release>> + Send + 'static,
         pace: Pace,
-    ) {
+        is_stopping: Arc<AtomicBool>,
+    ) -> Option<(Job, Asked)> {
         // A task of its own: a panic fails this item alone.
         let mut job = JoinSet::new();
         job.spawn(running);
         let limit = self.time_limit.unwrap_or(Duration::MAX);
+        let mut keeping = pin!(self.keep(&item, since));
         let result = tokio::select! {
             biased;
             Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(panicked(error))),
@@ -248,24 +331,49 @@ impl Worker {
                 job.shutdown().await;
                 Err(Release::failed(format!("stopped at the time limit of {limit:?}")))
             }
-            unkept = self.keep(&item, since) => {
+            unkept = &mut keeping => {
                 job.shutdown().await;
-                return self.tell(match unkept {
+                self.tell(match unkept {
                     Unkept::Lost => Trouble::Lost(&item),
                     Unkept::Unrenewed => Trouble::Abandoned(&item),
                 });
+                return None;
             }
         };
-        match &result {
-            Ok(()) => pace.succeeded(),
-            Err(release) if release.is_untried() => {}
-            Err(_) => {
-                if let Some(pause) = pace.failed(&item.queue, item.id) {
-                    self.tell(Trouble::Slowed(pause));
+        let result = match result {
+            Ok(follow_ups) if follow_ups.is_empty() => {
+                pace.succeeded();
+                if !is_stopping.load(Ordering::Relaxed) {
+                    return self.ack_and_receive(&item).await;
+                }
+                if self.settle(&item, None).await {
+                    self.tell(Trouble::Lost(&item));
+                }
+                return None;
+            }
+            Ok(follow_ups) => {
+                let mut committing = pin!(self.commit(&item, follow_ups, &is_stopping));
+                tokio::select! {
+                    biased;
+                    committed = &mut committing => committed,
+                    // The commit itself can be why a renewal finds no lease.
+                    _ = keeping => committing.await,
                 }
             }
+            Err(release) => Err(release),
+        };
+        match result {
+            Ok(()) => pace.succeeded(),
+            Err(release) => {
+                if !release.is_untried()
+                    && let Some(pause) = pace.failed(&item.queue, item.id)
+                {
+                    self.tell(Trouble::Slowed(pause));
+                }
+                self.settle(&item, Some(release)).await;
+            }
         }
-        self.settle(&item, result).await;
+        None
     }
 
     fn tell(&self, trouble: Trouble<'_>) {
@@ -290,6 +398,7 @@ impl fmt::Debug for Worker {
         let Self {
             client,
             queues,
+            name,
             parallel,
             lease,
             time_limit,
@@ -300,6 +409,7 @@ impl fmt::Debug for Worker {
         f.debug_struct("Worker")
             .field("client", client)
             .field("queues", queues)
+            .field("name", name)
             .field("parallel", parallel)
             .field("lease", lease)
             .field("time_limit", time_limit)

@@ -1,0 +1,105 @@
+//! Receiving jobs, and the acks that ride on it.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{Job, ReceiveOptions, Received, duration};
+use crate::client::link::Link;
+use crate::client::{Answered, Ask, CallError, Client, ClientOptions, Failure, Outcome};
+use crate::operation::RequestName;
+use crate::proto::{ReceiveRequest, ReceiveResponse};
+
+/// The longest wait of a single call: a replica ends a call after 60 s.
+const LONGEST_WAIT: Duration = Duration::from_secs(20);
+
+impl Client {
+    /// Leases items to the caller: of the first of these queues (up to 8) that has any. Waits if there are none, also for
+    /// queues that do not exist yet. No items: the wait is over, or one of the [acks](ReceiveOptions::acks) is lost.
+    ///
+    /// No item can be lost. If an answer is, or if this call is dropped, the lease of its items ends by itself, and others get
+    /// them. So a receive is tried again like a read.
+    ///
+    /// # Errors
+    /// A [`CallError`], as of each call. The acks may have been executed all the same: repeat them with [`Self::ack`].
+    pub async fn receive_jobs(
+        &self,
+        queues: &[&str],
+        options: ReceiveOptions,
+    ) -> Result<Answered<Received>, CallError> {
+        let ReceiveOptions { mut request, wait } = options;
+        request.queues = queues.iter().map(|&name| name.to_owned()).collect();
+        let end = Instant::now() + wait.min(ClientOptions::LONGEST_TIMEOUT);
+        let is_over = |received: &Received| {
+            !received.jobs.is_empty() || !received.lost.is_empty() || Instant::now() >= end
+        };
+        if !request.acks.is_empty() {
+            let received = self.ack_and_receive(request.clone()).await?;
+            if is_over(&received.answer) {
+                return Ok(received);
+            }
+            request.acks.clear();
+        }
+        loop {
+            let wait = end.saturating_duration_since(Instant::now()).min(LONGEST_WAIT);
+            let request = ReceiveRequest { wait: Some(duration(wait)), ..request.clone() };
+            let received = self.call(request).await.typed(|answer| Some(received(answer)))?;
+            // A replica waits a little less than it is asked to, so that its answer comes in time.
+            if is_over(&received.answer) {
+                return Ok(received);
+            }
+        }
+    }
+
+    /// Does not wait: a replica that leaves the acks undone says so only in its answer, and their leases could end before that.
+    async fn ack_and_receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> Result<Answered<Received>, CallError> {
+        let acks = request.acks.clone();
+        let request = ReceiveRequest { wait: Some(duration(Duration::ZERO)), ..request };
+        let riding = Riding { request, was_repeated: AtomicBool::new(false) };
+        let mut acks_done = false;
+        let mut answered = self.call(&riding).await.typed(|answer| {
+            acks_done = answer.acks_done;
+            Some(received(answer))
+        })?;
+        answered.answer.was_repeated = riding.was_repeated.into_inner();
+        if !acks_done {
+            answered.answer.lost = self.ack(&acks).await?.answer;
+        }
+        Ok(answered)
+    }
+}
+
+fn received(answer: ReceiveResponse) -> Received {
+    let jobs = answer.items.into_iter().map(Job::from).collect();
+    Received { jobs, lost: answer.lost, was_repeated: false }
+}
+
+/// A receive with acks. It has no name, so only the client can tell a lost lease from one that an earlier try has acked.
+struct Riding {
+    request: ReceiveRequest,
+    /// Whether a try that failed may have been executed.
+    was_repeated: AtomicBool,
+}
+
+impl Ask for &Riding {
+    type Answer = ReceiveResponse;
+
+    fn is_named(&self) -> bool {
+        false
+    }
+
+    async fn send(
+        &self,
+        link: Link,
+        _: Option<&RequestName>,
+        patience: Duration,
+    ) -> Result<Answered<ReceiveResponse>, Failure> {
+        self.request.send(link, None, patience).await.inspect_err(|failure| {
+            self.was_repeated.fetch_or(failure.outcome != Outcome::NotExecuted, Ordering::Relaxed);
+        })
+    }
+}

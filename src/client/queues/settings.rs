@@ -1,0 +1,193 @@
+//! A queue's settings and policy, in types that can grow: see `jobs.rs`.
+
+use std::ops::Deref;
+use std::time::Duration;
+
+use super::duration;
+use super::types::{Queue, QueueSettings};
+use crate::proto;
+
+/// Changes to a queue's settings and policy. The default changes nothing. Times are rounded up to seconds.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub struct QueueUpdate(pub(super) proto::SetQueueRequest);
+
+impl QueueUpdate {
+    /// Whether the queue hands out nothing.
+    #[must_use]
+    pub fn paused(mut self, paused: bool) -> Self {
+        self.0.paused = Some(paused);
+        self
+    }
+
+    /// The lease of a receive that names none: 1 s to 12 h.
+    #[must_use]
+    pub fn lease(mut self, lease: Duration) -> Self {
+        self.0.lease_duration = Some(duration(lease));
+        self
+    }
+
+    /// After how many failed attempts an item is dead: up to 1,000,000, or 0 for never.
+    #[must_use]
+    pub fn max_attempts(mut self, attempts: u32) -> Self {
+        self.0.max_attempts = Some(attempts);
+        self
+    }
+
+    /// The most items, in all states; 0 for no limit. More are refused with `QUEUE_AT_LIMIT`. Lowering it removes nothing.
+    #[must_use]
+    pub fn max_items(self, items: u64) -> Self {
+        self.policy(|policy| policy.max_items = Some(items))
+    }
+
+    /// The same for [`QueueInfo::bytes`].
+    #[must_use]
+    pub fn max_bytes(self, bytes: u64) -> Self {
+        self.policy(|policy| policy.max_bytes = Some(bytes))
+    }
+
+    /// The most items that are leased at once, by all workers together; 0 for no limit.
+    #[must_use]
+    pub fn max_leased(self, items: u32) -> Self {
+        self.policy(|policy| policy.max_leased = Some(items))
+    }
+
+    /// The most hand-outs in an hour; 0 for no limit. They are spread evenly: 36,000 means 10 in each second.
+    #[must_use]
+    pub fn max_per_hour(self, items: u32) -> Self {
+        self.policy(|policy| policy.max_per_hour = Some(items))
+    }
+
+    /// The most items of one group that are leased at once; 0 for no limit. The default of 1 keeps each group in order.
+    #[must_use]
+    pub fn max_leased_per_group(self, items: u32) -> Self {
+        self.policy(|policy| policy.max_leased_per_group = Some(items))
+    }
+
+    /// The delay after the first failed attempt: 1 s to 12 h; 1 s by default. It doubles with each further attempt.
+    #[must_use]
+    pub fn retry_delay(self, delay: Duration) -> Self {
+        self.policy(|policy| policy.retry_delay = Some(duration(delay)))
+    }
+
+    /// Where the doubling stops: 1 s to 12 h; 10 min by default.
+    #[must_use]
+    pub fn max_retry_delay(self, delay: Duration) -> Self {
+        self.policy(|policy| policy.max_retry_delay = Some(duration(delay)))
+    }
+
+    /// Whether each retry delay grows by a random part, up to half.
+    #[must_use]
+    pub fn retry_jitter(self, jitter: bool) -> Self {
+        self.policy(|policy| policy.retry_jitter = Some(jitter))
+    }
+
+    /// A key is also taken while its job runs, and for this long after its ack: up to 366 days. With zero, the default, it is
+    /// taken only while its item waits.
+    #[must_use]
+    pub fn keep_keys(self, time: Duration) -> Self {
+        self.policy(|policy| policy.keep_keys = Some(duration(time)))
+    }
+
+    /// Dead items are removed after this time: up to 366 days. With zero, the default, they stay.
+    #[must_use]
+    pub fn keep_dead(self, time: Duration) -> Self {
+        self.policy(|policy| policy.keep_dead = Some(duration(time)))
+    }
+
+    fn policy(mut self, change: impl FnOnce(&mut proto::Policy)) -> Self {
+        change(self.0.policy.get_or_insert_default());
+        self
+    }
+}
+
+impl From<QueueSettings> for QueueUpdate {
+    fn from(QueueSettings { paused, lease, max_attempts }: QueueSettings) -> Self {
+        let lease_duration = lease.map(duration);
+        Self(proto::SetQueueRequest { paused, lease_duration, max_attempts, ..Default::default() })
+    }
+}
+
+/// A queue's limits, its retry delays, and how long it keeps things. [`QueueUpdate`] explains and changes each field.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Policy {
+    /// The most items; 0 for no limit.
+    pub max_items: u64,
+    /// The most bytes; 0 for no limit.
+    pub max_bytes: u64,
+    /// The most items that are leased at once; 0 for no limit.
+    pub max_leased: u32,
+    /// The most hand-outs in an hour; 0 for no limit.
+    pub max_per_hour: u32,
+    /// The most items of one group that are leased at once; 0 for no limit.
+    pub max_leased_per_group: u32,
+    /// The delay after the first failed attempt.
+    pub retry_delay: Duration,
+    /// Where its doubling stops.
+    pub max_retry_delay: Duration,
+    /// Whether each retry delay grows by a random part.
+    pub retry_jitter: bool,
+    /// How long a key stays taken after its ack.
+    pub keep_keys: Duration,
+    /// How long a dead item stays; zero for ever.
+    pub keep_dead: Duration,
+}
+
+impl From<proto::Policy> for Policy {
+    fn from(policy: proto::Policy) -> Self {
+        let length = |time: Option<_>| time.and_then(proto::length).unwrap_or_default();
+        Self {
+            max_items: policy.max_items(),
+            max_bytes: policy.max_bytes(),
+            max_leased: policy.max_leased(),
+            max_per_hour: policy.max_per_hour(),
+            max_leased_per_group: policy.max_leased_per_group(),
+            retry_delay: length(policy.retry_delay),
+            max_retry_delay: length(policy.max_retry_delay),
+            retry_jitter: policy.retry_jitter(),
+            keep_keys: length(policy.keep_keys),
+            keep_dead: length(policy.keep_dead),
+        }
+    }
+}
+
+/// A queue's settings and counts. It derefs to [`Queue`], so `info.name` and `info.ready` work.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct QueueInfo {
+    queue: Queue,
+    policy: Option<Policy>,
+    bytes: u64,
+}
+
+impl QueueInfo {
+    /// Its policy. None if a replica of release 0.2.0 answered.
+    pub fn policy(&self) -> Option<Policy> {
+        self.policy
+    }
+
+    /// The bytes of the bodies and headers of its items, in all states. None if a replica of release 0.2.0 answered.
+    pub fn bytes(&self) -> Option<u64> {
+        self.policy.and(Some(self.bytes))
+    }
+}
+
+impl From<proto::Queue> for QueueInfo {
+    fn from(mut queue: proto::Queue) -> Self {
+        let policy = queue.policy.take().map(Policy::from);
+        Self { policy, bytes: queue.bytes, queue: queue.into() }
+    }
+}
+
+impl From<QueueInfo> for Queue {
+    fn from(info: QueueInfo) -> Self {
+        info.queue
+    }
+}
+
+impl Deref for QueueInfo {
+    type Target = Queue;
+
+    fn deref(&self) -> &Queue {
+        &self.queue
+    }
+}
