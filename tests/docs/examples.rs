@@ -127,7 +127,9 @@ pub(crate) fn unknown_flags(page: &Page) -> Vec<String> {
                     && word.chars().all(|letter| letter.is_alphabetic() || letter == '-')
             };
             let Some(command) = words.next().filter(is_command) else { continue };
-            let help = helps.entry(command.to_owned()).or_insert_with(|| help(command));
+            let inner = words.clone().next().filter(is_command).unwrap_or_default().to_owned();
+            let key = (command.to_owned(), inner);
+            let help = helps.entry(key).or_insert_with_key(|(command, inner)| help(command, inner));
             let flags = words.take_while(|word| *word != "#").filter(|word| word.starts_with("--"));
             let known =
                 |flag: &&str| help.split_whitespace().any(|word| word.trim_matches(',') == *flag);
@@ -139,7 +141,12 @@ pub(crate) fn unknown_flags(page: &Page) -> Vec<String> {
     unknown
 }
 
-fn help(command: &str) -> String {
-    let output = Command::new(PROGRAM).args([command, "--help"]).output().unwrap();
-    String::from_utf8(output.stdout).unwrap()
+/// `inner` is the word after the command. It counts if the command has commands of its own, as `schedule` has.
+fn help(command: &str, inner: &str) -> String {
+    let of = |words: &[&str]| {
+        let output = Command::new(PROGRAM).args(words).arg("--help").output().unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let outer = of(&[command]);
+    if outer.contains("\nCommands:\n") && !inner.is_empty() { of(&[command, inner]) } else { outer }
 }

@@ -19,14 +19,13 @@ pub(in crate::cli) fn parse<P: Parser>(
     variable: impl Fn(&OsStr) -> Option<OsString>,
 ) -> Result<P, Error> {
     let declared = P::command();
-    let command = line.get(1).and_then(|name| declared.find_subcommand(name));
-    let (words, taken) = match command {
-        Some(command) => complete(command, line.clone(), variable),
-        None => (line.clone(), Vec::new()),
-    };
-    let without_variables = |argument: Arg| argument.env(Resettable::Reset);
-    let mut command =
-        declared.clone().mut_subcommands(|command| command.mut_args(without_variables));
+    // The program, and the words of a command such as `schedule set`.
+    let (mut command, mut names) = (&declared, 1);
+    while let Some(inner) = line.get(names).and_then(|name| command.find_subcommand(name)) {
+        (command, names) = (inner, names + 1);
+    }
+    let (words, taken) = complete(command, names, line.clone(), variable);
+    let mut command = without_variables(declared.clone());
     let matches = command.try_get_matches_from_mut(words);
     let parsed = matches.and_then(|mut matches| {
         P::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
@@ -36,6 +35,10 @@ pub(in crate::cli) fn parse<P: Parser>(
         ErrorKind::DisplayHelp => declared.try_get_matches_from(line).err().unwrap_or(error),
         _ => with_variable(error, &taken),
     })
+}
+
+fn without_variables(command: Command) -> Command {
+    command.mut_args(|argument| argument.env(Resettable::Reset)).mut_subcommands(without_variables)
 }
 
 /// The value of a variable, without the blanks around it. Nothing if it is not set, or empty.
@@ -55,12 +58,12 @@ struct Taken {
 /// Trims the values in a command line, and adds a flag for each variable that is set and not overridden. Tells which.
 fn complete(
     command: &Command,
+    names: usize,
     line: Vec<OsString>,
     variable: impl Fn(&OsStr) -> Option<OsString>,
 ) -> (Vec<OsString>, Vec<Taken>) {
     let mut line = line.into_iter().peekable();
-    // The program and the command.
-    let mut words: Vec<_> = line.by_ref().take(2).collect();
+    let mut words: Vec<_> = line.by_ref().take(names).collect();
     let mut typed = Vec::new();
     // No flag follows `--`.
     while let Some(word) = line.next_if(|word| word != "--") {

@@ -2,16 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::str::from_utf8;
-use std::time::UNIX_EPOCH;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 
 use crate::cli::output::record::FailureRecord;
-use crate::client::{Failure, Item, Job, Queue};
+use crate::client::{Failure, Job, Policy, QueueInfo, Schedule};
 
-/// An item.
+/// A time in milliseconds since 1970.
+pub(super) fn since_1970(time: SystemTime) -> u64 {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    since.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+/// An item. Its times are since 1970.
 #[derive(Serialize)]
 pub(super) struct ItemRecord<'a> {
     queue: &'a str,
@@ -23,43 +29,108 @@ pub(super) struct ItemRecord<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     lease: Option<u64>,
     time_left_ms: u128,
-    /// Since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
-    push_time_ms: Option<u128>,
-    headers: &'a BTreeMap<String, String>,
-    /// Where it is UTF-8 …
+    push_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    body: Option<&'a str>,
-    /// … and where it is not.
+    due_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    body_base64: Option<String>,
+    expire_time_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    worker: Option<&'a str>,
+    #[serde(flatten)]
+    content: ContentRecord<'a>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     body_lost: bool,
 }
 
-impl<'a> ItemRecord<'a> {
-    pub(super) fn listed(job: &'a Job) -> Self {
-        Self { body_lost: job.is_body_lost(), ..Self::from(&**job) }
+impl<'a> From<&'a Job> for ItemRecord<'a> {
+    fn from(job: &'a Job) -> Self {
+        Self {
+            queue: &job.queue,
+            id: job.id,
+            state: job.state.name(),
+            attempts: job.attempts,
+            last_error: &job.last_error,
+            lease: Some(job.lease).filter(|lease| *lease > 0),
+            time_left_ms: job.time_left.as_millis(),
+            push_time_ms: job.push_time.map(since_1970),
+            due_time_ms: job.due_time().map(since_1970),
+            expire_time_ms: job.expire_time().map(since_1970),
+            worker: job.worker(),
+            content: ContentRecord {
+                group: job.group(),
+                key: job.key(),
+                priority: job.priority(),
+                headers: &job.headers,
+                body: job.body.as_slice().into(),
+            },
+            body_lost: job.is_body_lost(),
+        }
     }
 }
 
-impl<'a> From<&'a Item> for ItemRecord<'a> {
-    fn from(item: &'a Item) -> Self {
-        let body = from_utf8(&item.body).ok();
-        let since_1970 = item.push_time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+/// What items and schedules share.
+#[derive(Serialize)]
+struct ContentRecord<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'a str>,
+    priority: i32,
+    headers: &'a BTreeMap<String, String>,
+    #[serde(flatten)]
+    body: BodyRecord<'a>,
+}
+
+#[derive(Serialize)]
+enum BodyRecord<'a> {
+    #[serde(rename = "body")]
+    Text(&'a str),
+    /// It is not UTF-8.
+    #[serde(rename = "body_base64")]
+    Bytes(String),
+}
+
+impl<'a> From<&'a [u8]> for BodyRecord<'a> {
+    fn from(body: &'a [u8]) -> Self {
+        from_utf8(body).map_or_else(|_| Self::Bytes(BASE64_STANDARD.encode(body)), Self::Text)
+    }
+}
+
+/// A schedule. Its times are since 1970.
+#[derive(Serialize)]
+pub(super) struct ScheduleRecord<'a> {
+    queue: &'a str,
+    name: &'a str,
+    cron: &'a str,
+    time_zone: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_time_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_time_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ttl_ms: Option<u128>,
+    #[serde(flatten)]
+    content: ContentRecord<'a>,
+}
+
+impl<'a> From<&'a Schedule> for ScheduleRecord<'a> {
+    fn from(schedule: &'a Schedule) -> Self {
         Self {
-            queue: &item.queue,
-            id: item.id,
-            state: item.state.name(),
-            attempts: item.attempts,
-            last_error: &item.last_error,
-            lease: Some(item.lease).filter(|lease| *lease > 0),
-            time_left_ms: item.time_left.as_millis(),
-            push_time_ms: since_1970.map(|time| time.as_millis()),
-            headers: &item.headers,
-            body,
-            body_base64: body.is_none().then(|| BASE64_STANDARD.encode(&item.body)),
-            body_lost: false,
+            queue: &schedule.queue,
+            name: &schedule.name,
+            cron: &schedule.cron,
+            time_zone: &schedule.time_zone,
+            next_time_ms: schedule.next_time.map(since_1970),
+            last_time_ms: schedule.last_time.map(since_1970),
+            ttl_ms: schedule.ttl.map(|ttl| ttl.as_millis()),
+            content: ContentRecord {
+                group: schedule.group.as_deref(),
+                key: schedule.key.as_deref(),
+                priority: schedule.priority,
+                headers: &schedule.headers,
+                body: schedule.body.as_slice().into(),
+            },
         }
     }
 }
@@ -76,10 +147,15 @@ pub(super) struct QueueRecord<'a> {
     leased: u64,
     delayed: u64,
     dead: u64,
+    /// A replica of release 0.2.0 has neither of these.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bytes: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy: Option<PolicyRecord>,
 }
 
-impl<'a> From<&'a Queue> for QueueRecord<'a> {
-    fn from(queue: &'a Queue) -> Self {
+impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
+    fn from(queue: &'a QueueInfo) -> Self {
         Self {
             name: &queue.name,
             queue_id: queue.id,
@@ -90,6 +166,39 @@ impl<'a> From<&'a Queue> for QueueRecord<'a> {
             leased: queue.leased,
             delayed: queue.delayed,
             dead: queue.dead,
+            bytes: queue.bytes(),
+            policy: queue.policy().map(PolicyRecord::from),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct PolicyRecord {
+    max_items: u64,
+    max_bytes: u64,
+    max_leased: u32,
+    max_per_hour: u32,
+    max_leased_per_group: u32,
+    retry_delay_ms: u128,
+    max_retry_delay_ms: u128,
+    retry_jitter: bool,
+    keep_keys_ms: u128,
+    keep_dead_ms: u128,
+}
+
+impl From<Policy> for PolicyRecord {
+    fn from(policy: Policy) -> Self {
+        Self {
+            max_items: policy.max_items,
+            max_bytes: policy.max_bytes,
+            max_leased: policy.max_leased,
+            max_per_hour: policy.max_per_hour,
+            max_leased_per_group: policy.max_leased_per_group,
+            retry_delay_ms: policy.retry_delay.as_millis(),
+            max_retry_delay_ms: policy.max_retry_delay.as_millis(),
+            retry_jitter: policy.retry_jitter,
+            keep_keys_ms: policy.keep_keys.as_millis(),
+            keep_dead_ms: policy.keep_dead.as_millis(),
         }
     }
 }

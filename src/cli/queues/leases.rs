@@ -7,12 +7,13 @@ use clap::Args;
 use serde_json::json;
 
 use super::json::ItemRecord;
+use super::options::short_text;
 use super::{Caller, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{
     ConnectionArguments, OutputArguments, duration, positive_duration,
 };
-use crate::client::{Item, Receive, Release};
+use crate::client::{Item, Receive, ReceiveOptions, Release};
 use crate::text::shown;
 
 /// What `--timeout` is besides `--wait`.
@@ -51,6 +52,10 @@ pub(crate) struct ReceiveArguments {
     #[arg(long, env = "FTQUEUE_LEASE", value_name = "TIME", value_parser = positive_duration)]
     lease: Option<Duration>,
 
+    /// Your name as a worker, which `ftqueue peek` shows
+    #[arg(long, env = "FTQUEUE_WORKER", value_name = "NAME", value_parser = short_text)]
+    worker: Option<String>,
+
     #[command(flatten)]
     connection: ConnectionArguments,
     #[command(flatten)]
@@ -59,11 +64,12 @@ pub(crate) struct ReceiveArguments {
 
 /// Runs `receive`.
 pub(super) async fn receive(arguments: ReceiveArguments) -> io::Result<Exit> {
-    let ReceiveArguments { queue, wait, lease, connection, output } = arguments;
+    let ReceiveArguments { queue, wait, lease, worker, connection, output } = arguments;
     let caller = Caller::new(&connection, output);
-    let options = Receive { max_items: 1, lease, wait };
-    let items = match caller.client.receive(&[&queue], options).await {
-        Ok(received) => received.answer,
+    let options = ReceiveOptions::from(Receive { max_items: 1, lease, wait });
+    let options = options.worker(worker.unwrap_or_default());
+    let items = match caller.client.receive_jobs(&[&queue], options).await {
+        Ok(received) => received.answer.jobs,
         Err(error) => return caller.failed("receive", &error),
     };
     if items.is_empty() && !output.json {
@@ -122,8 +128,8 @@ pub(super) async fn ack(arguments: AckArguments) -> io::Result<Exit> {
 /// The arguments of `release`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Without --delay, the next attempt can begin 1 s after the first one failed. The delay doubles with each attempt, up to 10 \
-minutes. An item whose last attempt failed is dead: see `ftqueue peek` and `ftqueue retry`. Exits with 1 if a lease no longer \
+Without --delay, the next attempt can begin after the queue's retry delay: see `ftqueue set --help`. \
+An item whose last attempt failed is dead: see `ftqueue peek` and `ftqueue retry`. Exits with 1 if a lease no longer \
 counts.
 
 Example:

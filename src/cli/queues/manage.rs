@@ -6,10 +6,11 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde_json::json;
 
-use super::{Caller, interruptible, items, named, names, queue_name, tables, tell};
+use super::options::short_text;
+use super::{Caller, interruptible, items, named, names, peek, queue_name, schedule, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::client::{CallError, ItemState, QueueSettings, Remove};
+use crate::client::{CallError, ItemState, QueueUpdate, Remove};
 
 /// How many items a call touches at most: where it touched as many, there may be more.
 const MOST: u32 = 1_000;
@@ -76,12 +77,13 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
 /// The arguments of `purge`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Removes items for good, including those that workers hold now. The queue and its settings stay. Asks first; a script must \
-pass --yes.
+Removes items for good, including those that workers hold now. The queue, its settings and its schedules stay. Asks \
+first, unless --id or --key names the items; a script must pass --yes.
 
 Examples:
   ftqueue purge mail
-  ftqueue purge mail --state dead --yes")]
+  ftqueue purge mail --state dead --yes
+  ftqueue purge mail --key reminder-7")]
 pub(crate) struct PurgeArguments {
     #[command(flatten)]
     queue: QueueArguments,
@@ -90,6 +92,14 @@ pub(crate) struct PurgeArguments {
     #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(ItemState::ALL.map(ItemState::name)))]
     state: Option<String>,
 
+    /// Only the item with this id
+    #[arg(long = "id", value_name = "N", conflicts_with_all = ["state", "key"])]
+    item_id: Option<u64>,
+
+    /// Only items with this key
+    #[arg(long, value_name = "KEY", value_parser = short_text, conflicts_with = "state")]
+    key: Option<String>,
+
     /// Do not ask
     #[arg(long)]
     yes: bool,
@@ -97,8 +107,11 @@ pub(crate) struct PurgeArguments {
 
 /// Runs `purge`.
 pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
-    let PurgeArguments { queue, state, yes } = arguments;
-    let state = tables::state(state.as_deref());
+    let PurgeArguments { queue, state, item_id, key, yes } = arguments;
+    if let Some(chosen) = item_id.map(Chosen::Id).or_else(|| key.as_deref().map(Chosen::Key)) {
+        return interruptible(remove(&queue, [chosen])).await;
+    }
+    let state = peek::state(state.as_deref());
     if !yes {
         let which = state.map_or_else(|| "all".to_owned(), |state| format!("all {state}"));
         let question = format!("Remove {which} items of {} for good?", named(&queue.name));
@@ -106,7 +119,17 @@ pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
             return Ok(exit);
         }
     }
-    interruptible(remove_all(&queue, state)).await
+    // Leased ones come last: what is handed out meanwhile is found there.
+    let states = ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one));
+    interruptible(remove(&queue, states.map(Chosen::State))).await
+}
+
+/// Which items one call removes.
+#[derive(Clone, Copy)]
+enum Chosen<'a> {
+    Id(u64),
+    Key(&'a str),
+    State(ItemState),
 }
 
 /// Asks a person; gives the exit code if the answer is no, or nobody is there. No call may be in flight: a signal ends the
@@ -126,14 +149,21 @@ fn refused(question: &str, nothing: &str) -> io::Result<Option<Exit>> {
     Ok(Some(Exit::Refused))
 }
 
-/// Removes the items in this state, or in any.
-async fn remove_all(queue: &QueueArguments, state: Option<ItemState>) -> io::Result<Exit> {
+async fn remove(
+    queue: &QueueArguments,
+    chosen: impl IntoIterator<Item = Chosen<'_>>,
+) -> io::Result<Exit> {
     let caller = queue.caller();
     let mut removed = 0;
-    // Leased ones come last: what is handed out meanwhile is found there.
-    for state in ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one)) {
+    let (client, name) = (&caller.client, &queue.name);
+    for chosen in chosen {
         loop {
-            match caller.client.remove_items(&queue.name, Remove::State(state)).await {
+            let called = match chosen {
+                Chosen::Id(id) => client.remove_items(name, Remove::Ids(&[id])).await,
+                Chosen::Key(key) => client.remove_by_key(name, key).await,
+                Chosen::State(state) => client.remove_items(name, Remove::State(state)).await,
+            };
+            match called {
                 Ok(more) => {
                     removed += u64::from(more.answer);
                     if more.answer < MOST {
@@ -169,8 +199,8 @@ async fn incomplete(
 /// The arguments of `delete`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Deletes the queue, its settings and all its items, including those that workers hold now. To keep the queue, use \
-`ftqueue purge`. If it holds items, this asks first; a script must pass --yes.
+Deletes the queue, its settings, its schedules and all its items, including those that workers hold now. To keep the queue, use \
+`ftqueue purge`. If it has items or schedules, this asks first; a script must pass --yes.
 
 Examples:
   ftqueue delete mail
@@ -190,12 +220,23 @@ pub(super) async fn delete(arguments: DeleteArguments) -> io::Result<Exit> {
     let caller = queue.caller();
     if !yes {
         // This changes nothing, so a signal may end the process.
-        let held = match names::set(&caller.client, &queue.name, QueueSettings::default()).await {
+        let held = match names::set(&caller.client, &queue.name, QueueUpdate::default()).await {
             Ok(found) => found.ready + found.leased + found.delayed + found.dead,
             Err(error) => return names::failed(&caller, "delete", &queue.name, &error).await,
         };
-        let question = format!("Delete {} and its {} for good?", named(&queue.name), items(held));
-        if held > 0
+        let schedules = match schedule::all(&caller.client, &queue.name).await {
+            Ok(schedules) => schedules.len(),
+            // There are none before all replicas are upgraded.
+            Err(error) if ["METHOD_UNKNOWN", "UPGRADE_UNDER_WAY"].contains(&error.reason()) => 0,
+            Err(error) => return names::failed(&caller, "delete", &queue.name, &error).await,
+        };
+        let (name, its_items) = (named(&queue.name), items(held));
+        let question = match schedules {
+            0 => format!("Delete {name} and its {its_items} for good?"),
+            1 => format!("Delete {name}, its schedule and its {its_items} for good?"),
+            _ => format!("Delete {name}, its {schedules} schedules and its {its_items} for good?"),
+        };
+        if (held > 0 || schedules > 0)
             && let Some(exit) = refused(&question, "nothing was deleted")?
         {
             return Ok(exit);

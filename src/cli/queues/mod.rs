@@ -1,10 +1,14 @@
 //! Work queues: `ftqueue send`, `work`, `queues`, `peek`, `set`, `pause`, `resume`, `retry`, `purge`, `delete`, `receive`,
-//! `ack`, `release`.
+//! `ack`, `release`, `schedule`.
 
 mod json;
 mod leases;
 mod manage;
 mod names;
+mod options;
+mod peek;
+mod policy;
+mod schedule;
 mod send;
 mod settings;
 mod tables;
@@ -39,9 +43,9 @@ pub(crate) enum QueuesCommand {
     Queues(tables::QueuesArguments),
 
     /// List a queue's items and why their last attempts failed
-    Peek(tables::PeekArguments),
+    Peek(peek::PeekArguments),
 
-    /// Change a queue's lease and its limit of attempts
+    /// Change a queue's lease, retries and limits
     Set(settings::SetArguments),
 
     /// Stop handing out a queue's items until it is resumed
@@ -53,11 +57,14 @@ pub(crate) enum QueuesCommand {
     /// Make the dead items of a queue ready again
     Retry(manage::RetryArguments),
 
-    /// Remove all items of a queue
+    /// Remove all items of a queue, or cancel one
     Purge(manage::PurgeArguments),
 
     /// Delete a queue with all its items
     Delete(manage::DeleteArguments),
+
+    /// Send an item at fixed times, as cron does
+    Schedule(schedule::ScheduleArguments),
 
     /// Receive an item, for scripts: print its lease and its body
     Receive(leases::ReceiveArguments),
@@ -82,13 +89,14 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Send(arguments) => send::run(arguments).await,
         QueuesCommand::Work(arguments) => work::run(arguments).await,
         QueuesCommand::Queues(arguments) => tables::queues(arguments).await,
-        QueuesCommand::Peek(arguments) => interruptible(tables::peek(arguments)).await,
+        QueuesCommand::Peek(arguments) => interruptible(peek::run(arguments)).await,
         QueuesCommand::Set(arguments) => interruptible(settings::set(arguments)).await,
         QueuesCommand::Pause(arguments) => interruptible(settings::pause(arguments)).await,
         QueuesCommand::Resume(arguments) => interruptible(settings::resume(arguments)).await,
         QueuesCommand::Retry(arguments) => interruptible(manage::retry(arguments)).await,
         QueuesCommand::Purge(arguments) => manage::purge(arguments).await,
         QueuesCommand::Delete(arguments) => manage::delete(arguments).await,
+        QueuesCommand::Schedule(arguments) => interruptible(schedule::run(arguments)).await,
         QueuesCommand::Receive(arguments) => interruptible(leases::receive(arguments)).await,
         QueuesCommand::Ack(arguments) => interruptible(leases::ack(arguments)).await,
         QueuesCommand::Release(arguments) => interruptible(leases::release(arguments)).await,

@@ -4,24 +4,24 @@ use std::io;
 
 use super::{Caller, named, tell};
 use crate::cli::exit::Exit;
-use crate::client::{CallError, Client, Queue, QueueSettings};
+use crate::client::{CallError, Client, QueueInfo, QueueUpdate};
 
 /// How similar two names are, of 1, if one is taken for the other misspelt: as clap does with flags.
 const SIMILAR: f64 = 0.7;
 /// How many pages of names are compared, of 1,000 each.
 const PAGES: usize = 10;
 
-/// Changes the settings of a queue that exists. `Client::set_queue` would make one.
+/// Changes the settings of a queue that exists. `Client::update_queue` would make one.
 ///
 /// # Errors
 /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.
 pub(super) async fn set(
     client: &Client,
     queue: &str,
-    settings: QueueSettings,
-) -> Result<Queue, CallError> {
+    update: QueueUpdate,
+) -> Result<QueueInfo, CallError> {
     client.list_items(queue, None, 1, None).await?;
-    client.set_queue(queue, settings).await.map(|set| set.answer)
+    client.update_queue(queue, update).await.map(|set| set.answer)
 }
 
 /// Tells why a call about a queue failed, and which queue can have been meant; gives the exit code.

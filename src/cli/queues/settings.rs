@@ -7,20 +7,23 @@ use clap::Args;
 
 use super::json::QueueRecord;
 use super::manage::QueueArguments;
+use super::options::format_length;
+use super::policy::{PolicyArguments, phrases};
 use super::{named, names, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::positive_duration;
-use crate::client::{Queue, QueueSettings};
+use crate::client::{QueueInfo, QueueSettings, QueueUpdate};
 
 /// The arguments of `set`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Prints the resulting settings. Without an option, nothing changes. A new lease applies to items that are received \
-from now on. A new limit of attempts applies to items that fail from now on.
+from now on. A new limit of attempts applies to items that fail from now on. Lowering a limit removes nothing.
 
 Examples:
   ftqueue set mail
   ftqueue set mail --lease 5m --max-attempts 3
+  ftqueue set mail --rate 10/s --max-leased 4 --retry-delay 30s --retry-jitter
   ftqueue set new-queue --create --max-attempts 0")]
 pub(crate) struct SetArguments {
     #[command(flatten)]
@@ -34,6 +37,9 @@ pub(crate) struct SetArguments {
     #[arg(long, value_name = "N")]
     max_attempts: Option<u32>,
 
+    #[command(flatten)]
+    policy: PolicyArguments,
+
     /// Create the queue if there is none
     #[arg(long)]
     create: bool,
@@ -41,13 +47,13 @@ pub(crate) struct SetArguments {
 
 /// Runs `set`.
 pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
-    let SetArguments { queue, lease_of_queue: lease, max_attempts, create } = arguments;
+    let SetArguments { queue, lease_of_queue: lease, max_attempts, policy, create } = arguments;
     let caller = queue.caller();
-    let settings = QueueSettings { paused: None, lease, max_attempts };
+    let update = policy.apply(QueueSettings { paused: None, lease, max_attempts }.into());
     let set = if create {
-        caller.client.set_queue(&queue.name, settings).await.map(|set| set.answer)
+        caller.client.update_queue(&queue.name, update).await.map(|set| set.answer)
     } else {
-        names::set(&caller.client, &queue.name, settings).await
+        names::set(&caller.client, &queue.name, update).await
     };
     match set {
         Ok(queue) => caller.done(&settings_of(&queue), &QueueRecord::from(&queue)),
@@ -61,23 +67,21 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     }
 }
 
-fn settings_of(queue: &Queue) -> String {
+fn settings_of(queue: &QueueInfo) -> String {
     let attempts = match queue.max_attempts {
         0 => "attempts without limit".to_owned(),
         1 => "1 attempt".to_owned(),
         most => format!("{most} attempts"),
     };
     let paused = if queue.paused { ", paused" } else { "" };
-    format!("{}: lease {}, {attempts}{paused}", named(&queue.name), as_typed(queue.lease))
-}
-
-/// Whole seconds as they are typed: `90s`, `5m`, `2h`.
-fn as_typed(time: Duration) -> String {
-    match time.as_secs() {
-        seconds if seconds % 3_600 == 0 => format!("{}h", seconds / 3_600),
-        seconds if seconds % 60 == 0 => format!("{}m", seconds / 60),
-        seconds => format!("{seconds}s"),
-    }
+    let policy = queue
+        .policy()
+        .iter()
+        .flat_map(phrases)
+        .map(|phrase| format!(", {phrase}"))
+        .collect::<String>();
+    let (name, lease) = (named(&queue.name), format_length(queue.lease));
+    format!("{name}: lease {lease}, {attempts}{policy}{paused}")
 }
 
 /// The arguments of `pause`.
@@ -114,27 +118,14 @@ pub(super) async fn resume(arguments: ResumeArguments) -> io::Result<Exit> {
 
 async fn set_paused(arguments: &QueueArguments, paused: bool) -> io::Result<Exit> {
     let caller = arguments.caller();
-    let settings = QueueSettings { paused: Some(paused), ..QueueSettings::default() };
+    let update = QueueUpdate::default().paused(paused);
     let (verb, done) = if paused { ("pause", "paused") } else { ("resume", "resumed") };
-    match names::set(&caller.client, &arguments.name, settings).await {
+    match names::set(&caller.client, &arguments.name, update).await {
         Ok(queue) => {
             let (name, ready, leased) = (named(&queue.name), queue.ready, queue.leased);
             let text = format!("{done} {name}: {ready} ready, {leased} leased");
             caller.done(&text, &QueueRecord::from(&queue))
         }
         Err(error) => names::failed(&caller, verb, &arguments.name, &error).await,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cli::flags::arguments::duration;
-
-    #[test]
-    fn a_lease_is_told_as_it_can_be_typed() {
-        for text in ["1s", "90s", "1m", "5m", "1h", "12h"] {
-            assert_eq!(as_typed(duration(text).unwrap()), text);
-        }
     }
 }

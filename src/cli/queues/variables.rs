@@ -1,21 +1,32 @@
 //! The environment variables that tell a job of its item.
 
 use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+use jiff::Timestamp;
 
 use crate::cli::flags::unknown_variables::{HEADER, ITEM};
-use crate::client::Item;
+use crate::client::Job;
 use crate::text::shown_apart;
 
 /// Names and values. Of two with one name, the later one counts.
-pub(super) fn of(item: &Item) -> Vec<(String, String)> {
+pub(super) fn of(item: &Job) -> Vec<(String, String)> {
     let own = [
-        ("ID", item.id.to_string()),
-        ("ATTEMPT", item.attempts.to_string()),
-        ("QUEUE", item.queue.clone()),
-        ("LEASE", item.lease.to_string()),
+        ("ID", Some(item.id.to_string())),
+        ("ATTEMPT", Some(item.attempts.to_string())),
+        ("QUEUE", Some(item.queue.clone())),
+        ("LEASE", Some(item.lease.to_string())),
+        ("PRIORITY", Some(item.priority().to_string())),
+        ("GROUP", item.group().map(str::to_owned)),
+        ("KEY", item.key().map(str::to_owned)),
+        ("DUE_TIME", item.due_time().and_then(rfc3339)),
     ];
-    let own = own.into_iter().map(|(name, value)| (format!("{ITEM}{name}"), value));
+    let own = own.into_iter().filter_map(|(name, value)| Some((format!("{ITEM}{name}"), value?)));
     own.chain(item.headers.iter().map(|(key, value)| (variable(key), value.clone()))).collect()
+}
+
+fn rfc3339(time: SystemTime) -> Option<String> {
+    Some(format!("{:.0}", Timestamp::try_from(time).ok()?))
 }
 
 /// A warning for each header that a later one hides from a job.

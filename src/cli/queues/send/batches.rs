@@ -4,7 +4,7 @@
 //! first answer. Three cases need more:
 //!
 //! - They know only the last numbers: see [`Resumed`].
-//! - A batch was refused because the queues were full. That stays the answer to its number.
+//! - A batch was refused because a queue was full. That stays the answer to its number.
 //! - The input ended early, so the last batch was short. The full batch does not match its number.
 //!
 //! In the last two, the rest of the batch goes out under a spare name, which every run derives in the same way. So later batches
@@ -13,7 +13,7 @@
 use ring::digest::{SHA256, digest};
 
 use crate::cli::call::{Resumed, forgotten_through};
-use crate::client::{Called, Failure, NewItem};
+use crate::client::{Called, Failure, NewJob};
 use crate::operation::RequestName;
 use crate::proto::PushResponse;
 use crate::text::hex;
@@ -56,8 +56,8 @@ impl Batches {
     /// Sends the next batch by `push`, and gives each answer to `sent`.
     pub(super) async fn send(
         &mut self,
-        items: &[NewItem],
-        mut push: impl AsyncFnMut(&[NewItem], Option<RequestName>) -> Called<PushResponse>,
+        items: &[NewJob],
+        mut push: impl AsyncFnMut(&[NewJob], Option<RequestName>) -> Called<PushResponse>,
         mut sent: impl FnMut(&PushResponse),
     ) -> Result<(), Failed> {
         let Some(own) = self.name.clone() else {
@@ -120,7 +120,7 @@ fn is_reused(called: &Called<PushResponse>) -> bool {
 
 /// Whether this is the kept answer to an earlier try, for which there was no room.
 fn was_full(failure: &Failure) -> bool {
-    ["ITEMS_FULL", "QUEUES_FULL"].contains(&failure.reason.as_str())
+    ["ITEMS_FULL", "QUEUES_FULL", "QUEUE_AT_LIMIT"].contains(&failure.reason.as_str())
         && failure.metadata.contains_key("duplicate")
 }
 
@@ -141,16 +141,16 @@ mod tests {
     /// A queue with limited room, and the last 3 answers of each client.
     #[derive(Default)]
     struct Replicas {
-        items: Vec<NewItem>,
+        items: Vec<NewJob>,
         room: usize,
         /// What was asked, and whether it was added, by client and number.
-        asked: BTreeMap<Box<str>, Vec<(Vec<NewItem>, bool)>>,
+        asked: BTreeMap<Box<str>, Vec<(Vec<NewJob>, bool)>>,
     }
 
     impl Replicas {
         fn push(
             &mut self,
-            items: &[NewItem],
+            items: &[NewJob],
             name: &RequestName,
         ) -> Result<Answered<PushResponse>, Failure> {
             let refused = |reason: &str, key: &str, value: usize| {
@@ -183,12 +183,12 @@ mod tests {
         }
 
         /// One run, which loses the answer to its call number `lost`.
-        async fn import(&mut self, input: &[NewItem], lost: usize) -> Result<Counts, Failed> {
+        async fn import(&mut self, input: &[NewJob], lost: usize) -> Result<Counts, Failed> {
             let mut batches =
                 Batches::new(Some(RequestName { client: "import".into(), number: 1 }), true);
             let mut calls = 0;
             for batch in input.chunks(4) {
-                let push = async |items: &[NewItem], request: Option<RequestName>| {
+                let push = async |items: &[NewJob], request: Option<RequestName>| {
                     calls += 1;
                     let result = self.push(items, request.as_ref().unwrap());
                     let result = if calls == lost { Err(Failure::no_answer()) } else { result };
@@ -203,7 +203,7 @@ mod tests {
 
     #[tokio::test]
     async fn full_queues_short_input_and_lost_answers_neither_lose_nor_double_a_line() {
-        let input: Vec<_> = (0..100).map(|line| NewItem::new(line.to_string())).collect();
+        let input: Vec<_> = (0..100).map(|line| NewJob::new(line.to_string())).collect();
         for seed in 1..200 {
             let mut random = Random::new(seed);
             let mut below = |most: u64| usize::try_from(random.next() % most).unwrap();

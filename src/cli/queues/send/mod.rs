@@ -14,16 +14,17 @@ use serde_json::json;
 use self::batches::{Batches, Counts};
 use self::source::{Batch, LineOptions, Source};
 use super::json::FailedRecord;
-use super::{items, print, queue_name, tell, variables};
+use super::options::{DueArguments, ItemArguments};
+use super::{items, named, print, queue_name, tell};
 use crate::cli::call::{NameArguments, explain, line_to_paste, still_trying};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::{quoted, quoted_visibly};
 use crate::cli::stop::signals::Signals;
-use crate::client::{Called, Client, Failure, NewItem, Outcome, push_request};
+use crate::client::{Called, Client, Failure, NewJob, Outcome, push_request};
 use crate::operation::RequestName;
 use crate::proto::PushResponse;
-use crate::text::shown;
+use crate::text::{shown, shown_apart};
 
 /// The longest line that repeats a command, in bytes.
 const MOST_TO_PASTE: usize = 4_000;
@@ -40,8 +41,12 @@ With --client and --number, you can run the same command with the same input aga
 twice. Each batch has a number of its own: N, N + 1 and so on, so use a new --client for each input. Lines then wait until their batch \
 is full or the input ends.
 
+An item that is skipped because of its --key has the id 0. That is no failure: the exit code is 0.
+
 Examples:
   ftqueue send mail 'to a@example.com' 'to b@example.com'
+  ftqueue send mail 'your cart misses you' --delay 1d --key cart-7
+  ftqueue send hooks 'order paid' --group customer-42
   date | ftqueue send mail --header type=text/plain
   seq 1000 | ftqueue send numbers --lines
   ftqueue send images --lines --skip-empty --client import-7 --number 1 < images.txt")]
@@ -66,10 +71,10 @@ pub(crate) struct SendArguments {
     #[arg(long, requires = "lines", conflicts_with = "bodies")]
     raw: bool,
 
-    /// A header for each item, such as type=text/plain; can be repeated
-    #[arg(long = "header", value_name = "KEY=VALUE", value_parser = header)]
-    headers: Vec<(String, String)>,
-
+    #[command(flatten)]
+    due: DueArguments,
+    #[command(flatten)]
+    item: ItemArguments,
     #[command(flatten)]
     name: NameArguments,
     #[command(flatten)]
@@ -78,29 +83,21 @@ pub(crate) struct SendArguments {
     output: OutputArguments,
 }
 
-fn header(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
-    if key.is_empty() {
-        return Err("the key is empty".to_owned());
-    }
-    Ok((key.to_owned(), value.to_owned()))
-}
-
 impl SendArguments {
     fn source(&self) -> Source {
-        let headers = self.headers.clone();
+        let template = self.due.apply(self.item.job());
         if self.lines {
             // What has a name is repeated with the same items.
             let options = LineOptions { raw: self.raw, skip_empty: self.skip_empty };
-            return Source::lines(headers, self.name.request().is_some(), options);
+            return Source::lines(template, self.name.request().is_some(), options);
         }
         if !self.bodies.is_empty() {
-            return Source::of(self.bodies.clone(), headers);
+            return Source::of(self.bodies.clone(), template);
         }
         if io::stdin().is_terminal() {
             tell("type the item, and end it with Ctrl-D on a line of its own");
         }
-        Source::stdin(headers)
+        Source::stdin(template)
     }
 
     /// The line that sends the items of a batch again by its name, and the bodies after them.
@@ -117,14 +114,12 @@ impl SendArguments {
             quoted_visibly(client)
         );
         let Some(bodies) = bodies else { return by_hand };
-        let headers = self.headers.iter().map(|(key, value)| format!("{key}={value}"));
-        let headers: String =
-            headers.map(|header| format!("--header {} ", quoted(&header))).collect();
+        let options = self.item.flags() + &self.due.flags();
         let flags =
             [(self.lines, "--lines "), (self.skip_empty, "--skip-empty "), (self.raw, "--raw ")];
         let lines: String =
             flags.iter().filter_map(|(is_set, flag)| is_set.then_some(*flag)).collect();
-        let words = format!("send {lines}{headers}--client {} --number {number}", quoted(client));
+        let words = format!("send {lines}{options}--client {} --number {number}", quoted(client));
         let words = line_to_paste(&words, &self.connection.endpoints)
             + &self.connection.credentials.flags();
         let bodies: String = bodies.iter().map(|body| format!(" {}", quoted(body))).collect();
@@ -146,9 +141,11 @@ impl SendArguments {
 /// # Errors
 /// When signals cannot be waited for, or the items cannot be read.
 pub(super) async fn run(arguments: SendArguments) -> io::Result<Exit> {
-    let mut keys: Vec<_> = arguments.headers.iter().map(|(key, _)| key).collect();
-    keys.sort();
-    variables::clashes(keys).iter().for_each(|warning| tell(warning));
+    if arguments.item.key.is_some() && (arguments.lines || arguments.bodies.len() > 1) {
+        tell("--key takes one item: all others would be skipped, because they have the same key");
+        return Ok(Exit::Usage);
+    }
+    arguments.item.warn_of_clashes();
     let mut batches = Batches::new(arguments.name.request(), arguments.lines);
     let exit = send_all(&arguments, &mut batches).await;
     let Counts { added, duplicate, skipped } = batches.counts;
@@ -199,7 +196,7 @@ async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Resul
             }
             Err(error) => return Err(error),
         };
-        let push = async |items: &[NewItem], name| {
+        let push = async |items: &[NewJob], name| {
             push(arguments, &client, items, name, stop.as_mut()).await
         };
         if let Err(called) =
@@ -219,7 +216,7 @@ async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Resul
 async fn push(
     arguments: &SendArguments,
     client: &Client,
-    items: &[NewItem],
+    items: &[NewJob],
     name: Option<RequestName>,
     stop: Pin<&mut impl Future<Output = ()>>,
 ) -> Called<PushResponse> {
@@ -242,6 +239,16 @@ fn print_ids(arguments: &SendArguments, sent: &PushResponse) {
         let lines: String = ids.iter().map(|id| format!("{id}\n")).collect();
         io::stdout().write_all(lines.as_bytes())
     };
+    if let Some(key) = &arguments.item.key
+        && ids.contains(&0)
+        && !arguments.output.json
+    {
+        tell(&format!(
+            "skipped: the key {} is taken in {}",
+            shown_apart(key),
+            named(&arguments.queue)
+        ));
+    }
     if let Err(error) = printed
         && error.kind() != io::ErrorKind::BrokenPipe
     {

@@ -7,15 +7,13 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::time::Duration;
 use std::{ffi::OsString, thread};
 
-use prost::Message as _;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::lines::Lines;
 use crate::cli::queues::tell;
-use crate::client::NewItem;
+use crate::client::NewJob;
 use crate::operation::work::limits::{MAX_BODY, MAX_ITEMS};
-use crate::proto;
 
 /// How many bytes of items go into one call, unless a single item has more. A push above 64 KiB gives way to other calls;
 /// the rest of that is for the names.
@@ -33,15 +31,16 @@ pub(super) struct Batch {
     /// That of the last one.
     pub last: usize,
     /// At least one.
-    pub items: Vec<NewItem>,
+    pub items: Vec<NewJob>,
 }
 
 /// Items as they come.
 pub(super) struct Source {
     bodies: mpsc::Receiver<io::Result<Vec<u8>>>,
-    headers: Vec<(String, String)>,
+    /// The headers and options of all items.
+    template: NewJob,
     /// An item that did not fit into the last batch.
-    kept: Option<NewItem>,
+    kept: Option<NewJob>,
     /// Whether a batch waits until it is full. The same items make the same batches then.
     waits: bool,
     /// How many bodies were read.
@@ -61,16 +60,16 @@ pub(super) struct LineOptions {
 }
 
 impl Source {
-    /// These bodies, each with the headers.
-    pub(super) fn of(bodies: Vec<OsString>, headers: Vec<(String, String)>) -> Self {
-        Self::start(headers, true, |tell| {
+    /// These bodies, each with the headers and options of `template`.
+    pub(super) fn of(bodies: Vec<OsString>, template: NewJob) -> Self {
+        Self::start(template, true, |tell| {
             bodies.into_iter().map(OsString::into_vec).all(|body| tell(Ok(body)));
         })
     }
 
     /// All of standard input as one item.
-    pub(super) fn stdin(headers: Vec<(String, String)>) -> Self {
-        Self::start(headers, true, |tell| {
+    pub(super) fn stdin(template: NewJob) -> Self {
+        Self::start(template, true, |tell| {
             let mut body = Vec::new();
             let read = io::stdin().lock().take(MAX_BODY as u64 + 1).read_to_end(&mut body);
             match read {
@@ -84,8 +83,8 @@ impl Source {
     }
 
     /// Each line of standard input as an item. Where `waits` is false they go out as soon as they come.
-    pub(super) fn lines(headers: Vec<(String, String)>, waits: bool, options: LineOptions) -> Self {
-        let source = Self::start(headers, waits, move |tell| {
+    pub(super) fn lines(template: NewJob, waits: bool, options: LineOptions) -> Self {
+        let source = Self::start(template, waits, move |tell| {
             let refusal = check_file(options.raw).err().map(Err);
             for line in refusal.into_iter().chain(Lines::new(io::stdin().lock(), options.raw)) {
                 let goes_on = line.is_ok();
@@ -99,7 +98,7 @@ impl Source {
 
     /// Reads on a thread of its own, which can block: it ends with the process.
     fn start(
-        headers: Vec<(String, String)>,
+        template: NewJob,
         waits: bool,
         read: impl FnOnce(&dyn Fn(io::Result<Vec<u8>>) -> bool) + Send + 'static,
     ) -> Self {
@@ -107,7 +106,7 @@ impl Source {
         thread::spawn(move || read(&|body| tell.blocking_send(body).is_ok()));
         Self {
             bodies,
-            headers,
+            template,
             kept: None,
             waits,
             read: 0,
@@ -141,7 +140,7 @@ impl Source {
                 },
             };
             // Its length in the message, with what goes before it.
-            bytes += proto::NewItem::from(item.clone()).encoded_len() + 4;
+            bytes += item.encoded_len() + 4;
             if bytes > MOST_BYTES && !batch.items.is_empty() {
                 self.kept = Some(item);
                 break;
@@ -199,12 +198,12 @@ impl Source {
         }
     }
 
-    fn item(&self, body: Vec<u8>, number: usize) -> io::Result<NewItem> {
+    fn item(&self, body: Vec<u8>, number: usize) -> io::Result<NewJob> {
         if body.len() > MAX_BODY {
             let why = format!("item {number} has more than {MAX_BODY} bytes, the limit of a body");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
-        Ok(NewItem { body, headers: self.headers.iter().cloned().collect() })
+        Ok(self.template.with_body(body))
     }
 }
 
@@ -223,24 +222,29 @@ fn check_file(raw: bool) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::push_request;
 
     #[tokio::test]
     async fn a_batch_has_what_a_call_can_take() {
         let lengths = |batch: Option<Batch>| -> Option<(usize, Vec<usize>)> {
-            batch.map(|it| (it.first, it.items.iter().map(|item| item.body.len()).collect()))
+            let Batch { first, items, .. } = batch?;
+            Some((
+                first,
+                push_request("q", items).items.iter().map(|item| item.body.len()).collect(),
+            ))
         };
         let body = |length| OsString::from("x".repeat(length));
         let long = [60_000, 60_000, 30_000, 30_000, 30_000].map(body).to_vec();
-        let mut source = Source::of(long, vec![("a".to_owned(), "b".repeat(4_000))]);
+        let mut source = Source::of(long, NewJob::default().header("a", "b".repeat(4_000)));
         for expected in [(1, vec![60_000]), (2, vec![60_000]), (3, vec![30_000])] {
             assert_eq!(lengths(source.next().await.unwrap()), Some(expected));
         }
-        let mut source = Source::of(vec![body(1); 250], Vec::new());
+        let mut source = Source::of(vec![body(1); 250], NewJob::default());
         for expected in [(1, vec![1; 100]), (101, vec![1; 100]), (201, vec![1; 50])] {
             assert_eq!(lengths(source.next().await.unwrap()), Some(expected));
         }
         assert!(source.next().await.unwrap().is_none());
-        let too_long = Source::of(vec![body(MAX_BODY + 1)], Vec::new()).next().await;
+        let too_long = Source::of(vec![body(MAX_BODY + 1)], NewJob::default()).next().await;
         assert!(too_long.is_err_and(|error| error.to_string().starts_with("item 1 has more")));
     }
 }

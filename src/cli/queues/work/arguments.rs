@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::cli::flags::arguments::{ConnectionArguments, duration, positive_duration};
+use crate::cli::queues::options::short_text;
 use crate::cli::queues::queue_name;
 
 /// The arguments of `work`.
@@ -13,13 +14,17 @@ use crate::cli::queues::queue_name;
 #[command(after_help = "\
 The command gets the item's body on standard input, exactly as it was sent. In a script, read it with body=$(cat): \
 `while read` skips a body that has no line end. The item's id, queue and attempt (from 1) are in FTQUEUE_ITEM_ID, \
-FTQUEUE_ITEM_QUEUE and FTQUEUE_ITEM_ATTEMPT, its lease in FTQUEUE_ITEM_LEASE, a header `trace-id` in FTQUEUE_HEADER_TRACE_ID.
+FTQUEUE_ITEM_QUEUE and FTQUEUE_ITEM_ATTEMPT, its lease in FTQUEUE_ITEM_LEASE, a header `trace-id` in FTQUEUE_HEADER_TRACE_ID. \
+Its options are in FTQUEUE_ITEM_GROUP, FTQUEUE_ITEM_KEY, FTQUEUE_ITEM_PRIORITY and FTQUEUE_ITEM_DUE_TIME.
 
-If the command exits with 0, the item is done and removed. Otherwise the attempt has failed. The next one begins after 1 s, \
+If the command exits with 0, the item is done and removed. Otherwise the attempt has failed. By default, the next one begins after 1 s, \
 then 2 s, 4 s and so on, up to 10 minutes. `ftqueue peek` shows how the command ended, and the last lines of its standard error. After 20 failed \
 attempts an item is dead: no worker gets it until you run `ftqueue retry`.
 
 The lease is renewed while the command runs. A command can run twice for one item, so make it idempotent.
+
+With --then, the command's standard output is sent in the same step as the ack, so it arrives exactly once. The new item has the \
+headers, group and priority of the old one. Empty output sends nothing. While that queue is full, the worker keeps the lease and waits.
 
 After Ctrl-C, SIGTERM or SIGHUP, the worker receives no more items and waits for the commands that run. A second Ctrl-C or SIGTERM \
 stops them and all that they started: by SIGTERM, and by SIGKILL after the grace period or a third signal. Their items \
@@ -28,6 +33,7 @@ then go to the end of the queue, for other workers, and the attempts count as fa
 Examples:
   ftqueue work mail -- sh -c 'body=$(cat); echo \"item $FTQUEUE_ITEM_ID: $body\"'
   ftqueue work urgent mail --parallel 4 --time-limit 10m -- ./deliver.sh
+  ftqueue work orders --then invoices -- ./price.sh
   ftqueue work files --body-arg -- gzip --")]
 pub(crate) struct WorkArguments {
     /// The names of up to 8 queues. Items of earlier ones are taken first
@@ -41,6 +47,14 @@ pub(crate) struct WorkArguments {
     /// Also pass the body as the command's last argument. No shell interprets it
     #[arg(long, env = "FTQUEUE_BODY_ARG")]
     pub(super) body_arg: bool,
+
+    /// Send the command's standard output to this queue, as one item of up to 1 MiB
+    #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
+    pub(super) then: Option<String>,
+
+    /// This worker's name, which `ftqueue peek` shows [default: HOST:PID]
+    #[arg(long, env = "FTQUEUE_WORKER", value_name = "NAME", value_parser = short_text)]
+    pub(super) worker: Option<String>,
 
     /// How many commands can run at a time
     #[arg(

@@ -59,9 +59,13 @@ pub(crate) async fn run() -> io::Result<Exit> {
         && let Some((job, body)) = guard.next_job().await
     {
         let end = match program::start(&job, body) {
-            Ok((process, pipe)) => {
+            Ok((process, pipe, output)) => {
                 let mut errors = Errors::new(pipe, guard.log.clone());
-                let end = guard.see_through(&job, process, &mut errors).await;
+                let mut end = guard.see_through(&job, process, &mut errors).await;
+                if let Some(output) = output {
+                    let said = errors.tail();
+                    end = errors.pass_on_during(output.finish(end, said)).await;
+                }
                 // What is left must not be taken for a part of the next job.
                 left_behind = (reap(|_, _| ()) || errors.is_open()).then_some(errors);
                 guard.wait_for_log(&end, left_behind.is_some()).await;
@@ -111,7 +115,7 @@ impl Guard {
         drop(timeout(if is_done { AFTER_SUCCESS } else { AFTER_FAILURE }, rest).await);
         let said = errors.tail();
         match event {
-            Event::Exited(_) if is_done => End::Done,
+            Event::Exited(_) if is_done => End::Done { output: String::new() },
             Event::Exited(status) => End::Failed { how: how(status), said },
             Event::TimeLimit(limit) => {
                 End::Failed { how: format!("stopped at the time limit of {limit:?}"), said }

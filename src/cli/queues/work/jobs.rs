@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::{Instant, sleep};
 
@@ -14,7 +16,7 @@ use super::messages::{End, Job};
 use super::output::{self, Log};
 use super::stopping::Phase;
 use crate::cli::queues::{named, variables};
-use crate::client::{Endpoint, Item, Release};
+use crate::client::{self, Commit, Endpoint, Item, NewItem, NewJob, Release};
 use crate::text::shown;
 
 /// How long a place stays taken after its job could not start.
@@ -59,8 +61,8 @@ impl Jobs {
     pub(super) async fn run(
         self: Arc<Self>,
         lease: Duration,
-        mut item: Item,
-    ) -> Result<(), Release> {
+        item: client::Job,
+    ) -> Result<Commit, Release> {
         let place = self.places.clone().acquire_owned().await?;
         self.check_output();
         if *self.phase.borrow() > Phase::Works {
@@ -73,22 +75,34 @@ impl Jobs {
             variables: variables::of(&item),
             body_bytes: item.body.len(),
             body_is_argument: *body_arg,
+            captures_output: self.arguments.then.is_some(),
             time_limit: *time_limit,
             grace: *grace_period,
             short_grace: (lease / 3).min(*grace_period),
         };
+        let follow_up = NewJob::from(NewItem { body: Vec::new(), headers: item.headers.clone() })
+            .group(item.group().unwrap_or_default())
+            .priority(item.priority());
+        let mut item = Item::from(item);
         let (mut tell, ended) = oneshot::channel();
         let (jobs, body) = (self.clone(), std::mem::take(&mut item.body));
         tokio::spawn(async move {
             let end = jobs.guards.run(job, &body, &jobs.phase, tell.closed()).await;
             drop((place, tell.send(end)));
         });
-        self.judge(&item, ended.await?).await
+        let output = self.judge(&item, ended.await?).await?;
+        Ok(match &self.arguments.then {
+            Some(queue) if !output.is_empty() => {
+                Commit::default().send(queue, [follow_up.with_body(output)])
+            }
+            _ => Commit::default(),
+        })
     }
 
-    async fn judge(&self, item: &Item, end: End) -> Result<(), Release> {
+    /// The captured output of a job that succeeded.
+    async fn judge(&self, item: &Item, end: End) -> Result<Vec<u8>, Release> {
         match end {
-            End::Done => Ok(()),
+            End::Done { output } => Ok(BASE64_STANDARD.decode(output)?),
             End::Failed { how, said } => {
                 let last = said.lines().last().map(|line| shown(line) + "; ").unwrap_or_default();
                 self.log.tell(&format!(

@@ -29,6 +29,8 @@ pub(super) struct Job {
     pub variables: Vec<(String, String)>,
     pub body_bytes: usize,
     pub body_is_argument: bool,
+    /// Whether its standard output is reported, and not passed on.
+    pub captures_output: bool,
     pub time_limit: Option<Duration>,
     /// From SIGTERM to SIGKILL.
     pub grace: Duration,
@@ -52,16 +54,12 @@ pub(super) enum Report {
 /// How a job ended.
 #[derive(Serialize, Deserialize)]
 pub(super) enum End {
-    Done,
+    /// `output` is its captured standard output, in base64.
+    Done { output: String },
     /// `said` is the end of its standard error.
-    Failed {
-        how: String,
-        said: String,
-    },
+    Failed { how: String, said: String },
     /// By an order.
-    Stopped {
-        said: String,
-    },
+    Stopped { said: String },
     /// It could not start, but may a little later.
     NotNow(String),
     /// It cannot start for any item.

@@ -4,6 +4,7 @@
 //! the [`program`], passes on its [`errors`], and stops it with all its [`descendants`].
 
 mod arguments;
+mod capture;
 mod descendants;
 mod errors;
 pub(super) mod guard;
@@ -29,7 +30,7 @@ use self::output::Log;
 use self::stopping::{Phase, StopSignals};
 use super::{failed, names};
 use crate::cli::exit::Exit;
-use crate::client::{Trouble, Worker};
+use crate::client::{Job, Trouble, Worker};
 use crate::operation::work::limits::MAX_NAMES;
 use crate::text::shown;
 
@@ -69,8 +70,8 @@ async fn work(arguments: WorkArguments, log: &Log) -> io::Result<Exit> {
     let jobs = Arc::new(Jobs::new(arguments, parallel, log.clone()));
     tokio::spawn(watch(signals, jobs.clone(), log.clone()));
     let working = async {
-        let job = |item| jobs.clone().run(worker.lease_of(&item), item);
-        let result = worker.run(job, jobs.reached(Phase::Finishes)).await;
+        let job = |item: Job| jobs.clone().run(worker.lease_of(&item), item);
+        let result = worker.run_stage(job, jobs.reached(Phase::Finishes)).await;
         jobs.over().await;
         result
     };
@@ -106,10 +107,8 @@ fn worker(arguments: &WorkArguments, log: &Log) -> Worker {
             .max_backoff(arguments.max_backoff)
             .stop_unrenewed(arguments.stop_unrenewed)
             .on_trouble(move |trouble| tell_trouble(trouble, &log));
-    match arguments.lease {
-        Some(lease) => worker.lease(lease),
-        None => worker,
-    }
+    let worker = arguments.worker.iter().fold(worker, Worker::name);
+    arguments.lease.into_iter().fold(worker, Worker::lease)
 }
 
 /// How many jobs can run at a time. Each takes one file descriptor of the worker.
@@ -169,6 +168,12 @@ fn tell_trouble(trouble: Trouble<'_>, log: &Log) {
         Trouble::Slowed(pause) => {
             format!("jobs keep failing: pausing for {pause:?} before each item until one succeeds")
         }
+        Trouble::Blocked(item, error) => format!(
+            "the output of {} waits for room: {} ({})",
+            which(item),
+            shown(error.message()),
+            error.reason()
+        ),
         // That was told while it was tried.
         Trouble::Failed(error) if error.reason() == "NOT_CONNECTED" => return,
         Trouble::Failed(error) => {

@@ -13,16 +13,21 @@ use rustix::io::Errno;
 use rustix::process::{Pid, Resource, getrlimit};
 use tokio::net::unix::pipe;
 
+use super::capture::Capture;
 use super::messages::{End, Job};
 use crate::text::{shown, without_bom};
 
 const CRLF: &str = "it has Windows line ends (CRLF); convert it, for example with dos2unix";
 
-/// Starts a job in a process group of its own. Gives its process, which the caller must reap, and its standard error.
+/// Starts a job in a process group of its own. Gives its process, which the caller must reap, its standard error, and its
+/// standard output if that is captured.
 ///
 /// # Errors
 /// Says whether the item, the moment or the command is to blame.
-pub(super) fn start(job: &Job, body: Vec<u8>) -> Result<(Pid, pipe::Receiver), End> {
+pub(super) fn start(
+    job: &Job,
+    body: Vec<u8>,
+) -> Result<(Pid, pipe::Receiver, Option<Capture>), End> {
     let program = &job.words[0];
     // The body goes into a file. Writing past this limit would kill the guard.
     if getrlimit(Resource::Fsize).current.is_some_and(|limit| limit < body.len() as u64) {
@@ -34,12 +39,15 @@ pub(super) fn start(job: &Job, body: Vec<u8>) -> Result<(Pid, pipe::Receiver), E
     }
     let mut command = Command::new(program);
     command.args(&job.words[1..]).envs(job.variables.iter().cloned()).process_group(0);
-    let errors = connect(&mut command, &body).map_err(|error| End::NotNow(error.to_string()))?;
+    let not_now = |error: io::Error| End::NotNow(error.to_string());
+    let errors = connect(&mut command, &body).map_err(not_now)?;
+    let output =
+        job.captures_output.then(|| Capture::of(&mut command)).transpose().map_err(not_now)?;
     if job.body_is_argument {
         command.arg(OsString::from_vec(body));
     }
     let error = match command.spawn() {
-        Ok(child) => return Ok((Pid::from_child(&child), errors)),
+        Ok(child) => return Ok((Pid::from_child(&child), errors, output)),
         Err(error) => error,
     };
     let unfit = |why| End::Failed {

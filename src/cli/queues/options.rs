@@ -1,0 +1,161 @@
+//! The flags that `send` and `schedule set` give to their items.
+
+use std::time::{Duration, SystemTime};
+
+use clap::Args;
+use humantime::format_duration;
+use jiff::Timestamp;
+
+use super::{tell, variables};
+use crate::cli::flags::arguments::{duration, positive_duration};
+use crate::cli::output::paste::quoted;
+use crate::client::NewJob;
+use crate::operation::work::limits::MAX_NAME;
+
+/// What an item has besides its body and its due time.
+#[derive(Args, Debug)]
+pub(super) struct ItemArguments {
+    /// A header for each item, such as type=text/plain; can be repeated
+    #[arg(long = "header", value_name = "KEY=VALUE", value_parser = header)]
+    headers: Vec<(String, String)>,
+
+    /// The item's group, such as a customer. Groups take turns, and by default each runs one item at a time, in order
+    #[arg(long, value_name = "NAME", value_parser = short_text)]
+    group: Option<String>,
+
+    /// Skip the item if one with this key waits in the queue. See also `ftqueue set --keep-keys`
+    #[arg(long, value_name = "KEY", value_parser = short_text)]
+    pub(super) key: Option<String>,
+
+    /// From -9 to 9; higher ones are handed out first [default: 0]
+    #[arg(
+        long,
+        value_name = "N",
+        allow_negative_numbers = true,
+        value_parser = clap::value_parser!(i32).range(-9..=9)
+    )]
+    priority: Option<i32>,
+
+    /// Make the item dead if no worker has it this long after it is due
+    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
+    ttl: Option<Duration>,
+}
+
+impl ItemArguments {
+    /// An item without a body.
+    pub(super) fn job(&self) -> NewJob {
+        let job = NewJob::default()
+            .group(self.group.clone().unwrap_or_default())
+            .key(self.key.clone().unwrap_or_default())
+            .priority(self.priority.unwrap_or_default());
+        let job = self.headers.iter().fold(job, |job, (key, value)| job.header(key, value));
+        self.ttl.into_iter().fold(job, NewJob::ttl)
+    }
+
+    /// The flags as they can be typed again, each followed by a space.
+    pub(super) fn flags(&self) -> String {
+        let headers = self.headers.iter().map(|(key, value)| format!("{key}={value}"));
+        let headers: String =
+            headers.map(|header| format!("--header {} ", quoted(&header))).collect();
+        let others = [
+            flag("group", self.group.as_ref()),
+            flag("key", self.key.as_ref()),
+            flag("priority", self.priority),
+            flag("ttl", self.ttl.map(format_length)),
+        ];
+        headers + &others.concat()
+    }
+
+    pub(super) fn warn_of_clashes(&self) {
+        let mut keys: Vec<_> = self.headers.iter().map(|(key, _)| key).collect();
+        keys.sort();
+        variables::clashes(keys).iter().for_each(|warning| tell(warning));
+    }
+}
+
+/// When an item is due.
+#[derive(Args, Debug)]
+pub(super) struct DueArguments {
+    /// Hand the item out no sooner than this from now, such as 90s, 5m or 1d
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    delay: Option<Duration>,
+
+    /// Hand the item out no sooner than at this time, such as 2027-03-01T09:00:00+01:00
+    #[arg(long, value_name = "RFC3339", value_parser = time, conflicts_with = "delay")]
+    at: Option<SystemTime>,
+}
+
+impl DueArguments {
+    pub(super) fn apply(&self, job: NewJob) -> NewJob {
+        let job = self.delay.into_iter().fold(job, NewJob::delay);
+        self.at.into_iter().fold(job, NewJob::due_time)
+    }
+
+    /// As [`ItemArguments::flags`].
+    pub(super) fn flags(&self) -> String {
+        let at = self.at.and_then(|at| Timestamp::try_from(at).ok());
+        flag("delay", self.delay.map(format_length)) + &flag("at", at)
+    }
+}
+
+/// With `=`, a value can begin with a hyphen.
+fn flag(name: &str, value: Option<impl ToString>) -> String {
+    value.map(|value| format!("--{name}={} ", quoted(&value.to_string()))).unwrap_or_default()
+}
+
+/// A length of time as it can be typed, exactly: `90s`, `5m`, `2h`, `7d`.
+pub(super) fn format_length(time: Duration) -> String {
+    let seconds = time.as_secs();
+    if time.subsec_nanos() > 0 {
+        return format_duration(time).to_string().replace(' ', "");
+    }
+    let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
+    let fits = |(unit, _): &(u64, char)| seconds > 0 && seconds.is_multiple_of(*unit);
+    let (unit, letter) = units.into_iter().find(fits).unwrap_or((1, 's'));
+    format!("{}{letter}", seconds / unit)
+}
+
+/// Reads a key, or the name of a group, a worker or a schedule. An empty one is most likely a shell variable that is not set.
+pub(super) fn short_text(text: &str) -> Result<String, String> {
+    if (1..=MAX_NAME).contains(&text.len()) {
+        return Ok(text.to_owned());
+    }
+    Err(format!("expected 1 to {MAX_NAME} bytes"))
+}
+
+fn header(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
+    if key.is_empty() {
+        return Err("the key is empty".to_owned());
+    }
+    Ok((key.to_owned(), value.to_owned()))
+}
+
+fn time(text: &str) -> Result<SystemTime, String> {
+    let time = text.parse::<Timestamp>().ok().and_then(|time| time.try_into().ok());
+    let expected = "expected a date, a time and an offset, such as 2027-03-01T09:00:00+01:00 or 2027-03-01T08:00:00Z";
+    time.ok_or_else(|| expected.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_length_is_shown_as_it_can_be_typed() {
+        for text in ["0s", "1s", "90s", "1m", "5m", "1h", "36h", "365d", "1s500ms"] {
+            assert_eq!(format_length(duration(text).unwrap()), text);
+        }
+    }
+
+    #[test]
+    fn a_time_needs_its_offset() {
+        assert_eq!(
+            time("2027-03-01T09:00:00+01:00").unwrap(),
+            time("2027-03-01 08:00:00Z").unwrap()
+        );
+        for wrong in ["", "2027-03-01", "2027-03-01T09:00:00", "2027-02-30T09:00:00Z", "tomorrow"] {
+            assert!(time(wrong).is_err(), "{wrong}");
+        }
+    }
+}

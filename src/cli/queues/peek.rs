@@ -1,0 +1,157 @@
+//! `ftqueue peek`: the items of a queue.
+
+use std::io::{self, Write as _};
+use std::time::SystemTime;
+
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+
+use super::json::{ItemRecord, since_1970};
+use super::options::short_text;
+use super::tables::table;
+use super::{Caller, named, names, print, queue_name, tell};
+use crate::cli::exit::Exit;
+use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::utc::utc;
+use crate::client::{CallError, ItemState, Job};
+use crate::text::{beginning, set_apart, shown, shown_apart};
+
+/// The most items of a page.
+const PAGE: u32 = 1_000;
+/// How much of a body is shown, in characters.
+const BODY: usize = 24;
+/// The column that a table has only if an item fills it.
+const DETAILS: usize = 4;
+
+/// The arguments of `peek`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Lists items by id and changes nothing. A long body is cut; --json has all of it. With --id or --key, the exit code is 1 if \
+there is no such item.
+
+Examples:
+  ftqueue peek mail
+  ftqueue peek mail --state dead
+  ftqueue peek mail --key reminder-7
+  ftqueue peek mail --limit 1 --json | jq -r .body")]
+pub(crate) struct PeekArguments {
+    /// The queue's name
+    #[arg(value_name = "NAME", value_parser = queue_name)]
+    queue: String,
+
+    /// Only items in this state
+    #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(ItemState::ALL.map(ItemState::name)))]
+    state: Option<String>,
+
+    /// Only the item with this id
+    #[arg(long = "id", value_name = "N", conflicts_with_all = ["state", "key"])]
+    item_id: Option<u64>,
+
+    /// Only the newest item with this key
+    #[arg(long, value_name = "KEY", value_parser = short_text, conflicts_with = "state")]
+    key: Option<String>,
+
+    /// The most items to list
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
+    limit: u32,
+
+    #[command(flatten)]
+    connection: ConnectionArguments,
+    #[command(flatten)]
+    output: OutputArguments,
+}
+
+/// The state of this name.
+pub(super) fn state(name: Option<&str>) -> Option<ItemState> {
+    ItemState::ALL.into_iter().find(|state| Some(state.name()) == name)
+}
+
+/// Runs `peek`.
+pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
+    let caller = Caller::new(&arguments.connection, arguments.output);
+    let mut rows = Vec::new();
+    let show = |job: &Job| {
+        if caller.json {
+            return print(&ItemRecord::from(job));
+        }
+        rows.push(row(job));
+        Ok(())
+    };
+    let more = match list(&caller, &arguments, show).await? {
+        Ok(more) => more,
+        Err(error) => return names::failed(&caller, "peek", &arguments.queue, &error).await,
+    };
+    if caller.json {
+        return Ok(Exit::Ok);
+    }
+    if rows.is_empty() {
+        tell(&format!("{} holds no such items", named(&arguments.queue)));
+        return Ok(Exit::Ok);
+    }
+    let (listed, mut header) =
+        (rows.len(), vec!["id", "state", "attempts", "body", "details", "last error"]);
+    if rows.iter().all(|row| row[DETAILS].is_empty()) {
+        header.remove(DETAILS);
+        rows.iter_mut().for_each(|row| drop(row.remove(DETAILS)));
+    }
+    writeln!(io::stdout(), "{}", table(&header, 0..1).add_rows(rows).trim_fmt())?;
+    if more {
+        tell(&format!("there are more than these {listed}: see --limit"));
+    }
+    Ok(Exit::Ok)
+}
+
+fn row(job: &Job) -> Vec<String> {
+    let time = |time: SystemTime| utc(since_1970(time));
+    let details = [
+        ("group", job.group().map(shown_apart)),
+        ("key", job.key().map(shown_apart)),
+        ("priority", (job.priority() != 0).then(|| job.priority().to_string())),
+        ("due", job.due_time().map(time)),
+        ("expires", job.expire_time().map(time)),
+        ("worker", job.worker().map(shown_apart)),
+    ];
+    let line = |(name, value): (&str, Option<String>)| Some(format!("{name} {}", value?));
+    let details: Vec<_> = details.into_iter().filter_map(line).collect();
+    let body = match job.is_body_lost() {
+        true => "(lost)".to_owned(),
+        false => set_apart(beginning(&job.body, BODY)),
+    };
+    let (id, state, attempts) =
+        (job.id.to_string(), job.state.to_string(), job.attempts.to_string());
+    vec![id, state, attempts, body, details.join("\n"), shown(&job.last_error)]
+}
+
+/// Hands the items to `show`, page by page. Gives whether there are more.
+async fn list(
+    caller: &Caller,
+    arguments: &PeekArguments,
+    mut show: impl FnMut(&Job) -> io::Result<()>,
+) -> io::Result<Result<bool, CallError>> {
+    let PeekArguments { queue, limit, item_id, key, .. } = arguments;
+    let one = match (item_id, key) {
+        (Some(id), _) => Some(caller.client.get_job(queue, *id).await),
+        (None, Some(key)) => Some(caller.client.get_job_by_key(queue, key).await),
+        (None, None) => None,
+    };
+    match one {
+        Some(Ok(found)) => return show(&found.answer).map(|()| Ok(false)),
+        Some(Err(error)) => return Ok(Err(error)),
+        None => {}
+    }
+    let state = state(arguments.state.as_deref());
+    let (mut listed, mut next) = (0, None);
+    loop {
+        let size = (limit - listed).min(PAGE);
+        let page = match caller.client.list_jobs(queue, state, size, next.as_deref()).await {
+            Ok(page) => page.answer,
+            Err(error) => return Ok(Err(error)),
+        };
+        page.entries.iter().try_for_each(&mut show)?;
+        listed += u32::try_from(page.entries.len()).unwrap_or(size).min(size);
+        next = page.next;
+        if next.is_none() || listed == *limit {
+            return Ok(Ok(next.is_some()));
+        }
+    }
+}
