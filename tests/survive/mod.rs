@@ -12,6 +12,7 @@ mod kills;
 pub(crate) mod load;
 mod partitions;
 mod pauses;
+mod pipeline;
 mod starts;
 mod stops;
 mod workers;

@@ -1,11 +1,14 @@
 //! The commands for work queues on real replicas, as scripts and people use them.
 
+mod client;
 mod failures;
 mod imports;
 mod input;
 mod leases;
 mod library;
+mod options;
 mod processes;
+mod proxy;
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, Stdio};

@@ -1,0 +1,264 @@
+//! Options, policies, commits and riding acks through the Rust client, also at a replica that is too old for them.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
+
+use ftqueue::{
+    CallError, Client, ClientOptions, Commit, Job, NewJob, NewSchedule, Outcome, QueueUpdate,
+    ReceiveOptions, Release, Remove, Trouble, Worker,
+};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::proxy::{Mode, Proxy};
+use super::*;
+
+const HOUR: Duration = Duration::from_secs(3_600);
+const TOO_LONG: Duration = Duration::from_secs(367 * 86_400);
+
+fn client_of(addresses: &[SocketAddr]) -> Client {
+    let endpoints = addresses.iter().map(|address| (*address).into());
+    Client::new(endpoints, ClientOptions::default().timeout(LIMIT))
+}
+
+fn direct(cluster: &Cluster) -> Client {
+    client_of(&[cluster.replicas[0].grpc])
+}
+
+async fn jobs(client: &Client, queue: &str) -> Vec<Job> {
+    client.list_jobs(queue, None, 1_000, None).await.unwrap().answer.entries
+}
+
+async fn take(client: &Client, options: ReceiveOptions) -> ftqueue::Received {
+    client.receive_jobs(&["q"], options.wait(Duration::ZERO)).await.unwrap().answer
+}
+
+async fn until_empty(client: &Client) {
+    while !jobs(client, "q").await.is_empty() {
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// A worker on `q`, and the troubles that it has met.
+fn watched(client: Client) -> (Worker, Arc<Mutex<Vec<String>>>) {
+    let troubles = Arc::new(Mutex::new(Vec::new()));
+    let same = troubles.clone();
+    let tell = move |trouble: Trouble<'_>| same.lock().unwrap().push(format!("{trouble:?}"));
+    (Worker::new(client, ["q"]).on_trouble(tell), troubles)
+}
+
+#[tokio::test]
+async fn an_older_replica_ignores_nothing_silently() {
+    let cluster = with_items(1).await;
+    let older = Proxy::start(&cluster, Mode::Older).await;
+    let client = client_of(&[older.address]);
+    let before = (json(&cluster, &["queues"]), peek(&cluster));
+    let refused = |error: CallError| {
+        assert_eq!((error.reason(), error.outcome()), ("METHOD_UNKNOWN", Outcome::NotExecuted));
+        assert!(error.message().contains("upgrade all replicas") && !error.is_temporary());
+    };
+    let job = || NewJob::new("x");
+    let (delayed, due) = (job().delay(HOUR), job().due_time(SystemTime::now()));
+    let with_options =
+        [delayed, due, job().ttl(HOUR), job().priority(-1), job().group("g"), job().key("k")];
+    for with_option in with_options.clone() {
+        refused(client.send_jobs("q", [job(), with_option]).await.unwrap_err());
+    }
+    // No call went on until its timeout.
+    assert_eq!(older.count("commit"), with_options.len());
+    let update = QueueUpdate::default().max_attempts(3).max_items(5);
+    refused(client.update_queue("q", update.clone()).await.unwrap_err());
+    refused(client.update_queue("new", update.clone()).await.unwrap_err());
+    refused(client.remove_by_key("q", "k").await.unwrap_err());
+    refused(client.get_job("q", 1).await.unwrap_err());
+    refused(client.set_schedule("q", "s", NewSchedule::new("* * * * *", "")).await.unwrap_err());
+    assert_eq!((json(&cluster, &["queues"]), peek(&cluster)), before);
+    assert_eq!(client.send_jobs("q", ["plain"]).await.unwrap().answer, [2]);
+
+    let both = || client_of(&[older.address, cluster.replicas[0].grpc]);
+    assert_eq!(
+        both().send_jobs("q", [job().key("k"), job().key("k")]).await.unwrap().answer,
+        [3, 0]
+    );
+    let queue = both().update_queue("q", update).await.unwrap().answer;
+    assert_eq!((queue.max_attempts, queue.policy().unwrap().max_items), (3, 5));
+    assert_eq!(both().remove_by_key("q", "k").await.unwrap().answer, 1);
+}
+
+#[tokio::test]
+async fn bad_values_are_refused_by_field_name_and_change_nothing() {
+    let cluster = with_items(1).await;
+    let client = direct(&cluster);
+    let lease = take(&client, ReceiveOptions::default().lease(HOUR)).await.jobs[0].lease;
+    let before = json(&cluster, &["queues"]);
+    let refused = |error: CallError, field: &str| {
+        assert_eq!((error.reason(), error.outcome()), ("FIELD_OUT_OF_RANGE", Outcome::NotExecuted));
+        assert!(error.message().contains(field), "{field}: {error}");
+    };
+    let (job, long) = (|| NewJob::new("x"), "x".repeat(101));
+    for (bad, field) in [
+        (job().group(&long), "group"),
+        (job().key(&long), "key"),
+        (job().priority(10), "priority"),
+        (job().priority(i32::MIN), "priority"),
+        (job().delay(TOO_LONG), "delay"),
+        (job().delay(Duration::MAX), "delay"),
+        (job().due_time(SystemTime::now() + TOO_LONG), "due_time"),
+        (job().delay(HOUR).due_time(SystemTime::now()), "d"),
+        (job().ttl(Duration::ZERO), "ttl"),
+        (job().ttl(TOO_LONG), "ttl"),
+    ] {
+        let error = client.send_jobs("new", [job(), bad.clone()]).await.unwrap_err();
+        assert!(!error.message().contains("pushes"), "{error}");
+        refused(error, &format!("items[1].{field}"));
+        let commit = Commit::default().ack(lease).send("new", ["x"]).send("q", [bad]);
+        refused(client.commit(commit).await.unwrap_err(), &format!("pushes[1].items[0].{field}"));
+    }
+    let update = || QueueUpdate::default().max_attempts(3).max_leased(1);
+    for (bad, field) in [
+        (update().max_items(u64::MAX), "policy.max_items"),
+        (update().max_bytes(u64::MAX), "policy.max_bytes"),
+        (update().retry_delay(Duration::ZERO), "policy.retry_delay"),
+        (update().max_retry_delay(13 * HOUR), "policy.max_retry_delay"),
+        (update().keep_keys(TOO_LONG), "policy.keep_keys"),
+        (update().keep_dead(Duration::MAX), "policy.keep_dead"),
+        (update().lease(13 * HOUR), "lease_duration"),
+    ] {
+        refused(client.update_queue("q", bad.clone()).await.unwrap_err(), field);
+        refused(client.update_queue("new", bad).await.unwrap_err(), field);
+    }
+    let hourly = |job| NewSchedule::new("0 * * * *", job);
+    for (name, bad, field) in [
+        ("", hourly(job()), "schedule.name"),
+        ("s", NewSchedule::new("61 * * * *", ""), "schedule.cron"),
+        ("s", NewSchedule::new("* * * * * *", ""), "schedule.cron"),
+        ("s", NewSchedule::new("0 0 30 2 *", ""), "schedule.cron"),
+        ("s", hourly(job()).time_zone("Europe/Nowhere"), "schedule.time_zone"),
+        ("s", hourly(job().delay(HOUR)), "schedule.item"),
+        ("s", hourly(NewJob::new(vec![0; 33 << 10])), "schedule.item"),
+    ] {
+        refused(client.set_schedule("new", name, bad).await.unwrap_err(), field);
+    }
+    let named = ReceiveOptions::default().acks([lease]).worker(&long);
+    refused(client.receive_jobs(&["q"], named).await.unwrap_err(), "worker");
+    refused(client.get_job_by_key("q", &long).await.unwrap_err(), "key");
+    refused(client.remove_by_key("q", "").await.unwrap_err(), "key");
+    assert_eq!(json(&cluster, &["queues"]), before);
+}
+
+#[tokio::test]
+async fn a_refused_commit_says_why_and_keeps_its_leases() {
+    let cluster = with_items(2).await;
+    let client = direct(&cluster);
+    client.update_queue("next", QueueUpdate::default().max_items(1)).await.unwrap();
+    let leased = take(&client, ReceiveOptions::default().max_items(2)).await.jobs;
+    let first = || Commit::default().ack(leased[0].lease);
+    client.remove_items("q", Remove::Ids(&[leased[1].id])).await.unwrap();
+    for (commit, reason) in [
+        (first().send("other", ["a"]).send("next", ["b", "c"]), "QUEUE_AT_LIMIT"),
+        (first().ack(leased[1].lease).send("other", ["a"]), "LEASE_LOST"),
+    ] {
+        let error = client.commit(commit).await.unwrap_err();
+        assert!(error.reason() == reason && !error.is_temporary(), "{error}");
+        assert!(matches!(error.outcome(), Outcome::Executed { .. }), "{error}");
+    }
+    let keyed = NewJob::new("a").key("k");
+    let commit = first().send("other", [keyed.clone(), keyed]).send("next", ["b"]);
+    assert_eq!(client.commit(commit).await.unwrap().answer, [1, 0, 1]);
+    assert_eq!(client.get_job("q", leased[0].id).await.unwrap_err().reason(), "ITEM_NOT_FOUND");
+    assert_eq!(client.get_job_by_key("other", "k").await.unwrap().answer.body, b"a");
+}
+
+#[tokio::test]
+async fn acks_ride_on_a_receive_and_are_done_before_it_waits() {
+    for mode in [Mode::Faithful, Mode::Older] {
+        let cluster = with_items(2).await;
+        let client = client_of(&[Proxy::start(&cluster, mode).await.address]);
+        let first = take(&client, ReceiveOptions::default()).await.jobs[0].lease;
+        let second = take(&client, ReceiveOptions::default().acks([first])).await;
+        assert_eq!((second.jobs[0].id, second.lost.len()), (2, 0));
+        let waiting = |lease| ReceiveOptions::default().acks([lease]).wait(HOUR);
+        let again = timeout(LIMIT, client.receive_jobs(&["q"], waiting(first))).await;
+        let again = again.unwrap().unwrap().answer;
+        assert_eq!((again.lost, again.was_repeated), (vec![first], false));
+        tokio::select! {
+            ended = client.receive_jobs(&["q"], waiting(second.jobs[0].lease)) => panic!("{ended:?}"),
+            acked = timeout(LIMIT / 2, until_empty(&client)) => acked.unwrap(),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_worker_acks_each_job_whatever_becomes_of_its_receives() {
+    for mode in [Mode::Faithful, Mode::Older, Mode::LosesAnswer, Mode::HoldsReceives] {
+        // A lost answer would have the next item, and a receive that hangs keeps its job's place.
+        let items = if matches!(mode, Mode::Faithful | Mode::Older) { 20 } else { 1 };
+        let cluster = with_items(items).await;
+        let proxy = Proxy::start(&cluster, mode).await;
+        let ((worker, troubles), client) = (watched(client_of(&[proxy.address])), direct(&cluster));
+        let done = Mutex::new(Vec::new());
+        let job = |job: Job| {
+            done.lock().unwrap().push((job.id, job.worker().unwrap().to_owned()));
+            async { Ok(()) }
+        };
+        let working = worker.run_jobs(job, until_empty(&client));
+        if mode == Mode::HoldsReceives {
+            // Well within the first try of the receive.
+            tokio::select! {
+                ended = working => panic!("{ended:?}"),
+                acked = timeout(LIMIT / 3, until_empty(&client)) => acked.unwrap(),
+            }
+        } else {
+            timeout(LIMIT, working).await.unwrap().unwrap();
+        }
+        let (ids, names): (Vec<_>, Vec<_>) = done.lock().unwrap().iter().cloned().unzip();
+        assert!(ids.into_iter().eq(1..=items as u64));
+        assert!(names.iter().all(|name| name.ends_with(&format!(":{}", std::process::id()))));
+        assert_eq!(*troubles.lock().unwrap(), [""; 0]);
+        if mode == Mode::Faithful {
+            assert_eq!(proxy.count("riding"), items);
+            // On a busy machine, a slow receive is followed by an ack.
+            assert!(proxy.count("ack") < items / 2);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_worker_tells_of_a_lease_that_was_lost_before_its_ack_or_commit() {
+    for follow_ups in [Commit::default(), Commit::default().send("next", ["x"])] {
+        let cluster = with_items(1).await;
+        let (client, lost) = (direct(&cluster), Arc::new(Notify::new()));
+        let job = |job: Job| {
+            let (client, follow_ups) = (client.clone(), follow_ups.clone());
+            async move {
+                client.remove_items("q", Remove::Ids(&[job.id])).await?;
+                Ok(follow_ups)
+            }
+        };
+        let same = lost.clone();
+        let worker = Worker::new(client.clone(), ["q"]).on_trouble(move |trouble| {
+            if matches!(trouble, Trouble::Lost(_)) {
+                same.notify_one();
+            }
+        });
+        timeout(LIMIT, worker.run_stage(job, lost.notified())).await.unwrap().unwrap();
+        assert_eq!(json(&cluster, &["queues"]).len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn follow_ups_that_are_refused_for_good_fail_the_attempt() {
+    let (cluster, begun) = (with_items(1).await, Notify::new());
+    let job = |_| {
+        begun.notify_one();
+        async { Ok::<_, Release>(Commit::default().send("next", [NewJob::new("x").priority(10)])) }
+    };
+    let worker = Worker::new(direct(&cluster), ["q"]);
+    timeout(LIMIT, worker.run_stage(job, begun.notified())).await.unwrap().unwrap();
+    let error = peek(&cluster)[0]["last_error"].as_str().unwrap().to_owned();
+    assert!(
+        error.starts_with("its follow-ups were refused") && error.contains("priority"),
+        "{error}"
+    );
+}

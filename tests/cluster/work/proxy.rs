@@ -1,0 +1,138 @@
+//! A server in front of a real replica, which behaves as release 0.2.0 does or spoils receives.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::queues_server::{Queues, QueuesServer};
+use ftqueue::testing::proto::*;
+use tokio::net::TcpListener;
+use tokio_stream::wrappers::TcpListenerStream;
+use tonic::transport::{Channel, Server};
+use tonic::{Code, Request, Response, Status};
+use tonic_types::{ErrorDetails, StatusExt as _};
+
+use crate::cluster::Cluster;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Mode {
+    Faithful,
+    /// It lacks the later methods, and ignores the later fields.
+    Older,
+    /// It loses the answer to the first receive with acks.
+    LosesAnswer,
+    /// It never answers a receive with acks, or passes it on.
+    HoldsReceives,
+}
+
+#[derive(Clone)]
+pub(super) struct Proxy {
+    pub(super) address: SocketAddr,
+    mode: Mode,
+    replica: QueuesClient<Channel>,
+    calls: Arc<Mutex<Vec<&'static str>>>,
+}
+
+impl Proxy {
+    /// It serves until the test's runtime ends.
+    pub(super) async fn start(cluster: &Cluster, mode: Mode) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let replica = QueuesClient::new(cluster.replicas[0].channel().await);
+        let proxy = Self { address, mode, replica, calls: Arc::default() };
+        let server = Server::builder().add_service(QueuesServer::new(proxy.clone()));
+        tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+        proxy
+    }
+
+    /// How often a method was called. Receives with acks count as `riding`.
+    pub(super) fn count(&self, method: &str) -> usize {
+        self.calls.lock().unwrap().iter().filter(|called| **called == method).count()
+    }
+
+    fn to(&self, method: &'static str) -> QueuesClient<Channel> {
+        self.calls.lock().unwrap().push(method);
+        self.replica.clone()
+    }
+
+    async fn spoil(&self, mut request: ReceiveRequest) -> Answer<ReceiveResponse> {
+        let mut replica = self.to("riding");
+        match self.mode {
+            Mode::Older => request.acks.clear(),
+            Mode::HoldsReceives => std::future::pending().await,
+            Mode::Faithful | Mode::LosesAnswer => {}
+        }
+        let mut answer = replica.receive(request).await?;
+        answer.get_mut().acks_done &= self.mode != Mode::Older;
+        if self.mode == Mode::LosesAnswer && self.count("riding") == 1 {
+            return Err(Status::unavailable("the answer is lost"));
+        }
+        Ok(answer)
+    }
+}
+
+type Answer<T> = Result<Response<T>, Status>;
+
+macro_rules! service {
+    (same: [$($same:ident $request:ident $response:ident,)*] later: [$($later:ident $asked:ident $answered:ident,)*]) => {
+        #[tonic::async_trait]
+        impl Queues for Proxy {
+            $(async fn $same(&self, request: Request<$request>) -> Answer<$response> {
+                self.to(stringify!($same)).$same(request.into_inner()).await
+            })*
+
+            $(async fn $later(&self, request: Request<$asked>) -> Answer<$answered> {
+                let mut replica = self.to(stringify!($later));
+                if self.mode == Mode::Older {
+                    let outcome = [("outcome".to_owned(), "not_executed".to_owned())];
+                    let details = ErrorDetails::with_error_info("METHOD_UNKNOWN", "ftqueue.v1", outcome);
+                    return Err(Status::with_error_details(Code::Unimplemented, "no such method", details));
+                }
+                replica.$later(request.into_inner()).await
+            })*
+
+            async fn push(&self, request: Request<PushRequest>) -> Answer<PushResponse> {
+                let mut request = request.into_inner();
+                for item in request.items.iter_mut().filter(|_| self.mode == Mode::Older) {
+                    let (body, headers) = (item.body.clone(), item.headers.clone());
+                    *item = NewItem { body, headers, ..NewItem::default() };
+                }
+                self.to("push").push(request).await
+            }
+
+            async fn set_queue(&self, request: Request<SetQueueRequest>) -> Answer<SetQueueResponse> {
+                let mut request = request.into_inner();
+                request.policy.take_if(|_| self.mode == Mode::Older);
+                self.to("set_queue").set_queue(request).await
+            }
+
+            async fn receive(&self, request: Request<ReceiveRequest>) -> Answer<ReceiveResponse> {
+                let request = request.into_inner();
+                if request.acks.is_empty() {
+                    return self.to("receive").receive(request).await;
+                }
+                self.spoil(request).await
+            }
+        }
+    };
+}
+
+service! {
+    same: [
+        ack AckRequest AckResponse,
+        renew RenewRequest RenewResponse,
+        release ReleaseRequest ReleaseResponse,
+        delete_queue DeleteQueueRequest DeleteQueueResponse,
+        list_queues ListQueuesRequest ListQueuesResponse,
+        list_items ListItemsRequest ListItemsResponse,
+        remove_items RemoveItemsRequest RemoveItemsResponse,
+        retry_items RetryItemsRequest RetryItemsResponse,
+    ]
+    later: [
+        commit CommitRequest CommitResponse,
+        get_item GetItemRequest GetItemResponse,
+        set_schedule SetScheduleRequest SetScheduleResponse,
+        delete_schedule DeleteScheduleRequest DeleteScheduleResponse,
+        list_schedules ListSchedulesRequest ListSchedulesResponse,
+    ]
+}
