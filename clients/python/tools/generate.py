@@ -16,7 +16,7 @@ HEADER = "# Generated from proto/ by tools/generate.py. Do not edit.\n"
 
 def generate() -> dict[str, str]:
     """The content of each generated file, by its name."""
-    protos = sorted(str(path.relative_to(PROTOS)) for path in PROTOS.glob("ftqueue/v1/*.proto"))
+    protos = ["ftqueue/v1/ftqueue.proto", "ftqueue/v1/queues.proto"]
     with tempfile.TemporaryDirectory() as folder:
         protoc = [sys.executable, "-m", "grpc_tools.protoc", f"--proto_path={PROTOS}"]
         subprocess.run([*protoc, f"--pyi_out={folder}", f"--descriptor_set_out={folder}/set", *protos], check=True)

@@ -75,15 +75,15 @@ class Cluster:
         """The same for asyncio."""
         return self._cleanup.enter_context(AsyncClient(self.endpoints, **(self.options | options)))
 
-    def start(self, replica: int) -> None:
-        """Starts a replica that was killed, with its data. It does not wait."""
+    def start(self, replica: int, *flags: str) -> None:
+        """Starts a replica that was killed, with its data and these further flags of `serve`. It does not wait."""
         if replica in self._processes:
             raise RuntimeError(f"replica {replica} runs already")
         data = self.folder / f"replica-{replica}"
         data.mkdir(exist_ok=True)
         ring = ",".join(f"{id}={address}" for id, address in enumerate(self._ring))
         command = [self.program, "serve", "--id", str(replica), "--cluster", ring, "--listen", self.endpoints[replica]]
-        command += ["--data", str(data), "--memory", "256MiB", "--stop-with-stdin", *self._flags]
+        command += ["--data", str(data), "--memory", "256MiB", "--stop-with-stdin", *self._flags, *flags]
         with data.with_suffix(".log").open("ab") as log:
             self._processes[replica] = subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=_without_settings(), start_new_session=True

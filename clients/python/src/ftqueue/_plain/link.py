@@ -6,7 +6,7 @@ from pathlib import Path
 import grpc
 
 from ..errors import Error
-from . import failure
+from . import failure, fork
 from .settings import Settings, bearer
 
 # A name can stand for several replicas. Each new link tries them in another order.
@@ -54,19 +54,24 @@ class Link:
             self._channel = grpc.insecure_channel(target, options)
 
     def call(self, path: str, request: bytes, timeout: float) -> bytes | Error:
+        end_call = fork.begin_call(is_long=path.endswith("/Receive"))
         try:
             return self._method(path)(request, timeout=timeout, metadata=self._metadata)
         except grpc.RpcError as status:
             return failure.of_status(status, self.endpoint)
         except ValueError:
             return failure.closed()
+        finally:
+            end_call()
 
     def start(
         self, path: str, request: bytes, timeout: float, ended: Callable[[bytes | Error], object]
     ) -> Callable[[], object]:
         """Like `call`, but `ended` gets the result, on any thread. Returns a function that cancels the call."""
+        end_call = fork.begin_call(is_long=path.endswith("/Receive"))
 
         def report(call: "grpc.Future[bytes]") -> None:
+            end_call()
             if call.cancelled():
                 return
             status = call.exception()
@@ -75,6 +80,7 @@ class Link:
         try:
             call = self._method(path).future(request, timeout=timeout, metadata=self._metadata)
         except ValueError:
+            end_call()
             ended(failure.closed())
             return lambda: None
         call.add_done_callback(report)

@@ -250,7 +250,7 @@ class Member(_message.Message):
     def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ...) -> None: ...
 
 class Peer(_message.Message):
-    __slots__ = ("replica", "incarnation", "unheard_ms", "hears", "suspected", "delivered", "round_trip_us")
+    __slots__ = ("replica", "incarnation", "unheard_ms", "hears", "suspected", "delivered", "round_trip_us", "clock_offset_ms")
     REPLICA_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     UNHEARD_MS_FIELD_NUMBER: _ClassVar[int]
@@ -258,6 +258,7 @@ class Peer(_message.Message):
     SUSPECTED_FIELD_NUMBER: _ClassVar[int]
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     ROUND_TRIP_US_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
     replica: int
     incarnation: int
     unheard_ms: int
@@ -265,7 +266,8 @@ class Peer(_message.Message):
     suspected: str
     delivered: int
     round_trip_us: int
-    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., unheard_ms: _Optional[int] = ..., hears: _Optional[_Iterable[int]] = ..., suspected: _Optional[str] = ..., delivered: _Optional[int] = ..., round_trip_us: _Optional[int] = ...) -> None: ...
+    clock_offset_ms: int
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., unheard_ms: _Optional[int] = ..., hears: _Optional[_Iterable[int]] = ..., suspected: _Optional[str] = ..., delivered: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., clock_offset_ms: _Optional[int] = ...) -> None: ...
 
 class BackupRequest(_message.Message):
     __slots__ = ()

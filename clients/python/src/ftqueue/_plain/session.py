@@ -1,6 +1,5 @@
 """One request as a series of tries."""
 
-import os
 import random
 import time
 from collections.abc import Callable
@@ -36,12 +35,11 @@ class Shared:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         # Those of parents stay: closing them here could disturb the parent's connections.
-        self._by_process: dict[int, Connections] = {}
+        self._by_process: dict[tuple[int, int], Connections] = {}
 
     def connections(self) -> Connections:
-        process = os.getpid()
+        process = fork.process()
         if process not in self._by_process:
-            fork.check()
             self._by_process.setdefault(process, Connections(self.settings))
         return self._by_process[process]
 
@@ -96,6 +94,7 @@ class Session:
             repeatable: Whether another try does no harm if this one may have been executed.
             lacks: Tells from an answer what an old replica has ignored.
         """
+        fork.check()
         replicas = self.shared.connections().replicas
         path, answer_class = pb.METHODS[method]
         wait_ends = time.monotonic() + wait
@@ -108,7 +107,8 @@ class Session:
             link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
             if not isinstance(link, Error):
                 now = time.monotonic()
-                rest = max(min(wait_ends, deadline - _LEAST_TRY) - now, 0)
+                # After a failure a Receive does not wait, because its time is now the timeout.
+                rest = 0 if failures else max(wait_ends - now, 0)
                 if wait:
                     request.wait.FromNanoseconds(int(rest * 1e9))
                 # An equal share for each replica and for what comes after, so that one that stalls costs only its own.

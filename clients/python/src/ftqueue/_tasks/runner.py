@@ -100,21 +100,28 @@ class Runner:
             # For a job that blocks this process, so that nothing below runs.
             self._keeper.hold([job.item], limit=task.time_limit + GRACE)
         call = asyncio.create_task(self._call(task.function, job, arguments))
+        error = await self._watch(job, call, task.time_limit)
+        if task.time_limit:
+            self._keeper.hold([job.item])
+        return error
+
+    async def _watch(
+        self, job: Job, call: asyncio.Task[BaseException | None], limit: float | None
+    ) -> BaseException | None:
         stop = self._stops[job.item.lease]
         either: list[asyncio.Future[Any]] = [call, stop]
         try:
-            await asyncio.wait(either, timeout=task.time_limit, return_when=asyncio.FIRST_COMPLETED)
-            if call.done():
-                return call.result()
-            call.cancel()
-            await asyncio.wait([call], timeout=GRACE)
-            return JobStopped(stop.result() if stop.done() else f"stopped at its time limit of {task.time_limit:g} s")
+            await asyncio.wait(either, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
         finally:
-            if not call.done():
-                log.error("%r does not stop; it keeps its place in this worker", job)
-                self._count(call, self._stuck)
-            if task.time_limit:
-                self._keeper.hold([job.item])
+            is_stopped = call.cancel()
+        if not is_stopped:
+            return call.result()
+        why = stop.result() if stop.done() else f"stopped at its time limit of {limit:g} s"
+        await asyncio.wait([call], timeout=GRACE)
+        if not call.done():
+            log.error("%r does not stop; it keeps its place in this worker", job)
+            self._count(call, self._stuck)
+        return JobStopped(why)
 
     async def _call(self, function: Callable[..., object], job: Job, arguments: dict[str, Any]) -> BaseException | None:
         call = functools.partial(function, job, **arguments)
