@@ -4,7 +4,9 @@
 
 needs grpcio and grpcio-status, and the modules that docs/clients.md generates from proto/ (in PYTHONPATH). gRPC itself
 retries what deploy/grpc-service-config.json says. If the outcome is still unknown then, this program repeats the call with
-the same request name.
+the same request name. The endpoints must be IPv4 addresses.
+
+The package of docs/python.md does all this, and takes host names too.
 """
 
 import sys
@@ -46,6 +48,13 @@ class Once:
             ("grpc.service_config", SERVICE_CONFIG.read_text()),
             # By default it is the whole list, which is no authority, and refused as such.
             ("grpc.default_authority", "ftqueue"),
+            # A paused replica keeps its connections open. Without pings, its share of all calls would time out.
+            ("grpc.keepalive_time_ms", 500),
+            ("grpc.keepalive_timeout_ms", 1500),
+            ("grpc.http2.ping_timeout_ms", 1500),
+            ("grpc.http2.max_pings_without_data", 0),
+            # gRPC retries only requests that fit in here: 256 KiB by default.
+            ("grpc.per_rpc_retry_buffer_size", 2 << 20),
         ]
         self.channel = grpc.insecure_channel(target, options=options)
         self.queues = queues_pb2_grpc.QueuesStub(self.channel)

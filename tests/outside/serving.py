@@ -2,6 +2,7 @@
 
 import secrets
 import shutil
+import signal
 import subprocess
 import time
 from pathlib import Path
@@ -55,6 +56,9 @@ class Serving:
         process = self._processes.pop(replica)
         process.kill()
         process.wait()
+
+    def pause(self, replica: int, *, paused: bool) -> None:
+        self._processes[replica].send_signal(signal.SIGSTOP if paused else signal.SIGCONT)
 
     def wait_for(self, replica: int) -> None:
         """Until it serves."""

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 import threading
+import time
 from concurrent import futures
 from pathlib import Path
 from typing import Self
@@ -28,6 +29,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
         with Refusing("OVERLOADED") as refusing:
             through_one_that_is_overloaded(checks, replicas, refusing)
             from_the_beginning_again(checks, refusing)
+        through_a_pause(checks, replicas)
         through_kills(checks, replicas)
 
 
@@ -116,6 +118,23 @@ def from_the_beginning_again(checks: Checks, refusing: Refusing) -> None:
     pusher.channel.close()
     (one, first), (other, second) = refusing.came
     checks.equal("numbers of first requests", (first, second, one != other), (1, 1, True))
+
+
+def through_a_pause(checks: Checks, replicas: Serving) -> None:
+    """The example's pings find a paused replica, and gRPC retries even a long push elsewhere."""
+    caller = Once(replicas.endpoints)
+    for _ in range(20):
+        caller.send("paused", b"")
+    replicas.pause(0, paused=True)
+    began = time.monotonic()
+    # Without patience the example itself does not try again.
+    ids = [caller.send("paused", bytes(300_000), patience=0).ids[0] for _ in range(9)]
+    took = time.monotonic() - began
+    replicas.pause(0, paused=False)
+    replicas.wait_for(0)
+    caller.channel.close()
+    checks.equal("the ids past a paused replica", ids, list(range(21, 30)))
+    checks.true("no push waits for its deadline", took < 30, took)
 
 
 def through_kills(checks: Checks, replicas: Serving) -> None:

@@ -1,5 +1,6 @@
 """The Python worker of the examples: what it does, and what it gives back"""
 
+import os
 import subprocess
 import sys
 import threading
@@ -11,14 +12,16 @@ from cluster import Cluster
 from ftqueue.v1 import queues_pb2 as pb
 from ftqueue.v1 import queues_pb2_grpc
 
-WORKER = Path(__file__).resolve().parents[2] / "examples" / "python" / "worker.py"
+ROOT = Path(__file__).resolve().parents[2]
+WORKER = ROOT / "examples" / "python" / "worker.py"
 SECONDS = 30
 
 
 def run(checks: Checks, cluster: Cluster) -> None:
     queues = queues_pb2_grpc.QueuesStub(grpc.insecure_channel(cluster.endpoints[0]))
+    environment = os.environ | {"PYTHONPATH": str(ROOT / "clients" / "python" / "src")}
     with subprocess.Popen(
-        [sys.executable, str(WORKER), "mail", *cluster.endpoints], stdout=subprocess.PIPE, text=True
+        [sys.executable, str(WORKER), "mail", *cluster.endpoints], stdout=subprocess.PIPE, text=True, env=environment
     ) as worker:
         # Else a worker that prints nothing would hold up everything.
         limit = threading.Timer(SECONDS, worker.kill)
