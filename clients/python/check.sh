@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# Checks the Python package: generated files, lint, types, tests, and installation outside the checkout.
+#
+#   clients/python/check.sh BINARY [WHEEL]    BINARY is the program ftqueue; WHEEL is from binary/build.sh
+#   clients/python/check.sh --generate        writes the generated files again, after a change of proto/
+#
+# Installs what it needs into target/python. Ends with `N passed, N failed`.
+set -euo pipefail
+
+package=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+root=$(cd "$package/../.." && pwd)
+work=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/python")
+: "${1:?the path of the program ftqueue, or --generate}"
+export PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PATH=$work/venv/bin:$PATH
+
+wanted() { echo "$package" && cat "$package/requirements.txt" "$package/pyproject.toml"; }
+if ! wanted | cmp --silent - "$work/installed"; then
+    rm -rf "$work"
+    python3 -m venv "$work/venv"
+    "$work/venv/bin/pip" install --quiet --requirement "$package/requirements.txt" --editable "$package"
+    wanted >"$work/installed"
+fi
+if [ "$1" = --generate ]; then exec python "$package/tools/generate.py"; fi
+
+FTQUEUE_BINARY=$(realpath "$1")
+export FTQUEUE_BINARY
+program_wheel=${2:+$(realpath "$2")}
+outside=$(mktemp -d)
+trap 'rm -rf "$outside"' EXIT
+passed=0
+failed=0
+
+check() {
+    if "$@"; then passed=$((passed + 1)); else failed=$((failed + 1)) && echo "FAILED: $*"; fi
+}
+
+# As a user would: a new environment with these packages, and a test of the shop through the fixture.
+installs() (
+    cd "$(mktemp -d -p "$outside")" &&
+        python -m venv --without-pip venv &&
+        pip --python venv/bin/python install --quiet --no-compile pytest "$@" &&
+        cp "$root/examples/shop/shop.py" "$package/tests/installed/test_installed.py" . &&
+        venv/bin/python -m pytest --quiet
+)
+
+from_wheels() (
+    pip wheel --quiet --no-deps --wheel-dir "$outside/wheels" "$package" || exit
+    # The fixture must then find the program of the second wheel.
+    if [ -n "$program_wheel" ]; then unset FTQUEUE_BINARY; fi
+    installs "$outside"/wheels/*.whl ${program_wheel:+"$program_wheel"}
+)
+
+cd "$package"
+check python tools/generate.py --check
+check ruff check --no-cache --output-format concise . "$root/examples/shop"
+check ruff format --no-cache --config pyproject.toml --diff --quiet . "$root/examples/shop"
+check mypy --cache-dir "$work/mypy"
+
+# Most tests wait for leases, so more of them than cores can run at once.
+rm -f "$work/tests.xml"
+check pytest --quiet -p no:cacheprovider --numprocesses 3 --junit-xml "$work/tests.xml"
+if [ -f "$work/tests.xml" ]; then
+    passed=$((passed + $({ grep -o '<testcase [^>]*/>' "$work/tests.xml" || true; } | wc -l)))
+fi
+
+check from_wheels
+# This installs the last commit.
+check installs "ftqueue @ git+file://$root@$(git rev-parse HEAD)#subdirectory=clients/python"
+
+echo "$passed passed, $failed failed"
+[ "$failed" = 0 ]

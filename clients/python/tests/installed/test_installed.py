@@ -1,0 +1,24 @@
+"""check.sh runs this outside the checkout, beside a copy of the shop, with the package installed."""
+
+import importlib.metadata
+import subprocess
+import sys
+from pathlib import Path
+
+import shop
+
+import ftqueue
+
+
+def test_the_shop_sends_an_invoice(ftqueue_cluster, capsys):
+    shop.invoice.send(order=7, customer="ada@example.com")
+    shop.app.run(until_empty=True)
+    assert capsys.readouterr().out == "invoice for order 7\nmail to ada@example.com: your invoice 7.pdf\n"
+
+
+def test_it_is_installed_with_its_types_and_the_programs_version(ftqueue_cluster):
+    folder = Path(ftqueue.__file__).parent
+    assert folder.is_relative_to(sys.prefix)
+    assert (folder / "py.typed").exists() and (folder / "_plain" / "pb.pyi").exists()
+    shown = subprocess.check_output([ftqueue_cluster.program, "--version"], text=True)
+    assert shown.split()[1] == importlib.metadata.version("ftqueue")

@@ -1,0 +1,28 @@
+"""The app of test_workers.py."""
+
+import ctypes
+import time
+from pathlib import Path
+
+import ftqueue
+
+app = ftqueue.App()
+
+
+@app.task
+def hold_the_gil(job, seconds):
+    print("started")
+    ctypes.PyDLL(None).sleep(seconds)
+
+
+@app.task
+async def block_the_loop(job, seconds):
+    print("started")
+    time.sleep(seconds)  # noqa: ASYNC251 - the mistake that is tested
+
+
+@app.task
+def wait_for(job, file):
+    print("started")
+    while not Path(file).exists():
+        time.sleep(0.02)

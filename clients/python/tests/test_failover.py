@@ -1,0 +1,155 @@
+"""Replicas that die, hang, refuse, or are old."""
+
+import asyncio
+import random
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+from support import Fake, Refusal, counts, forward, refuse, status_bytes, until
+
+import ftqueue
+from ftqueue._plain import failure, pb
+
+
+def test_a_paused_replica_costs_under_three_seconds_once(cluster):
+    client = cluster.client(timeout=60)
+    client.send("q", "x")
+    cluster.pause(0)
+    began = time.monotonic()
+    client.send("q", bytes(600_000))
+    assert time.monotonic() - began < 3
+    assert [client.status()["replica"] for _ in range(20)] == [1] * 20
+    began = time.monotonic()
+    assert cluster.client(timeout=60).status()["replica"] in (1, 2)
+    assert time.monotonic() - began < 1.5
+    # The request that waited in its socket is not executed a second time.
+    cluster.resume(0)
+    cluster.wait()
+    assert counts(ftqueue.Client(cluster.endpoints[0], timeout=30), "q")[0] == 2
+
+
+def test_a_waiting_receive_leaves_a_paused_replica(cluster):
+    async def main():
+        client = cluster.async_client()
+        waiting = asyncio.create_task(client.receive("q", wait=600))
+        while not (await client.status()).get("open_calls"):
+            pass
+        cluster.pause(0)
+        began = time.monotonic()
+        await ftqueue.AsyncClient(cluster.endpoints[1:], timeout=30).send("q", "x")
+        assert len(await waiting) == 1
+        assert time.monotonic() - began < 3
+
+    asyncio.run(main())
+
+
+def test_a_send_outlasts_a_restart_of_all_replicas_by_host_name(cluster):
+    client = ftqueue.Client([endpoint.replace("127.0.0.1", "localhost") for endpoint in cluster.endpoints], timeout=60)
+    client.send("q", "x")
+    for replica in range(3):
+        cluster.kill(replica)
+    with pytest.raises(ftqueue.Unavailable, match="no replica answers") as caught:
+        cluster.client(timeout=1).send("q", "x")
+    assert (caught.value.reason, caught.value.outcome) == ("NOT_CONNECTED", "not_executed")
+    with ThreadPoolExecutor(1) as pool:
+        sending = pool.submit(client.send, "q", "x")
+        cluster.start(1)
+        cluster.start(2)
+        assert sending.result() == 2
+
+
+def test_without_a_majority_the_error_is_the_replicas(cluster):
+    cluster.kill(0)
+    cluster.kill(1)
+    until(lambda: cluster.client().status().get("reason") == "NO_MAJORITY")
+    with pytest.raises(ftqueue.Unavailable, match="NO_MAJORITY"):
+        cluster.client(timeout=2).send("q", "x")
+
+
+def test_a_push_whose_answer_is_lost_counts_once(cluster, client):
+    def lose_answer(request):
+        forward(cluster.endpoints[0], "Push", request)
+        raise Refusal("UNAVAILABLE", "SHUTTING_DOWN", outcome="unknown")
+
+    with Fake(Push=lose_answer) as lossy:
+        assert ftqueue.Client([lossy.endpoint, cluster.endpoints[1]], timeout=30).send("q", "x") == 1
+    assert (len(lossy.requests), counts(client, "q")[0]) == (1, 1)
+
+
+def test_the_outcome_is_that_of_all_tries():
+    unknown = refuse("UNAVAILABLE", "NO_VIEW", outcome="unknown")
+    overloaded = refuse("RESOURCE_EXHAUSTED", "OVERLOADED", outcome="not_executed")
+    full = refuse("RESOURCE_EXHAUSTED", "STORAGE_FULL", outcome="not_executed", replicas="0,1")
+    with Fake(Push=unknown) as first, Fake(Push=overloaded) as second, Fake(Push=full) as third:
+        for before, outcome in ((first, "unknown"), (second, "not_executed")):
+            with pytest.raises(ftqueue.Full) as caught:
+                ftqueue.Client([before.endpoint, third.endpoint]).send("q", "x")
+            assert caught.value.outcome == outcome
+
+
+def test_a_call_without_a_name_is_not_repeated_if_that_could_harm():
+    with Fake(DeleteQueue=refuse("UNAVAILABLE", "NO_VIEW", outcome="unknown")) as fake:
+        with pytest.raises(ftqueue.Unavailable, match="outcome unknown"):
+            ftqueue.Client(fake.endpoint).delete_queue("q")
+        assert len(fake.requests) == 1
+
+
+def test_a_forgotten_name_is_replaced_only_if_no_try_can_have_counted():
+    forgotten = refuse("FAILED_PRECONDITION", "REQUEST_FORGOTTEN", outcome="unknown")
+    unknown = refuse("UNAVAILABLE", "NO_VIEW", outcome="unknown")
+
+    def stored(_):
+        return pb.PushResponse(ids=[1])
+
+    script = iter([stored, forgotten, stored, unknown, forgotten, stored])
+    with Fake(Push=lambda request: next(script)(request)) as fake:
+        client = ftqueue.Client(fake.endpoint)
+        assert client.send("q", "x") == client.send("q", "x") == 1
+        with pytest.raises(ftqueue.Error, match="REQUEST_FORGOTTEN, outcome unknown"):
+            client.send("q", "x")
+        client.send("q", "x")
+    assert [request.request.number for request in fake.requests] == [1, 2, 1, 2, 2, 1]
+    assert len({request.request.client for request in fake.requests}) == 3
+
+
+def old_replica():
+    """It ignores the fields that release 0.2.0 lacks."""
+    return Fake(
+        Push=lambda _: pb.PushResponse(ids=[99]),
+        SetQueue=lambda _: pb.SetQueueResponse(queue=pb.Queue(name="q")),
+        Receive=lambda _: pb.ReceiveResponse(),
+        Ack=lambda request: pb.AckResponse(lost=request.leases),
+    )
+
+
+def test_an_old_replica_never_swallows_options_settings_or_acks():
+    with old_replica() as old:
+        client = ftqueue.Client(old.endpoint)
+        assert client.send("q", "x") == 99
+        assert client.set_queue("q", paused=True).policy is None
+        with pytest.raises(ftqueue.Unsupported, match="upgrade all replicas"):
+            client.send("q", "x", delay=0)
+        with pytest.raises(ftqueue.Unsupported, match="policy"):
+            client.set_queue("q", max_items=0)
+        assert client.receive("q", acks=[5], wait=600).lost == [5]
+        assert old.requests[-2].HasField("wait") and old.requests[-2].wait.ToNanoseconds() == 0
+
+
+def test_a_new_replica_steps_in_for_an_old_one(cluster):
+    with old_replica() as old:
+        endpoints = [old.endpoint, cluster.endpoints[0]]
+        assert ftqueue.Client(endpoints, timeout=30).send("q", "x", key="k") == 1
+        assert ftqueue.Client(endpoints, timeout=30).set_queue("q", max_items=5).policy.max_items == 5
+
+
+def test_any_bytes_are_safe_as_the_details_of_an_error():
+    chance = random.Random(1)
+    for _ in range(2_000):
+        metadata = {str(chance.random()): "é" * chance.randrange(200) for _ in range(chance.randrange(4))}
+        data = bytearray(status_bytes(grpc.StatusCode.ABORTED, "WHY", metadata))
+        assert failure.error_info(bytes(data)) == ("WHY", metadata)
+        data[chance.randrange(len(data))] = chance.randrange(256)
+        reason, _ = failure.error_info(bytes(data[: chance.randrange(2 * len(data))]))
+        assert isinstance(reason, str)

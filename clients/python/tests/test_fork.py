@@ -1,0 +1,58 @@
+"""A client in forked processes. Each case is a program of its own, so that pytest is not forked."""
+
+import os
+
+import pytest
+from support import counts, python
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+
+FORKING = """
+import asyncio, os, signal, threading, ftqueue
+client = ftqueue.Client(timeout=30)
+client.send("q", "parent")
+
+def in_child(function):
+    if not (child := os.fork()):
+        signal.alarm(40)
+        try:
+            function()
+        except ftqueue.ForkError as error:
+            print(error, flush=True)
+        os._exit(0)
+    assert os.waitpid(child, 0)[1] == 0
+"""
+
+
+def test_children_send_under_names_of_their_own_while_the_parent_calls(client):
+    program = """
+done = threading.Event()
+def call():
+    while not done.is_set():
+        client.send("other", "x")
+(busy := threading.Thread(target=call)).start()
+for _ in range(10):
+    in_child(lambda: (client.send("q", "child"), asyncio.run(ftqueue.AsyncClient().send("q", "child"))))
+done.set()
+busy.join()
+client.send("q", "parent")
+"""
+    assert python(FORKING + program) == ""
+    assert counts(client, "q")[0] == 22
+
+
+def test_a_child_says_why_it_cannot_call(cluster):
+    program = """
+(waiting := threading.Thread(target=client.receive, args=["empty"], kwargs={"wait": 50})).start()
+while not client.status().get("open_calls"):
+    pass
+in_child(lambda: client.send("q", "child"))
+client.send("empty", "x")
+waiting.join()
+"""
+    assert (
+        'forked during a call, such as the receive of a worker. Start it with multiprocessing.get_context("spawn")'
+        in python(FORKING + program)
+    )
+    without_support = os.environ | {"GRPC_ENABLE_FORK_SUPPORT": "0"}
+    assert "FORK_SUPPORT is off" in python(FORKING + "in_child(client.status)", env=without_support)

@@ -1,0 +1,240 @@
+"""Tasks, and workers in this process."""
+
+import asyncio
+import functools
+import json
+import sys
+import threading
+import time
+from datetime import UTC, datetime
+
+import pytest
+from support import PATIENCE, counts, until
+
+import ftqueue
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+
+
+@pytest.fixture
+def app(cluster):
+    return ftqueue.App()
+
+
+def work_during(app, scenario, **options):
+    """Runs a worker until the function, on a thread, has returned."""
+
+    async def main():
+        stop = asyncio.Event()
+        worker = asyncio.create_task(app.work(stop=stop, **options))
+        try:
+            await asyncio.to_thread(scenario)
+        finally:
+            stop.set()
+            await asyncio.wait_for(worker, PATIENCE)
+
+    asyncio.run(main())
+
+
+def test_arguments_become_json_by_name(app):
+    @app.task(key="{to}-{kind}", group="{to}", delay=5, headers={"a": "b"})
+    def mail(job, to, kind="plain", **more):
+        pass
+
+    item = mail.item("\udcff", cc=[1.5, None])
+    assert json.loads(item.body) == {"to": "\udcff", "cc": [1.5, None]}
+    item = mail.using(group="{x}", due_time=datetime.now(UTC)).item("ada")
+    assert (item.key, item.group, item.delay, item.headers) == ("ada-plain", "{x}", None, {"a": "b", "task": "mail"})
+    for wrong in ({}, {"to": {1}}, {"to": float("nan")}):
+        with pytest.raises(TypeError, match="cannot send mail"):
+            mail.item(**wrong)
+
+
+def test_mistakes_in_a_declaration_raise_at_once(app):
+    app.task(lambda job: None, name="taken")
+    for function, options in [
+        (lambda: None, {}),
+        (lambda job, *rest: None, {}),
+        (lambda job: (yield), {}),
+        (lambda job: None, {"name": "taken"}),
+        (lambda job, number: None, {"key": "{numbr}"}),
+        (lambda job, number: None, {"cron": "* * * * *"}),
+        (lambda job: None, {"timelimit": 1}),
+    ]:
+        with pytest.raises((TypeError, ValueError)):
+            app.task(function, **options)
+
+
+def test_plain_async_and_wrapped_functions_run_in_a_pipeline(app, client):
+    seen = []
+
+    async def last(job, n):
+        seen.append(n)
+
+    wrapped = app.task(functools.wraps(last)(lambda job, n: last(job, n)), queue="last")
+
+    @app.task
+    def double(job, n):
+        job.then(wrapped, 2 * n)
+
+    @app.task
+    async def first(job, n):
+        job.then(double, n + 1)
+        if job.attempts == 1:
+            raise ftqueue.Retry(delay=0)
+
+    first.send(0)
+    asyncio.run(first.send_async(n=1))
+    first.send_many({"n": n} for n in range(2, 120))
+    # As another language would, to a queue with one task.
+    client.send("last", '{"n": 0}')
+    app.run(until_empty=True, concurrency=30)
+    assert sorted(seen) == list(range(0, 241, 2))
+    assert counts(client, "default") == counts(client, "last") == (0, 0, 0, 0)
+
+
+def test_failures_are_recorded(app, client):
+    app.queue("default", retry_delay=600)
+
+    @app.task
+    def fail(job, how):
+        raise {"error": KeyError("k"), "reject": ftqueue.Reject("no such user"), "stop": StopIteration()}[how]
+
+    @app.task
+    async def leave(job):
+        sys.exit(3)
+
+    fail.send_many({"how": how} for how in ("error", "reject", "stop"))
+    leave.send()
+    client.send("default", "{}", headers={"task": "newer"})
+    client.send("default", "[", headers={"task": "fail"})
+    app.run(until_empty=True)
+    assert [(item.state, item.last_error.partition(" (at ")[0]) for item in client.list_items("default")] == [
+        ("delayed", "KeyError: 'k'"),
+        ("dead", "no such user"),
+        ("delayed", "RuntimeError: coroutine raised StopIteration"),
+        ("delayed", "SystemExit: 3"),
+        ("delayed", "LookupError: this worker has no task 'newer'"),
+        ("dead", "the body is not a JSON object"),
+    ]
+
+
+def test_concurrency_is_reached_and_never_passed(app, client):
+    together, leased = threading.Barrier(4, timeout=PATIENCE), []
+
+    @app.task
+    def meet(job):
+        together.wait()
+        leased.append(counts(client, "default")[1])
+        together.wait()
+
+    meet.send_many([{}] * 12)
+    app.run(until_empty=True, concurrency=4)
+    assert leased == [4] * 12
+
+
+def test_many_queues_take_turns_unless_an_order_is_given(app):
+    seen = []
+    tasks = [app.task(lambda job: seen.append(job.item.queue), name=f"t{n}", queue=f"q{n}") for n in range(10)]
+    for task in tasks:
+        task.send_many([{}] * 3)
+    app.run(until_empty=True, concurrency=1, queues=["q9", "q8"])
+    assert seen == ["q9"] * 3 + ["q8"] * 3
+    app.run(until_empty=True, concurrency=1)
+    assert (len(set(seen[6:12])), len(seen)) == (6, 30)
+
+
+def test_jobs_are_stopped_at_their_time_limit(app, client):
+    app.queue("default", max_attempts=1)
+    cleaned, free = [], threading.Event()
+
+    @app.task(time_limit=0.3)
+    def spin(job):
+        try:
+            while True:
+                time.sleep(0.01)
+        finally:
+            cleaned.append("thread")
+
+    @app.task(time_limit=0.3)
+    async def wait(job):
+        try:
+            await asyncio.sleep(600)
+        finally:
+            cleaned.append("async")
+
+    stuck = app.task(lambda job: free.wait(), time_limit=0.3)
+    for task in (spin, wait, stuck):
+        task.send()
+    app.run(until_empty=True)
+    free.set()
+    assert sorted(cleaned) == ["async", "thread"]
+    assert [item.last_error for item in client.list_items("default")] == ["stopped at its time limit of 0.3 s"] * 3
+
+
+def test_a_job_stops_when_its_lease_is_lost(app, client):
+    started, stopped = threading.Event(), threading.Event()
+
+    @app.task
+    async def long(job):
+        started.set()
+        try:
+            await asyncio.sleep(600)
+        finally:
+            stopped.set()
+
+    def scenario():
+        long.send()
+        assert started.wait(PATIENCE)
+        client.remove_items("default", ids=[1])
+        assert stopped.wait(PATIENCE)
+
+    work_during(app, scenario, lease=2)
+
+
+def test_follow_ups_wait_for_room_and_the_job_runs_once(app, client, caplog):
+    app.queue("small", max_items=1)
+    runs = []
+    second = app.task(lambda job: None, queue="small")
+
+    @app.task
+    def first(job):
+        runs.append(job.attempts)
+        job.then(second)
+
+    def scenario():
+        until(lambda: "QUEUE_AT_LIMIT" in caplog.text)
+        client.remove_items("small", ids=[1])
+        until(lambda: counts(client, "default") == (0, 0, 0, 0))
+
+    second.send()
+    first.send()
+    work_during(app, scenario, queues=["default"])
+    assert (runs, counts(client, "small")[0]) == ([1], 1)
+
+
+def test_a_worker_whose_jobs_fail_slows_down(app):
+    starts = []
+
+    @app.task
+    def broken(job):
+        starts.append(time.monotonic())
+        raise OSError
+
+    broken.send_many([{}] * 50)
+    work_during(app, lambda: until(lambda: len(starts) >= 5), concurrency=1)
+    assert starts[4] - starts[2] >= 1.4
+
+
+def test_schedules_are_declared_and_pruned(client):
+    before, after = ftqueue.App(), ftqueue.App()
+    for app in (before, after):
+        report = app.task(lambda job, kind="daily": None, name="report", cron="0 3 * * *", time_zone="Europe/Berlin")
+        if app is before:
+            report.schedule("0 4 1 * *", name="monthly", arguments={"kind": "monthly"})
+    client.set_schedule("default", "by an operator", "0 0 1 1 *")
+    before.run(until_empty=True)
+    after.declare()
+    assert client.list_schedules("default")[1].item.body == b'{"kind":"monthly"}'
+    after.declare(prune=True)
+    assert [schedule.name for schedule in client.list_schedules("default")] == ["by an operator", "report"]

@@ -1,0 +1,95 @@
+"""Workers as processes: their leases and their signals."""
+
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+import slow_app
+from support import PATIENCE, ROOT, counts, running, until
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+
+
+def worker(*flags, **options):
+    return running("-m", "ftqueue", "slow_app", *flags, cwd=Path(__file__).parent, **options)
+
+
+def renewer_of(process):
+    listed = subprocess.run(["ps", "-o", "pid=", "--ppid", str(process.pid)], capture_output=True, check=True)
+    return int(listed.stdout)
+
+
+@pytest.mark.parametrize("task", [slow_app.hold_the_gil, slow_app.block_the_loop], ids=lambda task: task.name)
+def test_a_job_that_stops_its_process_keeps_its_lease(client, task):
+    task.send(5)
+    with worker("--lease", "2", "--concurrency", "1", "--until-empty") as process:
+        assert process.stdout.readline() == "started\n"
+        assert client.receive("default", wait=4.5) == []
+        assert (process.wait(PATIENCE), process.stdout.read()) == (0, "")
+    assert counts(client, "default") == (0, 0, 0, 0)
+
+
+def test_a_renewer_that_dies_is_replaced(client, tmp_path):
+    slow_app.wait_for.send(str(tmp_path / "never"))
+    with worker("--lease", "4", "--concurrency", "1") as process:
+        process.stdout.readline()
+        os.kill(renewer_of(process), signal.SIGKILL)
+        assert client.receive("default", wait=6.5) == []
+
+
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=lambda number: number.name)
+def test_the_item_of_a_dead_or_stopped_worker_goes_to_another(client, tmp_path, number):
+    slow_app.wait_for.send(str(tmp_path / "never"))
+    with worker("--lease", "1", "--concurrency", "1") as process:
+        process.stdout.readline()
+        process.send_signal(number)
+        assert [item.last_error for item in client.receive("default", wait=PATIENCE)] == ["lease ended"]
+
+
+def test_a_signal_to_the_whole_group_lets_jobs_finish(client, tmp_path):
+    slow_app.wait_for.send(str(tmp_path / "go"))
+    with worker("--lease", "2", stderr=subprocess.PIPE, start_new_session=True) as process:
+        process.stdout.readline()
+        os.killpg(process.pid, signal.SIGTERM)
+        assert any("waiting for 1 jobs" in line for line in process.stderr)
+        assert client.receive("default", wait=4) == []
+        slow_app.wait_for.send(str(tmp_path / "go"))
+        (tmp_path / "go").touch()
+        assert process.wait(PATIENCE) == 0
+    assert [(item.id, item.attempts) for item in client.list_items("default")] == [(2, 0)]
+
+
+def test_a_second_signal_stops_the_jobs(client, tmp_path):
+    slow_app.wait_for.send(str(tmp_path / "never"))
+    with worker(stderr=subprocess.PIPE) as process:
+        process.stdout.readline()
+        process.send_signal(signal.SIGINT)
+        assert any("waiting for 1 jobs" in line for line in process.stderr)
+        process.send_signal(signal.SIGINT)
+        assert process.wait(PATIENCE) == 0
+    assert client.list_items("default")[0].last_error == "stopped, because its worker had to end"
+
+
+def test_a_job_that_ends_during_an_outage_is_acked_after_it(cluster, client, tmp_path):
+    slow_app.wait_for.send(str(tmp_path / "go"))
+    with worker() as process:
+        process.stdout.readline()
+        cluster.kill(0)
+        (tmp_path / "go").touch()
+        process.terminate()
+        cluster.start(0)
+        assert (process.wait(PATIENCE), process.stdout.read()) == (0, "")
+    assert counts(client, "default") == (0, 0, 0, 0)
+
+
+def test_the_example_worker_renews(cluster, client):
+    client.set_queue("mail", lease=2)
+    # It blocks while nobody reads this much.
+    client.send("mail", "x" * 500_000)
+    with running(ROOT / "examples/python/worker.py", "mail", *cluster.endpoints) as process:
+        until(lambda: counts(client, "mail")[1])
+        assert client.receive("mail", wait=4) == []
+        assert len(process.stdout.readline()) == 500_001
+        until(lambda: counts(client, "mail") == (0, 0, 0, 0))
