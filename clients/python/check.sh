@@ -65,7 +65,7 @@ fi
 
 check from_wheels
 # This installs the last commit.
-check installs "ftqueue @ git+file://$root@$(git rev-parse HEAD)#subdirectory=clients/python"
+check installs "git+file://$root@$(git rev-parse HEAD)#subdirectory=clients/python"
 
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ]
