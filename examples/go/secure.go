@@ -1,10 +1,7 @@
 // Sends an item to a secured cluster. FTQUEUE_TLS_CA and FTQUEUE_TOKEN_FILE name its CA and the caller's token.
 //
-// In this directory, with protoc, protoc-gen-go and protoc-gen-go-grpc installed:
+// README.md says how to build it.
 //
-//	to=module=example,Mftqueue/v1/ftqueue.proto=example/pb,Mftqueue/v1/queues.proto=example/pb:.
-//	protoc -I ../../proto --go_out=$to --go-grpc_out=$to ftqueue/v1/ftqueue.proto ftqueue/v1/queues.proto
-//	go mod init example && go mod tidy
 //	go run . mail 'to ada' 127.0.0.1:7001
 package main
 
@@ -19,7 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"example/pb"
+	"example/ftqueue/v1/pb"
 )
 
 // tokenFile is read for each call, so the token can be replaced while the program runs.

@@ -3,7 +3,6 @@
 import hashlib
 import os
 import re
-import shutil
 import subprocess
 import sys
 import time
@@ -15,9 +14,6 @@ from with_pages import ROOT, real
 
 EXAMPLE = re.compile(r"^<!-- run: secured -->\n```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SECONDS = 30
-# Where Debian's golang-google-grpc-dev puts its sources.
-GO_LIBRARIES = Path("/usr/share/gocode")
-GO_PACKAGES = "golang-go golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev protoc-gen-go protoc-gen-go-grpc"
 
 
 class Terminal:
@@ -64,8 +60,7 @@ def run(checks: Checks, binary: str, work: Path) -> None:
         terminal.environment["FTQUEUE_TOKEN_FILE"] = "billing.token"
         python = [sys.executable, str(ROOT / "examples/python/secure.py")]
         example(checks, terminal, "Python", python, cluster.endpoints)
-        if go:
-            example(checks, terminal, "Go", [str(go)], cluster.endpoints[:1])
+        example(checks, terminal, "Go", [str(go)], cluster.endpoints[:1])
 
 
 def page(checks: Checks, terminal: Terminal) -> None:
@@ -87,20 +82,6 @@ def example(checks: Checks, terminal: Terminal, language: str, program: list[str
     checks.true(f"{language} is refused", code != 0 and "billing lacks the right push on queue mail" in said, said)
 
 
-def build_go(work: Path) -> Path | None:
-    """Builds the example from installed libraries, so that it needs no network."""
-    has_tools = all(map(shutil.which, ["go", "protoc-gen-go", "protoc-gen-go-grpc"]))
-    # Debian's default for the second is version 1.3, which lacks this file and cannot read what protoc-gen-go makes.
-    libraries = ["google.golang.org/grpc", "github.com/golang/protobuf/proto/registry.go"]
-    if not has_tools or not all((GO_LIBRARIES / "src" / library).exists() for library in libraries):
-        print(f"SKIPPED: the Go example needs the Debian packages {GO_PACKAGES}")
-        return None
-    source = work / "src/example"
-    shutil.copytree(ROOT / "examples/go", source, dirs_exist_ok=True)
-    protos = ["ftqueue/v1/ftqueue.proto", "ftqueue/v1/queues.proto"]
-    to = re.findall(r"\tto=(.*)", (source / "secure.go").read_text())[0]
-    protoc = [sys.executable, "-m", "grpc_tools.protoc", f"-I{ROOT / 'proto'}"]
-    subprocess.run([*protoc, f"--go_out={to}", f"--go-grpc_out={to}", *protos], cwd=source, check=True)
-    environment = os.environ | {"GO111MODULE": "off", "GOPATH": f"{work}:{GO_LIBRARIES}"}
-    subprocess.run(["go", "build", "-o", "secure", "secure.go"], cwd=source, env=environment, check=True)
-    return source / "secure"
+def build_go(work: Path) -> Path:
+    subprocess.run([ROOT / "tests/clients/go.sh", work], check=True)
+    return work / "bin/secure"

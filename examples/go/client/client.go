@@ -1,0 +1,156 @@
+// Package client calls a cluster of FTQueue as docs/clients.md asks: it leaves a replica that fails or hangs, a repeated
+// push counts once, and a worker renews its leases. Copy it into your program. ../README.md says how to build it.
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	health "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+
+	"example/ftqueue/v1/pb"
+)
+
+const (
+	// While a call waits, its replica is probed this often, and has this long to answer. So one that hangs costs 2 s.
+	// gRPC's keepalive is too slow for this: grpc-go pings at most every 10 s.
+	probeTime = time.Second
+	// The longest pause after all replicas have failed, and between two tries to connect.
+	maxPause = time.Second
+	// The deadline of one try. It must be longer than the wait of a Receive.
+	tryTime = 30 * time.Second
+)
+
+// Client calls one replica until that fails, and then the next one. Goroutines can share it.
+type Client struct {
+	replicas []*grpc.ClientConn
+	current  atomic.Int32
+
+	mutex     sync.Mutex
+	idleNames []*pb.RequestName
+}
+
+// Dial takes HOST:PORT of each replica, and does not wait for connections. The options must choose the transport's
+// security: grpc.WithInsecure(), or TLS and a token as in ../secure.go.
+func Dial(endpoints []string, options ...grpc.DialOption) (*Client, error) {
+	if len(endpoints) == 0 {
+		return nil, errors.New("no endpoints")
+	}
+	// By default, gRPC waits up to two minutes before it tries a replica again that was down.
+	reconnect := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxPause}
+	params := grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 5 * time.Second})
+	c := &Client{}
+	for _, endpoint := range endpoints {
+		replica, err := grpc.Dial(endpoint, append([]grpc.DialOption{params}, options...)...)
+		if err != nil {
+			c.Close()
+			return nil, fmt.Errorf("%s: %w", endpoint, err)
+		}
+		c.replicas = append(c.replicas, replica)
+	}
+	c.current.Store(int32(random().Intn(len(endpoints))))
+	return c, nil
+}
+
+// Close ends the connections.
+func (c *Client) Close() {
+	for _, replica := range c.replicas {
+		replica.Close()
+	}
+}
+
+// Call repeats try, at one replica after the other, until one answers or ctx ends. It returns the error of the last try.
+// A try that fails may have been executed all the same, so use Call only for what is safe to repeat. Send items by Push.
+func (c *Client) Call(ctx context.Context, try func(context.Context, pb.QueuesClient) error) error {
+	pause := 50 * time.Millisecond
+	for tries := 1; ; tries++ {
+		index := c.current.Load()
+		err := tryAt(ctx, c.replicas[index], try)
+		if !temporary(err) || ctx.Err() != nil {
+			return err
+		}
+		// Calls that fail together move on by one replica, not by one each.
+		c.current.CompareAndSwap(index, (index+1)%int32(len(c.replicas)))
+		if tries%len(c.replicas) != 0 {
+			continue
+		}
+		// At random, so that clients that failed together do not return together.
+		if !sleep(ctx, time.Duration(random().Int63n(int64(pause)))) {
+			return err
+		}
+		if pause *= 2; pause > maxPause {
+			pause = maxPause
+		}
+	}
+}
+
+// tryAt makes one try, and abandons it if the replica stops answering probes. A short deadline could not do that: it
+// cannot tell a replica that hangs from a Receive that waits.
+func tryAt(ctx context.Context, replica *grpc.ClientConn, try func(context.Context, pb.QueuesClient) error) error {
+	ctx, cancel := context.WithTimeout(ctx, tryTime)
+	defer cancel()
+	var abandoned atomic.Bool
+	go func() {
+		for sleep(ctx, probeTime) {
+			if !serves(ctx, replica) && ctx.Err() == nil {
+				abandoned.Store(true)
+				cancel()
+			}
+		}
+	}()
+	err := try(ctx, pb.NewQueuesClient(replica))
+	if err != nil && abandoned.Load() {
+		return status.Errorf(codes.Unavailable, "%s does not serve", replica.Target())
+	}
+	return err
+}
+
+func serves(ctx context.Context, replica *grpc.ClientConn) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
+	answer, err := health.NewHealthClient(replica).Check(ctx, &health.HealthCheckRequest{Service: "ftqueue.v1.FTQueue"})
+	return err == nil && answer.Status == health.HealthCheckResponse_SERVING
+}
+
+// temporary reports whether another replica, or a later try, can do better.
+func temporary(err error) bool {
+	code, reason := status.Code(err), Reason(err)
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || reason == "OVERLOADED" || reason == "STORAGE_FULL"
+}
+
+// Reason returns the reason of a replica's error, such as "ITEMS_FULL", or "" for other errors. See docs/errors.md.
+func Reason(err error) string {
+	for _, detail := range status.Convert(err).Details() {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.Domain == "ftqueue.v1" {
+			return info.Reason
+		}
+	}
+	return ""
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, duration time.Duration) bool {
+	timer := time.NewTimer(duration)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-timer.C:
+		return true
+	}
+}
+
+// Before Go 1.20, the global generator gives every process the same numbers.
+func random() *rand.Rand {
+	return rand.New(rand.NewSource(time.Now().UnixNano()))
+}
