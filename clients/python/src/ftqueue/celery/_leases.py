@@ -1,0 +1,220 @@
+"""Receiving, renewing and acking for one consumer."""
+
+import math
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+from kombu.exceptions import OperationalError
+
+from ..errors import Error
+from ..values import Item
+from ._broker import Broker, Fate, Unreachable
+
+# What one Receive takes.
+_MAX_QUEUES = 8
+_MAX_ITEMS = 100
+# For a consumer that sets no prefetch count.
+_DEFAULT_PREFETCH = 1000
+# Seconds that an ack waits for a Receive to ride on, or for other acks.
+_LINGER = 0.005
+# Seconds that a Receive waits until half of the prefetch count is free. A call costs more than a short task.
+_GATHER = 0.003
+_WARN_EVERY = 10
+_FAILURES = (Error, OperationalError, Unreachable)
+
+
+class Delivery(NamedTuple):
+    subscription: int
+    lease: int
+    attempts: int
+    body: bytes
+
+
+class Leases:
+    """Keeps a consumer supplied up to its prefetch count. No method but `close` waits for the replicas.
+
+    Args:
+        worker: The name that operators see.
+        deliver: Passes items to the consumer. It can block.
+        warn: Must not block.
+    """
+
+    def __init__(
+        self, broker: Broker, worker: str, deliver: Callable[[list[Delivery]], None], warn: Callable[[str], object]
+    ) -> None:
+        self._broker, self._worker, self._deliver, self._warn = broker, worker, deliver, warn
+        self._lock = threading.RLock()
+        self._has_room = threading.Condition(self._lock)
+        self._is_half_free = threading.Condition(self._lock)
+        self._has_ended = threading.Condition(self._lock)
+        self._prefetch = _DEFAULT_PREFETCH
+        # By queue: the number by which the consumer knows its subscription.
+        self._subscriptions: dict[str, int] = {}
+        self._with_receiver: set[str] = set()
+        self._temporary: set[str] = set()
+        # By lease: the items that the consumer has, and those of them that are renewed no longer.
+        self._held: dict[int, Item] = {}
+        self._lost: set[int] = set()
+        # Leases whose fate the replicas have not confirmed yet.
+        self._ended: dict[int, tuple[Fate, str]] = {}
+        self._sending: set[int] = set()
+        self._warned = -math.inf
+        for loop in (self._renew_forever, self._report_forever):
+            threading.Thread(target=loop, daemon=True).start()
+
+    def prefetch(self, count: int) -> None:
+        with self._lock:
+            self._prefetch = count or _DEFAULT_PREFETCH
+            self._has_room.notify_all()
+
+    def subscribe(self, subscriptions: dict[str, int], temporary: set[str]) -> None:
+        """`temporary` names the queues that are deleted at the end."""
+        with self._lock:
+            self._subscriptions |= subscriptions
+            self._temporary |= temporary
+            new = [queue for queue in subscriptions if queue not in self._with_receiver]
+            self._with_receiver.update(new)
+        for at in range(0, len(new), _MAX_QUEUES):
+            threading.Thread(target=self._receive_from, args=(new[at : at + _MAX_QUEUES],), daemon=True).start()
+
+    def cancel(self, queue: str, kept: set[int]) -> None:
+        """Gives back the items of the queue that are still on their way to the consumer: all but `kept`."""
+        with self._lock:
+            self._subscriptions.pop(queue, None)
+            on_the_way = [lease for lease, item in self._held.items() if item.queue == queue and lease not in kept]
+            self.settle(on_the_way, "untried", "")
+
+    def settle(self, leases: Iterable[int], fate: Fate, why: str) -> None:
+        with self._lock:
+            for lease in leases:
+                self._held.pop(lease, None)
+                self._lost.discard(lease)
+                self._ended[lease] = (fate, why)
+            self._has_room.notify_all()
+            if 2 * self._room() >= self._prefetch:
+                self._is_half_free.notify_all()
+            self._has_ended.notify()
+
+    def close(self, fate: Fate, why: str) -> None:
+        """Gives back what the consumer still has, and tries once to report everything."""
+        with self._lock:
+            self._subscriptions.clear()
+            self.settle(list(self._held), fate, why)
+            ended = self._ended.copy()
+        try:
+            self._report(ended)
+            for queue in self._temporary:
+                self._broker.delete(queue)
+        except _FAILURES as error:
+            self._warn(f"cannot report the last tasks, so they can run again: {error}")
+
+    def _receive_from(self, queues: list[str]) -> None:
+        while True:
+            with self._lock:
+                while self._room() < 1:
+                    self._has_room.wait()
+                    self._is_half_free.wait_for(lambda: 2 * self._room() >= self._prefetch, _GATHER)
+                self._with_receiver -= set(queues) - self._subscriptions.keys()
+                # A Receive prefers its first queue, so they take turns at being first.
+                queues = [queue for queue in queues[1:] + queues[:1] if queue in self._subscriptions]
+                if not queues:
+                    return
+                room = min(self._room(), _MAX_ITEMS)
+                acks = [lease for lease, (fate, _) in self._unsent().items() if fate == "done"]
+                self._sending.update(acks)
+            try:
+                # With acks it does not wait, so that they are confirmed at once.
+                items = self._broker.client.receive(
+                    queues,
+                    max_items=room,
+                    lease=self._broker.lease,
+                    wait=0 if acks else 20,
+                    acks=acks,
+                    worker=self._worker,
+                )
+            except Error as error:
+                with self._lock:
+                    self._sending.difference_update(acks)
+                    self._has_ended.notify()
+                self._failed(f"cannot receive from {', '.join(queues)}", error)
+            else:
+                self._forget(acks)
+                self._deliver(self._hold(items))
+
+    def _hold(self, items: list[Item]) -> list[Delivery]:
+        deliveries = []
+        with self._lock:
+            for item in items:
+                if item.queue in self._subscriptions:
+                    self._held[item.lease] = item
+                    deliveries.append(Delivery(self._subscriptions[item.queue], item.lease, item.attempts, item.body))
+                else:
+                    self.settle([item.lease], "untried", "")
+        return deliveries
+
+    def _renew_forever(self) -> None:
+        due = 0.0
+        while True:
+            time.sleep(max(due - time.monotonic(), 0))
+            due = time.monotonic() + self._broker.lease / 3
+            with self._lock:
+                leases = self._held.keys() - self._lost
+            try:
+                lost = self._broker.client.renew(leases)
+            except Error as error:
+                self._failed("cannot renew leases", error)
+                due = 0
+                continue
+            with self._lock:
+                for item in (self._held[lease] for lease in lost if lease in self._held):
+                    self._lost.add(item.lease)
+                    self._warn(f"the lease of item {item.id} of {item.queue} is lost: its task can run twice")
+
+    def _report_forever(self) -> None:
+        while True:
+            with self._lock:
+                waiting = self._has_ended.wait_for(self._unsent)
+            time.sleep(_LINGER)
+            with self._lock:
+                ended = self._unsent()
+                # Otherwise a Receive has taken those, and the newer ones have not waited yet.
+                if ended.keys().isdisjoint(waiting):
+                    continue
+                self._sending.update(ended)
+            try:
+                self._report(ended)
+            except _FAILURES as error:
+                with self._lock:
+                    self._sending.difference_update(ended)
+                self._failed("cannot ack or give back tasks", error)
+            else:
+                self._forget(ended)
+
+    def _report(self, ended: dict[int, tuple[Fate, str]]) -> None:
+        alike = defaultdict(list)
+        for lease, how in ended.items():
+            alike[how].append(lease)
+        for (fate, why), leases in alike.items():
+            self._broker.settle(leases, fate, why)
+
+    def _room(self) -> int:
+        return self._prefetch - len(self._held)
+
+    def _unsent(self) -> dict[int, tuple[Fate, str]]:
+        return {lease: how for lease, how in self._ended.items() if lease not in self._sending}
+
+    def _forget(self, reported: Iterable[int]) -> None:
+        with self._lock:
+            for lease in reported:
+                self._sending.discard(lease)
+                self._ended.pop(lease, None)
+
+    def _failed(self, what: str, error: Exception) -> None:
+        if time.monotonic() > self._warned + _WARN_EVERY:
+            self._warned = time.monotonic()
+            self._warn(f"{what}, trying again: {error}")
+        # A refusal comes at once, and would come again at once.
+        time.sleep(0.5)

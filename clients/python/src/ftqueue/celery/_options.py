@@ -1,0 +1,57 @@
+"""The broker's address and options."""
+
+import re
+from dataclasses import dataclass
+from typing import Any, Self
+from urllib.parse import unquote
+
+from .._plain.convert import seconds
+from .._plain.settings import ClientOptions, Settings
+
+_URL = re.compile(r"ftqueue://(?P<endpoints>[^/?#@]*)(?:/(?P<name>[^?#@]*))?")
+_EXAMPLE = "ftqueue://q0:7001,q1:7001,q2:7001"
+
+
+@dataclass(frozen=True)
+class Options:
+    """
+    Attributes:
+        prefix: What the name of each queue begins with.
+        lease: In seconds.
+    """
+
+    client: Settings
+    prefix: str
+    lease: float
+
+    @classmethod
+    def of(cls, urls: list[str], given: dict[str, Any], wants_tls: bool) -> Self:
+        """Ignores unknown options: kombu adds its own, and those of the former broker may still be there."""
+        endpoints: list[str] = []
+        names = set()
+        for url in urls:
+            if not (match := _URL.fullmatch(url.strip())):
+                # Without the address, which may hold a password.
+                raise ValueError(
+                    f"the broker's address must look like {_EXAMPLE}, without user, password or query; "
+                    "put a token and other options into broker_transport_options"
+                )
+            endpoints += filter(None, match["endpoints"].split(","))
+            names.add(unquote(match["name"] or "").strip("/"))
+        if len(names) > 1:
+            raise ValueError("the broker's addresses must all have the same path")
+
+        known: Any = {key: value for key, value in given.items() if key in ClientOptions.__annotations__}
+        client = Settings.of(endpoints or None, known)
+        if wants_tls and not client.tls_ca:
+            raise ValueError("broker_use_ssl does not apply to FTQueue: set tls_ca in broker_transport_options")
+        lease = seconds(given.get("lease", 30))
+        if not 1 <= lease <= 12 * 3600:
+            raise ValueError("lease must be from 1 s to 12 h")
+        name = names.pop()
+        return cls(client, f"{name}." if name else "", lease)
+
+    @property
+    def key(self) -> tuple[str, str | None]:
+        """The same for connections that can share a client."""
+        return repr(self), self.client.token
