@@ -1,0 +1,49 @@
+"""The application of test_celery.py. Tasks print what they do."""
+
+import os
+import signal
+import time
+
+from celery import Celery
+from celery.exceptions import Reject
+from kombu import Exchange, Queue
+
+
+def say(*words):
+    os.write(1, f"{' '.join(map(str, words))}\n".encode())
+
+
+def make_app(broker, **settings):
+    app = Celery("celery_tasks", broker=broker)
+    topics = Exchange("topics", "topic")
+    app.conf.task_queues = [Queue("celery"), Queue("feeds", topics, routing_key="feed.#")]
+    app.conf.update({"task_acks_late": True, "broker_transport_options": {"lease": 3}} | settings)
+
+    @app.task(name="note", shared=False)
+    def note(name, seconds=0):
+        say("started", name)
+        time.sleep(seconds)
+        say("finished", name)
+
+    @app.task(name="add", shared=False)
+    def add(a, b):
+        say("sum", a + b)
+        return a + b
+
+    @app.task(name="flaky", bind=True, shared=False)
+    def flaky(self):
+        say("try", self.request.retries)
+        if self.request.retries < 2:
+            raise self.retry(countdown=1)
+
+    @app.task(name="crash", bind=True, shared=False)
+    def crash(self):
+        if not self.request.delivery_info["redelivered"]:
+            os.kill(os.getpid(), signal.SIGKILL)
+        say("survived", "crash")
+
+    @app.task(name="refuse", shared=False)
+    def refuse():
+        raise Reject(requeue=False)
+
+    return app

@@ -1,0 +1,17 @@
+"""What the command `celery` loads. It imports nothing of FTQueue."""
+
+import json
+import os
+
+from celery import signals
+
+from .celery_tasks import make_app, say
+
+app = make_app(os.environ["BROKER"], **json.loads(os.environ["SETTINGS"]))
+
+
+@signals.worker_ready.connect
+def ready(**_):
+    say("ready", "worker")
+    if name := os.environ.get("SEND_WHEN_READY"):
+        app.send_task("note", [name])

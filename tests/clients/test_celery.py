@@ -1,0 +1,290 @@
+"""Real Celery on FTQueue. Workers are processes with the prefork pool, and the test is the producer."""
+
+import contextlib
+import json
+import os
+import signal
+import sys
+import time
+import uuid
+from datetime import UTC, datetime, timedelta
+
+import psutil
+import pytest
+from celery import chain
+from cluster import Cluster
+from kombu.exceptions import OperationalError
+from programs import celery_tasks
+from proxy import Proxies
+from support import Program, Replicas, wait_for
+
+# That of celery_tasks.
+LEASE = 3
+
+
+@pytest.fixture(scope="module")
+def replicas(binary, tmp_path_factory):
+    with Replicas(binary, tmp_path_factory.mktemp("replicas")) as replicas:
+        yield replicas
+
+
+class Site:
+    """Queues of its own, by the path of the broker's address."""
+
+    def __init__(self, replicas, cleanup):
+        self.replicas, self.cleanup = replicas, cleanup
+        self.name = uuid.uuid4().hex
+        self.queue = f"{self.name}.celery"
+        self.broker = f"ftqueue://{','.join(replicas.endpoints)}/{self.name}"
+        self.configure()
+
+    def configure(self, **settings):
+        self.settings = settings
+        self.app = self.cleanup.enter_context(celery_tasks.make_app(self.broker, **settings))
+
+    def send(self, task, *arguments, **options):
+        return self.app.tasks[task].apply_async(arguments, **options)
+
+    def worker(self, *flags, **environment):
+        command = [
+            sys.executable,
+            "-m",
+            "celery",
+            "--quiet",
+            "--app",
+            "programs.celery_worker",
+            "worker",
+            "-c1",
+            *flags,
+        ]
+        environment |= {
+            "BROKER": self.broker,
+            "SETTINGS": json.dumps(self.settings),
+            "PYTHONPATH": os.path.dirname(__file__),
+        }
+        worker = self.cleanup.enter_context(Program(command, **environment))
+        wait_for("the worker", lambda: worker.said("ready") or worker.process.poll() is not None)
+        assert worker.said("ready")
+        return worker
+
+    def counts(self):
+        return self.replicas.counts(self.queue)
+
+    def wait_until(self, **counts):
+        wait_for(f"the counts {counts}", lambda: self.counts() == counts)
+
+    def items(self):
+        return self.replicas.records("peek", self.queue)
+
+
+@pytest.fixture
+def site(replicas):
+    with contextlib.ExitStack() as cleanup:
+        yield Site(replicas, cleanup)
+
+
+def agent_of(worker):
+    children = psutil.Process(worker.process.pid).children()
+    return wait_for("the agent", lambda: [one for one in children if "ftqueue.celery" in " ".join(one.cmdline())])[0]
+
+
+def test_a_task_is_acked_late_and_keeps_its_lease(site):
+    worker = site.worker("-c2")
+    site.send("note", "slow", 2.5 * LEASE)
+    wait_for("the start", lambda: worker.said("started"))
+    assert site.counts() == {"leased": 1}
+    site.wait_until()
+    assert worker.said("started") == worker.said("finished") == ["slow"]
+
+
+def test_a_task_is_acked_early_by_default(site):
+    site.configure(task_acks_late=False)
+    worker = site.worker()
+    site.send("note", "slow", 600)
+    site.wait_until()
+    wait_for("the start", lambda: worker.said("started"))
+
+
+def test_a_countdown_longer_than_the_lease_waits_in_the_cluster_and_runs_once(site):
+    workers = [site.worker(), site.worker()]
+    sent = time.monotonic()
+    site.send("note", "later", countdown=2.5 * LEASE)
+    assert site.counts() == {"delayed": 1}
+    site.wait_until()
+    starts = [at for worker in workers for at, line in worker.lines if line == "started later"]
+    assert len(starts) == 1
+    assert starts[0] - sent >= 2.5 * LEASE
+
+
+def test_an_eta_without_a_zone_or_years_ahead_is_delayed_and_can_be_purged(site):
+    site.send("note", "naive", eta=datetime.now(UTC).replace(tzinfo=None) + timedelta(minutes=5))
+    site.send("note", "far", eta=datetime.now(UTC) + timedelta(days=1000))
+    site.send("note", "past", countdown=-5)
+    assert site.counts() == {"delayed": 2, "ready": 1}
+    with site.app.connection_for_read() as connection:
+        assert connection.default_channel.queue_declare("celery", passive=True).message_count == 1
+    assert site.app.control.purge() == 3
+    assert site.counts() == {}
+
+
+def test_a_retry_finds_its_way_through_a_topic_exchange(site):
+    worker = site.worker("--queues", "feeds")
+    site.send("flaky", exchange="topics", routing_key="feed.news")
+    wait_for("the retries", lambda: worker.said("try") == ["0", "1", "2"])
+
+
+def test_higher_priorities_run_first(site):
+    for priority in (3, None, 200, 5):
+        site.send("note", priority, priority=priority)
+    worker = site.worker()
+    wait_for("all tasks", lambda: len(worker.said("finished")) == 4)
+    assert worker.said("finished") == ["200", "5", "3", "None"]
+
+
+def test_a_chain_goes_on_in_children_that_are_forked_later(site):
+    worker = site.worker("--max-tasks-per-child", "1", SEND_WHEN_READY="from-the-main-process")
+    add = site.app.tasks["add"]
+    chain(add.s(1, 2), add.s(3), add.s(4), add.s(5)).delay()
+    wait_for("the chain", lambda: worker.said("sum") == ["3", "6", "10", "15"])
+    assert worker.said("finished") == ["from-the-main-process"]
+    ports = {int(endpoint.split(":")[1]) for endpoint in site.replicas.endpoints}
+    assert not [one for one in psutil.Process(worker.process.pid).net_connections() if one.raddr[1:] in zip(ports)]
+
+
+def test_results_come_back_by_rpc_and_their_queue_goes_with_the_caller(site):
+    site.configure(result_backend="rpc://")
+    site.worker()
+    results = [site.send("add", 0, 1)]
+    wait_for("the first result", results[0].ready)
+    results += [site.send("add", number, 1) for number in (1, 2)]
+    assert [result.get(timeout=60) for result in results] == [1, 2, 3]
+    site.app.backend.result_consumer.stop()
+    assert [queue["name"] for queue in site.replicas.records("queues", site.name)] == [site.queue]
+
+
+def test_pickle_and_compression_arrive_whole(site):
+    site.configure(accept_content=["pickle"], task_serializer="pickle", task_compression="gzip")
+    worker = site.worker(C_FORCE_ROOT="1")
+    site.send("add", b"\xff", b"\x00")
+    wait_for("the task", lambda: worker.said("sum") == [r"b'\xff\x00'"])
+
+
+def test_a_task_whose_child_dies_runs_again(site):
+    site.configure(task_reject_on_worker_lost=True)
+    worker = site.worker()
+    site.send("crash")
+    wait_for("the second attempt", lambda: worker.said("survived"))
+    site.wait_until()
+
+
+def test_what_a_worker_rejects_or_cannot_read_stays_as_dead(site):
+    worker = site.worker()
+    site.send("refuse")
+    site.app.send_task("unregistered")
+    site.replicas.command("send", site.queue, "no JSON", "[]")
+    site.send("note", "next")
+    site.wait_until(dead=4)
+    assert [item["last_error"][:13] for item in site.items()] == 2 * ["rejected by t"] + 2 * ["not a message"]
+    assert worker.said("finished") == ["next"]
+
+
+def test_a_warm_shutdown_finishes_its_task_and_gives_back_the_others(site):
+    for number in range(6):
+        site.send("note", number, 2 * LEASE)
+    worker = site.worker()
+    wait_for("the start", lambda: worker.said("started"))
+    # Celery's prefetch count.
+    assert site.counts() == {"leased": 4, "ready": 2}
+    agent_of(worker).terminate()
+    worker.process.terminate()
+    assert worker.ended() == 0
+    assert worker.said("finished") == ["0"]
+    assert [(item["state"], item["attempts"]) for item in site.items()] == 5 * [("ready", 0)]
+
+
+def test_the_tasks_of_a_killed_main_process_do_not_wait_for_their_leases(site):
+    site.configure(broker_transport_options={"lease": 3600})
+    worker = site.worker("--max-tasks-per-child", "1")
+    site.send("note", "first")
+    site.send("note", "second", 600)
+    wait_for("the start", lambda: "second" in worker.said("started"))
+    os.kill(worker.process.pid, signal.SIGKILL)
+    site.wait_until(ready=1)
+    assert site.items()[0]["last_error"].endswith(" died")
+
+
+def test_a_worker_replaces_an_agent_that_dies(site):
+    worker = site.worker()
+    agent_of(worker).kill()
+    site.send("note", "after")
+    wait_for("the task", lambda: worker.said("finished"))
+
+
+def test_a_full_queue_starves_none_of_many_others(site):
+    site.configure(task_acks_late=False)
+    queues = [f"q{number}" for number in range(10)]
+    for _ in range(60):
+        site.send("note", "q0", queue="q0")
+    for queue in queues[1:]:
+        site.send("note", queue, queue=queue)
+    worker = site.worker("--queues", ",".join(queues))
+    wait_for("all tasks", lambda: len(worker.said("finished")) == 69)
+    assert set(worker.said("finished")[:55]) == set(queues)
+
+
+@pytest.mark.parametrize("pool", ["solo", "threads", "gevent"])
+def test_other_pools_work(site, pool):
+    worker = site.worker("--pool", pool)
+    add = site.app.tasks["add"]
+    chain(add.s(1, 2), add.s(3)).delay()
+    wait_for("the chain", lambda: worker.said("sum") == ["3", "6"])
+    site.wait_until()
+
+
+def test_a_send_of_unknown_outcome_is_not_repeated_by_kombu(site):
+    proxies = site.cleanup.enter_context(contextlib.closing(Proxies(site.replicas.endpoints[:1])))
+    site.broker = f"ftqueue://{proxies.endpoints}/{site.name}"
+    site.configure(broker_transport_options={"timeout": 3})
+    site.send("note", "answered")
+    proxies[0].loses_answers = True
+    with pytest.raises(OperationalError, match="outcome unknown"):
+        site.send("note", "unanswered")
+    site.wait_until(ready=2)
+
+
+def test_addresses_can_be_separated_by_semicolons(site):
+    site.broker = ";".join(f"ftqueue://{endpoint}/{site.name}" for endpoint in site.replicas.endpoints)
+    site.configure()
+    with site.replicas.paused(0):
+        site.send("note", "sent")
+    assert site.counts() == {"ready": 1}
+
+
+def test_a_secured_cluster_takes_tls_and_a_token(site, binary, tmp_path):
+    cluster = site.cleanup.enter_context(Cluster(binary, tmp_path, "--secure"))
+    site.broker = f"ftqueue://{','.join(cluster.endpoints)}"
+    options = {"tls_ca": str(tmp_path / "data/certs/ca.pem")}
+    site.configure(broker_transport_options=options)
+    with pytest.raises(OperationalError, match="CREDENTIALS_MISSING"):
+        site.send("note", "refused")
+    site.configure(broker_transport_options=options | {"token_file": str(tmp_path / "data/certs/admin.token")})
+    site.send("note", "allowed")
+    worker = site.worker()
+    wait_for("the task", lambda: worker.said("finished") == ["allowed"])
+
+
+def test_what_cannot_work_is_an_error(site):
+    with pytest.raises(OperationalError, match="no fan-out"):
+        site.app.control.revoke("some-id")
+    with pytest.raises(OperationalError, match="no queue of task_queues is bound"):
+        site.send("note", "lost", exchange="topics", routing_key="other")
+    with pytest.raises(OperationalError, match="outcome not_executed"):
+        site.send("note", "x" * 2**20)
+
+    site.configure(broker_use_ssl=True)
+    with pytest.raises(ValueError, match="set tls_ca"):
+        site.app.connection_for_write().connect()
+    connection = site.app.connection_for_write("ftqueue://user:secret@127.0.0.1:1")
+    assert "secret" not in connection.as_uri()
+    with pytest.raises(ValueError, match="without user, password"):
+        connection.connect()
