@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Celery's tasks a second on FTQueue and on RabbitMQ's quorum queues, in one run. See benches/README.md.
+#
+#   FTQ_RABBITMQ=FOLDER benches/celery/run.sh BINARY [--tasks N] [--rounds N]
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+venv=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/clients/venv")
+
+"$root/tests/clients/venv.sh" "$venv"
+PYTHONPATH=$root/tests/clients:$root/tests/outside PYTHONDONTWRITEBYTECODE=1 \
+    exec "$venv/bin/python" "$root/benches/celery/main.py" "$@"
