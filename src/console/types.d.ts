@@ -40,7 +40,7 @@ interface Replica {
   detail: string;
   behind: number;
   copy_percent?: number;
-  disk_free_bytes?: number;
+
   disk_is_short: boolean;
 }
 

@@ -2,13 +2,13 @@
 
 import { Failure, read, setToken, token } from "./api.js";
 import { part, patch } from "./dom.js";
-import { footer, header, problemNote, restoreTheme, tokenForm } from "./frame.js";
-import { openItem } from "./item.js";
+import { clusterName, footer, header, problemNote, restoreTheme, tokenForm } from "./frame.js";
+import { itemOf, openItem } from "./item.js";
 import { openOverview } from "./overview.js";
 import { verdict } from "./parts.js";
 import { openQueue } from "./queue.js";
 import { currentRoute } from "./route.js";
-import { plain } from "./text.js";
+
 import { openWorkers } from "./workers.js";
 
 /** @typedef {(status: Status) => import("./dom.js").Content} Drawing */
@@ -35,12 +35,14 @@ let timer = 0;
 let asked = false;
 /** Whether that change leads to another page. */
 let moved = false;
+/** Whether it shows other items of a queue. */
+let leafed = false;
 
 /** @returns {View} */
 function chooseView() {
   const redraw = () => asked || draw(false);
   if (route.view === "workers") return openWorkers(route);
-  if (route.view === "queues" && route.name) return route.query.has("item") ? openItem(route, redraw) : openQueue(route, redraw);
+  if (route.view === "queues" && route.name) return itemOf(route) ? openItem(route, redraw) : openQueue(route, redraw);
   if (route.view === "" || route.view === "queues") return openOverview(route);
   const unknown = verdict({ level: "note", headline: "There is no such page", advice: "Check the link, or go to the overview." });
   return { limit: "1", poll: async () => () => unknown };
@@ -49,7 +51,8 @@ function chooseView() {
 function open() {
   const before = route;
   route = currentRoute();
-  moved ||= route.view !== before.view || route.name !== before.name || route.query.get("item") !== before.query.get("item");
+  moved ||= route.view !== before.view || route.name !== before.name || itemOf(route) !== itemOf(before);
+  leafed = ["state", "page"].some((name) => route.query.get(name) !== before.query.get(name));
   asked = true;
   view = chooseView();
   void poll();
@@ -91,7 +94,7 @@ function draw(gently) {
   document.body.classList.toggle("stale", problem !== undefined && shown !== undefined);
   // The tab says what is the matter, too.
   const matter = problem === undefined || needsToken() ? main.querySelector("h1")?.textContent : "No answer";
-  document.title = [matter, status && plain(status.cluster), "FTQueue"].filter(Boolean).join(" · ");
+  document.title = [matter, clusterName(status), "FTQueue"].filter(Boolean).join(" · ");
 }
 
 /** Puts focus and fields where the user expects them after a change that they asked for. */
@@ -104,7 +107,7 @@ function settle() {
   else if (moved) {
     main.focus({ preventScroll: true });
     scrollTo(0, 0);
-  }
+  } else if (leafed) document.getElementById("items")?.scrollIntoView({ block: "nearest" });
   asked = false;
   moved = false;
 }

@@ -7,7 +7,8 @@ import { clock, rate } from "./format.js";
 /** @typedef {{ name: string, tone: string, points: [time: number, value: number][] }} Curve */
 
 const HEIGHT = 150;
-const SHORTEST_MS = 60_000;
+/** The narrowest chart, in steps of the history. */
+const FEWEST_STEPS = 6;
 
 /** The events that a chart can point out, by the kind of chart. @type {Record<string, Record<string, string>>} */
 const MARKERS = {
@@ -32,13 +33,14 @@ export function historyChart(kind, where, { time_ms: now, history, events }, pre
   };
   const event = events.find((one) => MARKERS[kind]?.[one.kind] && one.queue === (present.name ?? ""));
   const marker = event && { time: event.time_ms, text: `${clock(event.time_ms)} ${MARKERS[kind]?.[event.kind]}` };
+  const range = { earliest: now - FEWEST_STEPS * history.step_ms, now };
   if (kind === "ready")
-    return chart(["Ready items", where], [curve("ready", "accent", history.ready, present.ready)], now, marker);
+    return chart(["Ready items", where], [curve("ready", "accent", history.ready, present.ready)], range, marker);
   if (kind === "latency")
-    return chart("The slowest call at this replica, in ms", [curve("slowest", "accent", history.slowest_call_ms)], now, marker);
-  const curves = [curve("in", "accent", history.in_per_second), curve("out", "ok", history.out_per_second)];
+    return chart("The slowest call at this replica, in ms", [curve("slowest", "accent", history.slowest_call_ms)], range, marker);
+  const curves = [curve("in", "accent", history.in_per_second), curve("out", "soft", history.out_per_second)];
   if (history.failed_per_second.some(Boolean)) curves.push(curve("failed", "critical", history.failed_per_second));
-  return chart(["Items a second", where], curves, now, marker);
+  return chart(["Items a second", where], curves, range, marker);
 }
 
 /** The distance of the grid's lines: 1, 2 or 5 times a power of ten, with at most four lines up to the peak. @param {number} peak */
@@ -50,12 +52,12 @@ function gridStep(peak) {
 /**
  * @param {Content} title
  * @param {Curve[]} curves
- * @param {number} now
+ * @param {{ earliest: number, now: number }} range that it shows at least
  * @param {{ time: number, text: string } | undefined} marker
  */
-function chart(title, curves, now, marker) {
+function chart(title, curves, { earliest, now }, marker) {
   const points = curves.flatMap((curve) => curve.points);
-  const start = Math.min(now - SHORTEST_MS, ...points.map(([time]) => time));
+  const start = Math.min(earliest, ...points.map(([time]) => time));
   const peak = Math.max(4, ...points.map(([, value]) => value));
   /** @param {number} time */
   const x = (time) => Math.round((10_000 * (time - start)) / (now - start)) / 100;

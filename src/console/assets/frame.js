@@ -12,6 +12,11 @@ import { line } from "./text.js";
 
 const THEME = "ftqueue-theme";
 
+/** Empty for the default name, which says nothing. @param {Status | undefined} status */
+export function clusterName(status) {
+  return status && status.cluster !== "ftqueue" ? status.cluster : "";
+}
+
 /**
  * @param {Route} route
  * @param {Status | undefined} status
@@ -19,6 +24,7 @@ const THEME = "ftqueue-theme";
  */
 export function header(route, status, signIn) {
   const caller = status?.caller.name;
+  const name = clusterName(status);
   const askForToken = () =>
     ask({ title: "Sign in", content: tokenField(), verb: "Sign in" }, async ({ form }) => {
       signIn(entered(form, "token").trim());
@@ -28,7 +34,7 @@ export function header(route, status, signIn) {
     h(
       "nav",
       { "aria-label": "Views" },
-      h("span", {}, h("b", {}, "FTQueue"), status?.cluster && [" · ", line(status.cluster)]),
+      h("span", {}, h("b", {}, "FTQueue"), name && [" · ", line(name)]),
       h("a", { href: link(""), "aria-current": route.view === "" && "page" }, "Overview"),
       h("a", { href: link("workers"), "aria-current": route.view === "workers" && "page" }, "Workers"),
     ),

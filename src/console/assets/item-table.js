@@ -31,7 +31,7 @@ export function itemSearch(queue) {
   /** @param {Event} event */
   function find(event) {
     event.preventDefault();
-    location.hash = link("queues", queue, { item: entered(new FormData(/** @type {HTMLFormElement} */ (event.target)), "item") });
+    location.hash = link("queues", queue, { find: entered(new FormData(/** @type {HTMLFormElement} */ (event.target)), "item") });
   }
   const label = "Id or key";
   const field = h("input", {
@@ -121,7 +121,7 @@ function itemTable(queue, items, now) {
     { title: "attempts", style: "number medium", cell: (item) => figure(item.attempts ?? 0) },
     {
       title: "pushed",
-      style: "number",
+      style: "number medium",
       cell: (item) => (item.pushTime ? relative(Math.min(Date.parse(item.pushTime), now), now) : none()),
     },
   ]);

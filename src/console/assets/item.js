@@ -32,12 +32,18 @@ function getItem(queue, by) {
  * The item with this id, and then the one with this key: a number can be either.
  * @param {string} queue
  * @param {string} text
+ * @param {boolean} orKey false for a link to an item, which must never lead to another one
  */
-async function find(queue, text) {
+async function find(queue, text, orKey) {
   const id = text.trim();
   const isId = /^[1-9]\d*$/.test(id) && BigInt(id) < 2n ** 64n;
-  const found = await Promise.all([isId ? getItem(queue, { id }) : [], text ? getItem(queue, { key: text }) : []]);
+  const found = await Promise.all([isId ? getItem(queue, { id }) : [], orKey ? getItem(queue, { key: text }) : []]);
   return found.flat();
+}
+
+/** The id or key in a route; empty if it has none. @param {import("./route.js").Route} route */
+export function itemOf({ query }) {
+  return query.get("id") || query.get("find") || "";
 }
 
 /**
@@ -46,7 +52,7 @@ async function find(queue, text) {
  * @returns {import("./app.js").View}
  */
 export function openItem(route, redraw) {
-  const text = route.query.get("item") ?? "";
+  const text = itemOf(route);
   /** @type {Loaded<Item[]>} */
   const found = new Loaded(redraw);
   return {
@@ -55,12 +61,12 @@ export function openItem(route, redraw) {
       const known = await readQueue(route.name);
       if (typeof known === "function") return known;
       const { queue } = known;
-      await found.ensure(status, () => find(queue.name, text));
+      await found.ensure(status, () => find(queue.name, text, !route.query.get("id")));
       const missing = verdict(
         {
           level: "note",
           headline: [line(queue.name), " has no item ", line(text, 100)],
-          advice: "No item has this id or key. An item is gone once it is acked or removed.",
+          advice: "An item is gone once it is acked or removed.",
         },
         itemSearch(queue.name),
       );

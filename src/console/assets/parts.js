@@ -126,7 +126,7 @@ export function queueLink(name) {
  * @param {string} id
  */
 export function itemLink(queue, id) {
-  return h("a.name", { href: link("queues", queue, { item: id }) }, id);
+  return h("a.name", { href: link("queues", queue, { id }) }, id);
 }
 
 /**

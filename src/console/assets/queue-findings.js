@@ -139,9 +139,9 @@ export function queueFindings(queue) {
       !queue.paused && {
         tag: "jobs fail",
         level: "warning",
-        headline: ["Jobs fail in ", name, `: ${Math.round(100 * failed)} % of the attempts`],
+        headline: ["Jobs fail in ", name, `: ${Math.round(100 * failed)} % of recent attempts`],
         advice: [
-          "That is in the last minute. Read the errors of the ",
+          "Read the errors of the ",
           itemsLink(queue, queue.dead > 0 ? "dead" : "delayed"),
           ", and correct the cause. Pause the queue meanwhile, so that no item uses up its attempts.",
         ],

@@ -4,7 +4,7 @@ import { gauge } from "./chart.js";
 import { NEARLY_FULL } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { bytes, span } from "./format.js";
-import { facts, figure, none, section, table } from "./parts.js";
+import { facts, figure, section, table } from "./parts.js";
 import { line } from "./text.js";
 
 /** @type {Record<string, [words: string, tone: string]>} */
@@ -16,7 +16,7 @@ const STATES = {
 };
 
 /** @param {Replica} replica */
-function state({ state, state_ms, detail, copy_percent }) {
+function state({ state, state_ms, detail, copy_percent, disk_is_short }) {
   const [words, tone] = STATES[state] ?? [state.replaceAll("_", " "), "warning"];
   return [
     h("span", { class: tone }, words),
@@ -27,6 +27,7 @@ function state({ state, state_ms, detail, copy_percent }) {
       detail && ["; ", line(detail)],
       copy_percent !== undefined && `; ${copy_percent} % copied`,
     ),
+    disk_is_short && h("span.tag.critical", {}, "short of disk space"),
     copy_percent !== undefined && gauge(copy_percent / 100, "accent"),
   ];
 }
@@ -37,12 +38,6 @@ export function replicaSection(status) {
     { title: "id", cell: (replica) => h("b", {}, String(replica.id)) },
     { title: "state", style: "wraps", cell: state },
     { title: "entries behind", style: "number", cell: (replica) => figure(replica.behind) },
-    {
-      title: "disk free",
-      style: "number",
-      cell: (replica) => (replica.disk_free_bytes === undefined ? none() : bytes(replica.disk_free_bytes)),
-      tone: (replica) => (replica.state === "down" ? "soft" : replica.disk_is_short && "critical"),
-    },
   ]);
   return section("replicas", "Replicas", undefined, rows);
 }

@@ -38,11 +38,6 @@ export function block(text) {
   return h("pre", {}, marked(text, IN_A_BLOCK));
 }
 
-/** Text for places that take no elements, such as the title. @param {string} text */
-export function plain(text) {
-  return text.replace(new RegExp(IN_A_LINE, "gu"), escaped);
-}
-
 /** A word that a shell reads as this text. @param {string} text */
 export function shellWord(text) {
   return /^\w[\w.:/@-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

@@ -111,6 +111,7 @@ function workerTable(workers, whole) {
       h(
         "div",
         { key: `${id} ${queue}` },
+        "item ",
         itemLink(queue, String(id)),
         queues.length > 1 && [" of ", line(queue)],
         ` for ${span(held_ms / 1000)}`,
