@@ -104,7 +104,7 @@ function itemTable(queue, items, now) {
     items.some((item) => item[field]) && {
       title,
       style,
-      cell: (item) => (item[field] ? line(item[field], field === "lastError" ? 120 : 24) : none()),
+      cell: (item) => (item[field] ? line(item[field], field === "lastError" ? 120 : 20) : none()),
     };
   return table(items, (item) => item.id, [
     { title: "id", style: "tight", cell: (item) => itemLink(queue, item.id) },

@@ -1,7 +1,7 @@
 // What a view asks the cluster for once, when it opens. Without a majority that takes long, so the view does not wait for it.
 
 import { failure } from "./dialog.js";
-import { empty } from "./parts.js";
+import { empty, reload } from "./parts.js";
 
 /** @typedef {import("./dom.js").Content} Content */
 
@@ -52,7 +52,7 @@ export class Loaded {
   show(draw) {
     if (!this.#outcome) return empty("Loading…");
     return "error" in this.#outcome
-      ? empty("Cannot be shown: ", failure(this.#outcome.error), ".")
+      ? empty("Cannot be shown: ", failure(this.#outcome.error), ". ", this.#started && reload())
       : draw(this.#outcome.value, this.#outcome.time);
   }
 }

@@ -137,9 +137,9 @@ export function button(label, act) {
   return h("button", { type: "button", key: typeof label === "string" && label, onclick: act }, label);
 }
 
-/** For what is not polled. @param {number} time when it was loaded */
+/** For what is not polled. @param {number} [time] when it was loaded */
 export function reload(time) {
-  return [button("Reload", () => dispatchEvent(new Event("acted"))), note(`as of ${clock(time)}`)];
+  return [button("Reload", () => dispatchEvent(new Event("acted"))), time !== undefined && note(`as of ${clock(time)}`)];
 }
 
 /**
