@@ -41,7 +41,7 @@ impl Queues {
     }
 
     /// About how much memory the whole state takes, in bytes. Long bodies are no part of it.
-    pub(crate) fn state_memory(&self) -> u64 {
+    pub fn state_memory(&self) -> u64 {
         self.items_memory() + self.requests.memory()
     }
 
@@ -84,7 +84,8 @@ impl Queues {
         self.room().max(least.saturating_sub(self.records))
     }
 
-    fn items_memory(&self) -> u64 {
+    /// The part of [`Self::state_memory`] that the queues take, with all that they hold.
+    pub fn items_memory(&self) -> u64 {
         self.size.memory + self.schedules.size().memory + self.queues.len() as u64 * QUEUE
     }
 }

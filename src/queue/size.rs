@@ -10,7 +10,7 @@ use crate::operation::work::{Content, Schedule};
 /// a record.
 pub(super) const PREPAID: u64 = 350;
 /// The memory of an item's record, and of its places in the indexes.
-pub(super) const RECORD: u64 = 320;
+pub(super) const RECORD: u64 = 340;
 /// The memory of a queue with its name.
 pub(super) const QUEUE: u64 = 400;
 /// The first record of a queue begins several trees.

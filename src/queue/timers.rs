@@ -149,7 +149,7 @@ impl Queues {
     }
 
     /// Whether anything waits for a tick: only then does the clock go on.
-    pub(crate) fn needs_clock(&self) -> bool {
+    pub fn needs_clock(&self) -> bool {
         !self.due.is_empty()
     }
 

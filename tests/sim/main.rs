@@ -8,6 +8,7 @@ mod hunt;
 mod links;
 mod network;
 mod options;
+mod oracle;
 #[cfg(feature = "planted-bugs")]
 mod planted;
 mod probes;

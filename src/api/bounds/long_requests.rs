@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn a_long_push_of_empty_items_is_refused_before_it_is_whole() {
-        let begun = [prefix(LIMIT), [0x12, 0].repeat(SHORT)].concat();
+        let begun = [prefix(LIMIT), [0x12, 0].repeat(2 * SHORT)].concat();
         let read = rooms().reading(LIMIT).read(&begun);
         assert!(matches!(read, Err(Failure::Invalid(_))));
     }

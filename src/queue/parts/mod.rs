@@ -97,11 +97,11 @@ impl Queues {
         })
     }
 
-    /// Gives all but the long bodies to `each`, in parts of 1 to [`MAX_STATE_PART`] bytes.
+    /// Gives all but the long bodies to `each`, in parts of 1 to `MAX_STATE_PART` bytes.
     ///
     /// # Errors
     /// Those of `each`.
-    pub(crate) fn encode<E>(&self, each: Each<'_, E>) -> Result<(), E> {
+    pub fn encode<E>(&self, each: Each<'_, E>) -> Result<(), E> {
         let mut part = vec![COUNTS];
         let mut writer = Writer::new(&mut part);
         writer.varint(self.sequence);
@@ -156,11 +156,11 @@ impl Queues {
         self.uploads.encode(UPLOAD, each)
     }
 
-    /// [`Self::take_part`] of all of `part`.
+    /// Reads the next part of the state that this one becomes.
     ///
     /// # Errors
-    /// Those of [`Self::take_part`].
-    pub(crate) fn read_part(&mut self, part: &[u8]) -> Result<(), Malformed> {
+    /// When it is no part, or does not follow the one before.
+    pub fn read_part(&mut self, part: &[u8]) -> Result<(), Malformed> {
         self.take_part(&mut Reader::new(part))
     }
 
@@ -215,7 +215,7 @@ impl Queues {
     ///
     /// # Errors
     /// When some are missing.
-    pub(crate) fn parts_end(&mut self) -> Result<(), Malformed> {
+    pub fn parts_end(&mut self) -> Result<(), Malformed> {
         let queues = self.queues.len() as u64;
         let present = [queues, self.items, self.requests.clients(), self.uploads.len() as u64];
         if std::mem::take(&mut self.announced) != present {

@@ -13,5 +13,6 @@ pub(crate) use answers::check_answers;
 pub(crate) use bodies::{Bodies, in_no_file, on_no_disk};
 pub(crate) use ledger::Ledger;
 pub(crate) use log::DiskLog;
+pub(crate) use model::Model;
 pub(crate) use said::Said;
 pub(crate) use spy::{Bounds, Sender, Spy};

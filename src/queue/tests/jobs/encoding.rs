@@ -12,7 +12,43 @@ fn random_work(random: &mut Random) -> Work {
     let lease = |random: &mut Random| (random.below(2) == 0).then(|| 1 + random.below(99) as u32);
     let state = [State::Ready, State::Leased, State::Delayed, State::Dead][random.index(4)];
     let after = random.of_any_length(64);
-    match random.below(13) {
+    let text = |random: &mut Random| Some(random.below(5).to_string().into());
+    let options = ItemOptions {
+        group: text(random),
+        key: text(random),
+        priority: Some(-3),
+        ttl: Some(7),
+        ..Default::default()
+    };
+    let item = Content::with_options(9, &options, vec![("k", "v")], b"b");
+    match random.below(20) {
+        13 => {
+            let batch = |random: &mut Random| Batch {
+                queue: name(random),
+                items: vec![item.clone(), content("a")],
+            };
+            let acks = if random.below(2) == 0 { ids(random) } else { Vec::new() };
+            Work::Commit { acks, pushes: vec![batch(random), batch(random)] }
+        }
+        14 => {
+            let riders = Riders { acks: ids(random), worker: text(random) };
+            Work::Receive { queues: vec![name(random)], most: 1, lease: None, riders }
+        }
+        15 => Work::GetItem {
+            queue: name(random),
+            by: [By::Id(after), By::Key("1".into())][random.index(2)].clone(),
+        },
+        16 => Work::Remove { queue: name(random), which: Which::Key("1".into()) },
+        17 => {
+            let (cron, zone, next) =
+                ("* * * * *".into(), "UTC".into(), Occurrence { time: 60_000, local: 9 });
+            Work::SetSchedule {
+                queue: name(random),
+                schedule: Schedule { name: "s".into(), cron, zone, item, next, last: 0 },
+            }
+        }
+        18 => Work::DeleteSchedule { queue: name(random), name: "s".into() },
+        19 => Work::ListSchedules { queue: name(random), after: "".into(), most: 3 },
         0 => Work::Push { queue: name(random), items: vec![content("a"), content("")] },
         1 => Work::Receive {
             queues: vec![name(random), name(random)],

@@ -1,5 +1,8 @@
 //! What items count for, and what happens when there is no more room.
 
+use std::cell::Cell;
+use std::sync::Arc;
+
 use super::*;
 use crate::queue::size::PREPAID;
 
@@ -13,10 +16,11 @@ fn measured(fill: impl Fn(&mut Queues)) -> (u64, u64) {
     let taken = allocation_counter::measure(|| {
         let mut queues = Queues::new(Limits::DEFAULT);
         fill(&mut queues);
-        counted = queues.size.prepaid;
+        counted = queues.items_memory();
         std::mem::forget(queues);
     });
-    (taken.bytes_current.cast_unsigned() / ITEMS, counted / ITEMS)
+    // The allocator adds a header of 8 bytes to each allocation.
+    ((taken.bytes_current + 8 * taken.count_current).cast_unsigned() / ITEMS, counted / ITEMS)
 }
 
 fn push_all(queues: &mut Queues, body: &str) {
@@ -40,7 +44,31 @@ fn fail_all(queues: &mut Queues, queue: &str, as_what: Released, error: &str) {
     }
 }
 
-/// The allocator adds a header of 8 bytes to an item's content.
+/// Pushes items that differ in their options.
+fn push_with(queues: &mut Queues, options: impl Fn(Option<Arc<str>>) -> ItemOptions) {
+    for number in 0..ITEMS {
+        let options = options((number % 2 == 0).then(|| format!("{number:06}").into()));
+        let items = vec![Content::with_options(1, &options, Vec::new(), b"x")];
+        call(queues, Work::Push { queue: "mail".into(), items }).unwrap();
+    }
+}
+
+fn push_full(queues: &mut Queues) {
+    let number = Cell::new(0);
+    push_with(queues, |_| {
+        let name = Some(format!("{:06}", number.replace(number.get() + 1)).into());
+        ItemOptions { group: name.clone(), key: name, ttl: Some(9), ..Default::default() }
+    });
+}
+
+fn lease_all(queues: &mut Queues) {
+    for _ in 0..ITEMS {
+        let riders = Riders { acks: Vec::new(), worker: Some("worker".into()) };
+        call(queues, Work::Receive { queues: vec!["mail".into()], most: 1, lease: None, riders })
+            .unwrap();
+    }
+}
+
 #[test]
 fn items_take_no_more_memory_than_they_count_for() {
     let long = "e".repeat(limits::MAX_ERROR);
@@ -50,7 +78,42 @@ fn items_take_no_more_memory_than_they_count_for() {
             fail_all(queues, "mail", Released::Dead, error);
         }
     };
-    let cases: [(&str, Fill<'_>); 8] = [
+    let cases: [(&str, Fill<'_>); 15] = [
+        ("with a due time", &|queues| {
+            push_with(queues, |_| ItemOptions {
+                delay: Some(9),
+                ttl: Some(9),
+                ..Default::default()
+            })
+        }),
+        ("with a priority", &|queues| {
+            push_with(queues, |_| ItemOptions {
+                priority: Some(9),
+                ttl: Some(9),
+                ..Default::default()
+            })
+        }),
+        ("every other one with a key", &|queues| {
+            push_with(queues, |key| ItemOptions { key, ..Default::default() })
+        }),
+        ("with all options", &push_full),
+        ("leased with all options", &|queues| {
+            push_full(queues);
+            lease_all(queues);
+        }),
+        ("leased by a named worker", &|queues| {
+            push_all(queues, "x");
+            lease_all(queues);
+        }),
+        ("kept keys", &|queues| {
+            let changes = SettingChanges { keep_keys: Some(9), ..Default::default() };
+            call(queues, Work::Set { queue: "mail".into(), changes }).unwrap();
+            push_full(queues);
+            lease_all(queues);
+            (1..=ITEMS).for_each(|lease| {
+                assert_eq!(call(queues, Work::Ack { leases: vec![lease] }), NONE_LOST)
+            });
+        }),
         ("pushed", &|queues| push_all(queues, "x")),
         ("pushed with a long body", &|queues| push_all(queues, &long)),
         ("leased", &|queues| {
@@ -74,11 +137,11 @@ fn items_take_no_more_memory_than_they_count_for() {
             fail_all(queues, "7", Released::Dead, "e");
         }),
     ];
-    for (what, fill) in cases {
-        let (taken, counted) = measured(fill);
+    let all = cases.map(|(what, fill)| (what, measured(fill)));
+    for (what, (taken, counted)) in all {
         println!("{what}: {taken} bytes, counted as {counted}");
-        assert!(taken + 8 <= counted, "{what}: {taken} bytes, counted as {counted}");
     }
+    assert!(all.iter().all(|(_, (taken, counted))| taken <= counted));
 }
 
 /// However full the queues are, items are handed out, fail and are done. Only what goes wrong is not written down.

@@ -8,6 +8,7 @@ mod memory;
 mod model;
 mod options;
 mod released;
+mod rules;
 
 use crate::codec::Reader;
 use crate::operation::Name;

@@ -1,0 +1,463 @@
+//! One queue of the model.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ftqueue::testing::work::{Content, Item, QueueSummary, Released, Schedule, Settings, State};
+use ftqueue::testing::{Name, QueueId, Rejection};
+
+type Group = Option<Arc<str>>;
+
+/// An item as the model knows it.
+#[derive(Clone)]
+pub(super) struct Known {
+    content: Content,
+    pub(super) bytes: u64,
+    group: Group,
+    key: Option<Arc<str>>,
+    priority: i32,
+    pub(super) lease: u64,
+    seconds: u32,
+    attempts: u32,
+    /// Its place in the line; lower ones come first. 0 if it will join the end.
+    place: u64,
+    state: State,
+    /// The tick at which its lease or the delay of its retry ends, or at which it died.
+    tick: u64,
+    /// Only while it waits for that.
+    due: Option<u64>,
+    expires: Option<u64>,
+    has_expired: bool,
+    /// Whether its lease ended by itself, and still counts.
+    claimed: bool,
+    error: Option<Arc<str>>,
+    worker: Option<Arc<str>>,
+}
+
+impl Known {
+    pub(super) fn integer(&self) -> Option<i64> {
+        let text = str::from_utf8(self.content.body()).ok()?;
+        text.parse::<i64>().ok().filter(|integer| integer.to_string() == text)
+    }
+
+    /// Whether its lease counts.
+    pub(super) fn runs(&self) -> bool {
+        self.state == State::Leased || self.claimed
+    }
+
+    fn awaits_retry(&self) -> bool {
+        self.state == State::Delayed && self.due.is_none()
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Line {
+    pub(super) name: Name,
+    pub(super) settings: Settings,
+    pub(super) next_id: u64,
+    pub(super) items: BTreeMap<u64, Known>,
+    /// With their versions.
+    pub(super) schedules: BTreeMap<Arc<str>, (u64, Schedule)>,
+    /// Places and turns rise; each new one is above all before it.
+    counter: u64,
+    turns: BTreeMap<Group, u64>,
+    debt: u64,
+    /// With the ticks of their acks.
+    kept_keys: BTreeMap<Arc<str>, u64>,
+    keeps_dead_since: u64,
+}
+
+/// What an item counts for towards `max_bytes`.
+pub(super) fn bytes_of(content: &Content) -> u64 {
+    let texts = content.headers().into_iter().flat_map(|(key, value)| [key.len(), value.len()]);
+    (content.body().len() + texts.map(|it| it + if it < 128 { 1 } else { 2 }).sum::<usize>()) as u64
+}
+
+impl Line {
+    pub(super) fn new(name: Name, next_id: u64) -> Self {
+        let (items, schedules, turns, kept_keys, settings) = Default::default();
+        Self {
+            name,
+            settings,
+            next_id,
+            items,
+            schedules,
+            counter: 0,
+            turns,
+            debt: 0,
+            kept_keys,
+            keeps_dead_since: 0,
+        }
+    }
+
+    pub(super) fn renumber(&mut self) {
+        self.items = (1..).zip(std::mem::take(&mut self.items).into_values()).collect();
+        self.next_id = self.items.len() as u64 + 1;
+    }
+
+    pub(super) fn set(&mut self, settings: Settings, clock: u64) {
+        if settings.max_per_hour != self.settings.max_per_hour {
+            self.debt = 0;
+        }
+        if self.settings.keep_dead == 0 {
+            self.keeps_dead_since = clock;
+        }
+        self.settings = settings;
+    }
+
+    /// `comes` and `goes` are items and bytes.
+    pub(super) fn admit(
+        &self,
+        comes: [u64; 2],
+        goes: [u64; 2],
+        batch: u8,
+    ) -> Result<(), Rejection> {
+        let totals = [self.items.len() as u64, self.report(0).bytes];
+        for (measure, limit) in
+            [self.settings.max_items, self.settings.max_bytes].into_iter().enumerate()
+        {
+            let after = totals[measure] + comes[measure] - goes[measure];
+            if limit > 0 && after > totals[measure] && after > limit {
+                return Err(Rejection::QueueAtLimit { batch, of_bytes: measure == 1, limit });
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_taken(&self, key: &str) -> bool {
+        let keeps = self.settings.keep_keys > 0;
+        let holds = |item: &Known| item.state != State::Dead && (keeps || !item.runs());
+        self.with_key(key).iter().any(|id| holds(&self.items[id]))
+            || keeps && self.kept_keys.contains_key(key)
+    }
+
+    /// Gives the new item's id.
+    pub(super) fn add(&mut self, content: Content, bytes: u64) -> u64 {
+        let (options, pushed) = (content.options(), content.push_time());
+        let due = options.due_time.or_else(|| options.delay.map(|delay| pushed + delay));
+        let known = Known {
+            content,
+            bytes,
+            group: options.group,
+            key: options.key,
+            priority: options.priority.unwrap_or(0),
+            lease: 0,
+            seconds: 0,
+            attempts: 0,
+            place: 0,
+            state: State::Delayed,
+            tick: 0,
+            due,
+            expires: options.ttl.map(|ttl| due.unwrap_or(pushed) + ttl),
+            has_expired: false,
+            claimed: false,
+            error: None,
+            worker: None,
+        };
+        let id = self.next_id;
+        self.next_id += 1;
+        self.items.insert(id, known);
+        if due.is_none() {
+            self.make_ready(id);
+        }
+        id
+    }
+
+    /// The item that is handed out next, if the queue's limits allow any.
+    pub(super) fn next(&self) -> Option<u64> {
+        let ready = self.items.iter().filter(|(_, item)| item.state == State::Ready);
+        let claim = |item: &Known| {
+            let turn = self.turns.get(&item.group).copied().unwrap_or(0);
+            // Without groups, nothing needs the count.
+            let leases = if self.turns.keys().any(Option::is_some) {
+                self.leases_of(&item.group)
+            } else {
+                0
+            };
+            (Reverse(item.priority), leases, turn, item.place)
+        };
+        ready
+            .filter(|(_, item)| self.has_room(&item.group))
+            .min_by_key(|(_, item)| claim(item))
+            .map(|(id, _)| *id)
+    }
+
+    pub(super) fn allows(&self) -> bool {
+        let rate = u64::from(self.settings.max_per_hour);
+        !self.settings.paused && self.can_lease_more() && (rate == 0 || self.debt < rate)
+    }
+
+    /// How many items it hands out, one after the other.
+    pub(super) fn available(mut self) -> u64 {
+        let mut count = 0;
+        while let Some(id) = self.next().filter(|_| self.allows()) {
+            self.hand_out(id, (0, None), None, 0);
+            count += 1;
+        }
+        count
+    }
+
+    pub(super) fn serve(&mut self, id: u64) {
+        self.counter += 1;
+        self.turns.insert(self.items[&id].group.clone(), self.counter);
+        self.debt += if self.settings.max_per_hour > 0 { 3_600 } else { 0 };
+    }
+
+    pub(super) fn hand_out(
+        &mut self,
+        id: u64,
+        (lease, seconds): (u64, Option<u32>),
+        worker: Option<Arc<str>>,
+        clock: u64,
+    ) {
+        self.serve(id);
+        let seconds = seconds.unwrap_or(self.settings.lease);
+        let item = self.item(id);
+        (item.lease, item.worker, item.attempts) = (lease, worker, item.attempts + 1);
+        self.lease(id, seconds, clock);
+    }
+
+    pub(super) fn renew(&mut self, id: u64, seconds: Option<u32>, clock: u64) -> bool {
+        let item = &self.items[&id];
+        let is_ahead = |other: &Known| {
+            (Reverse(other.priority), other.place) < (Reverse(item.priority), item.place)
+        };
+        let is_strict = item.group.is_some() && self.settings.max_leased_per_group == 1;
+        let overtakes =
+            is_strict && self.of(&item.group).any(|it| it.state == State::Ready && is_ahead(it));
+        let counts =
+            !item.claimed || self.can_lease_more() && self.has_room(&item.group) && !overtakes;
+        if counts {
+            self.lease(id, seconds.unwrap_or(item.seconds), clock);
+        }
+        counts
+    }
+
+    pub(super) fn finish(&mut self, id: u64, clock: u64) -> bool {
+        if self.settings.keep_keys > 0 {
+            self.kept_keys.extend(self.items[&id].key.clone().map(|key| (key, clock)));
+        }
+        self.remove(id)
+    }
+
+    pub(super) fn remove(&mut self, id: u64) -> bool {
+        let removed = self.items.remove(&id);
+        removed.map(|item| self.drop_if_empty(&item.group)).is_some()
+    }
+
+    pub(super) fn release(&mut self, id: u64, as_what: Released, error: &str, clock: u64) {
+        let settings = self.settings;
+        let item = self.item(id);
+        item.claimed = false;
+        if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
+            item.error = (!error.is_empty()).then(|| error.into());
+        }
+        match as_what {
+            Released::Dead => self.bury(id, clock),
+            Released::Untried(delay) => {
+                item.attempts -= 1;
+                self.take_back(id, delay, clock);
+            }
+            Released::Failed(delay) => {
+                let delay = delay.unwrap_or_else(|| retry_delay(&settings, item));
+                self.fail(id, delay, clock);
+            }
+        }
+    }
+
+    pub(super) fn retry(&mut self, id: u64) -> bool {
+        let Some(item) = self.items.get_mut(&id).filter(|item| item.state == State::Dead) else {
+            return false;
+        };
+        (item.attempts, item.place, item.expires, item.has_expired) = (0, 0, None, false);
+        self.make_ready(id);
+        true
+    }
+
+    pub(super) fn tick(&mut self, clock: u64) {
+        self.debt = self.debt.saturating_sub(self.settings.max_per_hour.into());
+        self.sweep(clock);
+    }
+
+    pub(super) fn sweep(&mut self, clock: u64) {
+        let ended = self
+            .items
+            .iter()
+            .filter(|(_, it)| (it.state == State::Leased || it.awaits_retry()) && it.tick <= clock);
+        let mut ended: Vec<_> =
+            ended.map(|(id, item)| (item.tick, item.awaits_retry(), *id)).collect();
+        ended.sort_unstable();
+        for (_, was_delayed, id) in ended {
+            if was_delayed {
+                self.make_ready(id);
+            } else {
+                self.item(id).error = Some("lease ended".into());
+                self.fail(id, 0, clock);
+                let item = self.item(id);
+                item.claimed = item.state == State::Ready;
+            }
+        }
+        let (keys, dead, since) =
+            (self.settings.keep_keys, self.settings.keep_dead, self.keeps_dead_since);
+        self.kept_keys.retain(|_, acked| clock <= *acked + u64::from(keys));
+        self.items.retain(|_, it| {
+            it.state != State::Dead || dead == 0 || clock <= it.tick.max(since) + u64::from(dead)
+        });
+    }
+
+    /// Gives how many times have come.
+    pub(super) fn reach(&mut self, now: u64, clock: u64) -> usize {
+        let mut timers = Vec::new();
+        for (id, item) in self.items.iter().filter(|(_, item)| item.state != State::Dead) {
+            timers.extend(item.due.map(|time| (time, *id, false)));
+            timers.extend(item.expires.filter(|_| !item.has_expired).map(|time| (time, *id, true)));
+        }
+        timers.sort_unstable();
+        timers.retain(|(time, ..)| *time <= now);
+        for &(_, id, expires) in &timers {
+            let item = self.item(id);
+            item.has_expired = expires;
+            if !expires {
+                self.make_ready(id);
+            } else if item.state != State::Leased {
+                self.take_back(id, 0, clock);
+            }
+        }
+        timers.len()
+    }
+
+    pub(super) fn ids_in(&self, state: State) -> Vec<u64> {
+        self.items.iter().filter(|(_, item)| item.state == state).map(|(id, _)| *id).collect()
+    }
+
+    pub(super) fn with_key(&self, key: &str) -> Vec<u64> {
+        self.items
+            .iter()
+            .filter(|(_, item)| item.key.as_deref() == Some(key))
+            .map(|(id, _)| *id)
+            .collect()
+    }
+
+    pub(super) fn report(&self, id: QueueId) -> QueueSummary {
+        let states = [State::Ready, State::Leased, State::Delayed, State::Dead];
+        let counts = states.map(|state| self.ids_in(state).len() as u64);
+        let bytes = self.items.values().map(|item| item.bytes).sum();
+        QueueSummary { name: self.name.clone(), id, settings: self.settings, counts, bytes }
+    }
+
+    /// An item as callers see it.
+    pub(super) fn show(&self, id: u64, clock: u64) -> Item {
+        let item = &self.items[&id];
+        let has_time = item.state == State::Leased || item.awaits_retry();
+        Item {
+            queue: self.name.clone(),
+            id,
+            lease: item.lease,
+            content: item.content.clone(),
+            attempts: item.attempts,
+            last_error: item.error.clone(),
+            state: item.state,
+            time_left: Duration::from_secs(if has_time {
+                item.tick.saturating_sub(clock + 1)
+            } else {
+                0
+            }),
+            expires: item.expires,
+            worker: item.worker.clone(),
+        }
+    }
+
+    fn lease(&mut self, id: u64, seconds: u32, clock: u64) {
+        let item = self.item(id);
+        (item.state, item.claimed) = (State::Leased, false);
+        (item.seconds, item.tick) = (seconds, clock + u64::from(seconds) + 1);
+    }
+
+    fn fail(&mut self, id: u64, delay: u32, clock: u64) {
+        let most = self.settings.max_attempts;
+        let item = self.item(id);
+        if !item.has_expired && most > 0 && item.attempts >= most {
+            return self.bury(id, clock);
+        }
+        if item.group.is_none() {
+            item.place = 0;
+        }
+        self.take_back(id, delay, clock);
+    }
+
+    fn take_back(&mut self, id: u64, delay: u32, clock: u64) {
+        let item = self.item(id);
+        if item.has_expired {
+            item.error = Some("expired".into());
+            self.bury(id, clock);
+        } else if delay == 0 {
+            self.make_ready(id);
+        } else {
+            (item.state, item.tick) = (State::Delayed, clock + u64::from(delay) + 1);
+        }
+    }
+
+    fn make_ready(&mut self, id: u64) {
+        self.counter += 1;
+        let counter = self.counter;
+        let item = self.item(id);
+        (item.state, item.claimed, item.due) = (State::Ready, false, None);
+        if item.place == 0 {
+            item.place = counter;
+        }
+        if let group @ Some(_) = item.group.clone() {
+            self.turns.entry(group).or_insert(counter);
+        }
+    }
+
+    fn bury(&mut self, id: u64, clock: u64) {
+        let item = self.item(id);
+        (item.state, item.claimed, item.due, item.tick) = (State::Dead, false, None, clock);
+        let group = item.group.clone();
+        self.drop_if_empty(&group);
+    }
+
+    fn drop_if_empty(&mut self, group: &Group) {
+        if group.is_some()
+            && self.of(group).all(|item| item.state == State::Dead || item.due.is_some())
+        {
+            self.turns.remove(group);
+        }
+    }
+
+    fn can_lease_more(&self) -> bool {
+        self.settings.max_leased == 0
+            || self.ids_in(State::Leased).len() < self.settings.max_leased as usize
+    }
+
+    fn has_room(&self, group: &Group) -> bool {
+        let limit = self.settings.max_leased_per_group as usize;
+        let is_blocked = || limit == 1 && self.of(group).any(Known::awaits_retry);
+        group.is_none() || limit == 0 || self.leases_of(group) < limit && !is_blocked()
+    }
+
+    fn leases_of(&self, group: &Group) -> usize {
+        self.of(group).filter(|item| item.state == State::Leased).count()
+    }
+
+    fn of(&self, group: &Group) -> impl Iterator<Item = &Known> {
+        self.items.values().filter(move |item| item.group == *group)
+    }
+
+    fn item(&mut self, id: u64) -> &mut Known {
+        self.items.get_mut(&id).expect("it is there")
+    }
+}
+
+fn retry_delay(settings: &Settings, item: &Known) -> u32 {
+    let mut delay = settings.retry_delay;
+    for _ in 1..item.attempts {
+        delay = (2 * delay).min(settings.max_retry_delay).max(settings.retry_delay);
+    }
+    // Logs depend on this hash.
+    let mixed = (0xcbf2_9ce4_8422_2325 ^ item.lease).wrapping_mul(0x0100_0000_01b3);
+    let jitter = (mixed ^ mixed >> 32) % u64::from(delay.div_ceil(2) + 1);
+    delay + if settings.retry_jitter { jitter as u32 } else { 0 }
+}

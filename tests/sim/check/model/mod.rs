@@ -1,0 +1,314 @@
+//! The queues, too simple to be wrong: plain lists that are searched, without an index. It knows no limit of the cluster.
+
+mod line;
+mod schedules;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ftqueue::testing::work::{
+    By, Content, Done, NewIds, Released, Riders, SettingChanges, Settings, State, Which, Work,
+    limits,
+};
+use ftqueue::testing::{Action, Answer, Name, QueueId, Rejection, Upkeep};
+
+use self::line::{Line, bytes_of};
+
+/// All queues.
+#[derive(Default)]
+pub(crate) struct Model {
+    queues: BTreeMap<QueueId, Line>,
+    last_id: QueueId,
+    highest_item: u64,
+    leases: u64,
+    clock: u64,
+    /// Whether a call of `Queues` came: from the first one on callers see ids.
+    has_worked: bool,
+    last_version: u64,
+}
+
+impl Model {
+    pub(crate) fn act(&mut self, action: Action) -> Result<Answer, Rejection> {
+        let queue = match action {
+            Action::Create { label } => return Ok(Answer::Queue(self.make(&label.to_string()))),
+            Action::Id { label } => return Ok(Answer::Label(self.find(&label.to_string()))),
+            Action::Destroy { queue }
+            | Action::Push { queue, .. }
+            | Action::Pop { queue }
+            | Action::Top { queue }
+            | Action::Size { queue } => queue,
+        };
+        let line = self.queues.get_mut(&queue).ok_or(Rejection::QueueNotFound { queue })?;
+        let first = line.next();
+        let item = first.map(|id| line.items[&id].integer().ok_or(Rejection::NotInteger { queue }));
+        Ok(match action {
+            Action::Push { item, .. } => {
+                line.admit([1, 8], [0, 0], 0)?;
+                line.add(Content::new(0, Vec::new(), item.to_string().as_bytes()), 8);
+                Answer::Pushed
+            }
+            Action::Pop { .. } if !line.allows() => Answer::Item(None),
+            Action::Pop { .. } => {
+                let item = item.transpose()?;
+                if let Some(id) = first {
+                    line.serve(id);
+                    line.finish(id, self.clock);
+                }
+                Answer::Item(item)
+            }
+            Action::Top { .. } => Answer::Item(item.transpose()?),
+            Action::Size { .. } => Answer::Size(line.ids_in(State::Ready).len() as u64),
+            _ => {
+                self.delete(queue);
+                Answer::Destroyed
+            }
+        })
+    }
+
+    pub(crate) fn work(&mut self, work: &Work) -> Result<Done, Rejection> {
+        if !std::mem::replace(&mut self.has_worked, true) {
+            self.highest_item = 0;
+            self.queues.values_mut().for_each(Line::renumber);
+        }
+        let clock = self.clock;
+        Ok(match work {
+            Work::Push { .. } | Work::Commit { .. } => {
+                self.store(work.leases(), &work.batches().collect::<Vec<_>>())?
+            }
+            Work::Receive { queues, most, lease, riders } => {
+                self.receive(queues, *most, *lease, riders)
+            }
+            Work::Ack { leases } => Done::Lost(self.ack(leases)),
+            Work::Renew { leases, lease } => {
+                Done::Lost(self.each(leases, |line, id| line.renew(id, *lease, clock)))
+            }
+            Work::Release { leases, as_what, error } => {
+                Done::Lost(self.release(leases, *as_what, error))
+            }
+            Work::Set { queue, changes } => {
+                let id = self.make(queue);
+                let line = self.line(queue)?;
+                line.set(changed(line.settings, changes), clock);
+                Done::Settings(line.report(id))
+            }
+            Work::Delete { queue } => {
+                self.delete(self.find(queue).ok_or(Rejection::NameNotFound)?);
+                Done::Deleted
+            }
+            // The simulated callers ask for all of them at once.
+            Work::ListQueues { .. } => {
+                let mut queues: Vec<_> =
+                    self.queues.iter().map(|(id, line)| line.report(*id)).collect();
+                queues.sort_by_key(|queue| queue.name.clone());
+                Done::Queues(queues, None)
+            }
+            Work::ListItems { queue, state, after, .. } => {
+                let line = self.line(queue)?;
+                let items = line.items.range(after + 1..).map(|(id, _)| line.show(*id, clock));
+                Done::Items(
+                    items.filter(|it| state.is_none_or(|state| state == it.state)).collect(),
+                    None,
+                )
+            }
+            Work::GetItem { queue, by } => {
+                let line = self.line(queue)?;
+                let id = match by {
+                    By::Id(id) => line.items.contains_key(id).then_some(*id),
+                    By::Key(key) => line.with_key(key).pop(),
+                };
+                Done::Items(vec![line.show(id.ok_or(Rejection::ItemNotFound)?, clock)], None)
+            }
+            Work::Remove { queue, which } => {
+                let line = self.line(queue)?;
+                let ids = match which {
+                    Which::Ids(ids) => ids.clone(),
+                    Which::State(state) => line.ids_in(*state),
+                    Which::Key(key) => line.with_key(key),
+                };
+                Done::Changed(ids.into_iter().map(|id| u32::from(line.remove(id))).sum())
+            }
+            Work::Retry { queue, ids } => {
+                let line = self.line(queue)?;
+                let ids = if ids.is_empty() { line.ids_in(State::Dead) } else { ids.clone() };
+                Done::Changed(ids.into_iter().map(|id| u32::from(line.retry(id))).sum())
+            }
+            Work::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
+            Work::DeleteSchedule { queue, name } => {
+                self.line(queue).into_iter().for_each(|line| drop(line.schedules.remove(&**name)));
+                Done::Deleted
+            }
+            Work::ListSchedules { queue, after, most } => {
+                let all = self.line(queue)?.schedules.values().map(|(_, schedule)| schedule);
+                let mut later = all.filter(|schedule| *schedule.name > **after).cloned();
+                Done::Schedules(
+                    later.by_ref().take(*most as usize).collect(),
+                    later.next().is_some(),
+                )
+            }
+        })
+    }
+
+    pub(crate) fn upkeep(&mut self, upkeep: &Upkeep) {
+        match upkeep {
+            Upkeep::Tick { from } if *from == self.clock => {
+                self.clock += 1;
+                self.queues.values_mut().for_each(|line| line.tick(self.clock));
+            }
+            Upkeep::Sweep { at } if *at == self.clock => {
+                self.queues.values_mut().for_each(|line| line.sweep(self.clock));
+            }
+            Upkeep::GiveBack { leases } => drop(self.release(leases, Released::Untried(0), "")),
+            Upkeep::Due { now } => {
+                let ended: usize =
+                    self.queues.values_mut().map(|line| line.reach(*now, self.clock)).sum();
+                assert!(
+                    ended <= limits::MAX_TOUCHED,
+                    "a run has fewer items than an operation ends"
+                );
+            }
+            Upkeep::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
+            _ => {}
+        }
+    }
+
+    /// How many items of a queue receives could get now.
+    pub(crate) fn available(&self, name: &str) -> u64 {
+        self.find(name).map_or(0, |id| self.queues[&id].clone().available())
+    }
+
+    fn store(&mut self, acks: &[u64], batches: &[(&str, &[Content])]) -> Result<Done, Rejection> {
+        let mut holders = Vec::new();
+        for (place, lease) in (0..).zip(acks) {
+            let holder = self.holder(*lease).filter(|holder| !holders.contains(holder));
+            holders.push(holder.ok_or(Rejection::LeaseLost { place })?);
+        }
+        // Each item that is stored, with its batch.
+        let (mut stored, mut ids, mut keys, mut place) =
+            (Vec::new(), NewIds::default(), BTreeSet::new(), 0);
+        for (batch, (name, items)) in batches.iter().enumerate() {
+            for item in *items {
+                let line = self.find(name).map(|id| &self.queues[&id]);
+                let key = item.options().key;
+                if key.is_some_and(|key| {
+                    line.is_some_and(|it| it.is_taken(&key)) || !keys.insert((name, key))
+                }) {
+                    ids.skipped |= 1 << place;
+                } else {
+                    stored.push((batch, item));
+                }
+                place += 1;
+            }
+        }
+        for (batch, (name, _)) in (0..).zip(batches) {
+            let Some(id) = self.find(name) else { continue };
+            let line = &self.queues[&id];
+            let comes =
+                stored.iter().filter(|(of, _)| batches[*of].0 == *name).map(|(_, it)| bytes_of(it));
+            let goes =
+                holders.iter().filter(|(of, _)| *of == id).map(|(_, it)| line.items[it].bytes);
+            let total = |[items, all]: [u64; 2], bytes| [items + 1, all + bytes];
+            line.admit(comes.fold([0, 0], total), goes.fold([0, 0], total), batch)?;
+        }
+        self.ack(acks);
+        batches.iter().for_each(|(name, _)| drop(self.make(name)));
+        for (batch, item) in stored {
+            let id = self.line(batches[batch].0)?.add(item.clone(), bytes_of(item));
+            if ids.firsts[batch] == 0 {
+                ids.firsts[batch] = id;
+            }
+        }
+        let is_simple = batches.len() <= 1 && ids.skipped == 0;
+        Ok(if is_simple {
+            Done::Pushed { first: ids.firsts[0] }
+        } else {
+            Done::Stored(Box::new(ids))
+        })
+    }
+
+    fn receive(
+        &mut self,
+        names: &[Box<str>],
+        most: u32,
+        seconds: Option<u32>,
+        riders: &Riders,
+    ) -> Done {
+        let (lost, mut handed) = (self.ack(&riders.acks), Vec::new());
+        for name in names {
+            let Some(line) = self.find(name).and_then(|id| self.queues.get_mut(&id)) else {
+                continue;
+            };
+            while handed.len() < most as usize
+                && line.allows()
+                && let Some(id) = line.next()
+            {
+                self.leases += 1;
+                line.hand_out(id, (self.leases, seconds), riders.worker.clone(), self.clock);
+                handed.push(line.show(id, self.clock));
+            }
+        }
+        if riders.acks.is_empty() { Done::Received(handed) } else { Done::Exchanged(lost, handed) }
+    }
+
+    fn ack(&mut self, leases: &[u64]) -> u128 {
+        let clock = self.clock;
+        self.each(leases, |line, id| line.finish(id, clock))
+    }
+
+    fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> u128 {
+        let clock = self.clock;
+        self.each(leases, |line, id| {
+            line.release(id, as_what, error, clock);
+            true
+        })
+    }
+
+    /// Does something with the item of each lease that counts. Gives the others, and those for which that fails.
+    fn each(&mut self, leases: &[u64], mut each: impl FnMut(&mut Line, u64) -> bool) -> u128 {
+        let mut lost = 0;
+        for (place, lease) in leases.iter().enumerate() {
+            let holder = self.holder(*lease);
+            let counts =
+                holder.is_some_and(|(queue, id)| each(self.queues.get_mut(&queue).unwrap(), id));
+            lost |= u128::from(!counts) << place;
+        }
+        lost
+    }
+
+    /// The queue and the item of a lease that counts.
+    fn holder(&self, lease: u64) -> Option<(QueueId, u64)> {
+        self.queues.iter().find_map(|(queue, line)| {
+            let (id, _) = line.items.iter().find(|(_, item)| item.lease == lease && item.runs())?;
+            Some((*queue, *id))
+        })
+    }
+
+    fn find(&self, name: &str) -> Option<QueueId> {
+        let name = Name::from(name);
+        self.queues.iter().find(|(_, line)| line.name == name).map(|(id, _)| *id)
+    }
+
+    fn line(&mut self, name: &str) -> Result<&mut Line, Rejection> {
+        self.find(name).and_then(|id| self.queues.get_mut(&id)).ok_or(Rejection::NameNotFound)
+    }
+
+    fn make(&mut self, name: &str) -> QueueId {
+        if let Some(id) = self.find(name) {
+            return id;
+        }
+        self.last_id += 1;
+        self.queues.insert(self.last_id, Line::new(Name::from(name), self.highest_item.max(1)));
+        self.last_id
+    }
+
+    fn delete(&mut self, queue: QueueId) {
+        let line = self.queues.remove(&queue).expect("it is there");
+        self.highest_item = self.highest_item.max(line.next_id);
+    }
+}
+
+fn changed(settings: Settings, changes: &SettingChanges) -> Settings {
+    macro_rules! changed {
+        ($($name:ident)*) => { Settings { $($name: changes.$name.unwrap_or(settings.$name)),* } };
+    }
+    changed!(paused lease max_attempts max_items max_bytes max_leased max_per_hour max_leased_per_group retry_delay
+        max_retry_delay retry_jitter keep_keys keep_dead)
+}

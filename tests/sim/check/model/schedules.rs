@@ -1,0 +1,41 @@
+//! The schedules of the model.
+
+use ftqueue::testing::work::{Content, Done, ItemOptions, Occurrence, Schedule};
+
+use super::Model;
+
+impl Model {
+    pub(super) fn set_schedule(&mut self, queue: &str, new: &Schedule) -> Done {
+        self.make(queue);
+        let mut schedule = Schedule { last: 0, ..new.clone() };
+        if let Some((_, old)) = self.line(queue).unwrap().schedules.get(&new.name) {
+            schedule.last = old.last;
+            if old.cron == new.cron && old.zone == new.zone {
+                schedule.next = old.next;
+            }
+        }
+        self.keep(queue, schedule.clone());
+        Done::Schedules(vec![schedule], false)
+    }
+
+    pub(super) fn fire(&mut self, version: u64, now: u64, at: u64, next: Occurrence) {
+        let found = self.queues.values().find_map(|line| {
+            let (_, schedule) = line.schedules.values().find(|(its, _)| *its == version)?;
+            Some((line.name.to_string(), schedule.clone()))
+        });
+        let Some((queue, mut schedule)) = found else { return };
+        let options = ItemOptions { due_time: Some(at), ..schedule.item.options() };
+        let item =
+            Content::with_options(now, &options, schedule.item.headers(), schedule.item.body());
+        if at <= schedule.last || self.store(&[], &[(&queue, &[item])]).is_ok() {
+            (schedule.next, schedule.last) = (next, schedule.last.max(at));
+        }
+        self.keep(&queue, schedule);
+    }
+
+    fn keep(&mut self, queue: &str, schedule: Schedule) {
+        self.last_version += 1;
+        let version = self.last_version;
+        self.line(queue).unwrap().schedules.insert(schedule.name.clone(), (version, schedule));
+    }
+}

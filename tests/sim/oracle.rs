@@ -1,0 +1,366 @@
+//! The state machine alone, against the model: any operations in any order, with a snapshot now and then.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ftqueue::testing::work::{
+    Batch, By, Content, Done, ItemOptions, Occurrence, Released, Riders, Schedule, SettingChanges,
+    State, Which, Work,
+};
+use ftqueue::testing::{
+    Action, Command, Incarnation, Limits, Member, Name, Operation, Queues, ReplicaId, Reply,
+    RequestName, Upkeep, decode_operations,
+};
+
+use crate::check::Model;
+use crate::hunt::from_environment;
+use crate::random::Random;
+
+const ORIGIN: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
+const QUEUES: [&str; 2] = ["7", "mail"];
+const STATES: [State; 4] = [State::Ready, State::Leased, State::Delayed, State::Dead];
+
+struct Run {
+    random: Random,
+    /// This one never begins with a snapshot.
+    unbroken: Queues,
+    restored: Queues,
+    model: Model,
+    clock: u64,
+    now: u64,
+    leases: Vec<u64>,
+    /// How often an item has each option, in thousandths.
+    options: [u64; 5],
+    requests: u64,
+    /// How often each kind of answer came.
+    seen: BTreeMap<String, u64>,
+}
+
+impl Run {
+    fn new(seed: u64, seen: BTreeMap<String, u64>) -> Self {
+        let mut random = Random::new(seed);
+        let options = [(); 5].map(|()| random.pick(&[0, 200, 800]));
+        let [mut unbroken, restored] = [(); 2].map(|()| Queues::new(Limits::DEFAULT));
+        unbroken.watch();
+        let model = Model::default();
+        Self {
+            random,
+            unbroken,
+            restored,
+            model,
+            clock: 0,
+            now: 1_000,
+            leases: vec![0],
+            options,
+            requests: 0,
+            seen,
+        }
+    }
+
+    fn maybe<T: Copy>(&mut self, per_mille: u64, values: &[T]) -> Option<T> {
+        self.random.per_mille(per_mille).then(|| self.random.pick(values))
+    }
+
+    fn queue(&mut self) -> Box<str> {
+        self.random.pick(&["7", "7", "7", "mail"]).into()
+    }
+
+    fn item(&mut self, can_wait: bool) -> Content {
+        let [group, waits, priority, key, ttl] = self.options;
+        let (waits, now) = (if can_wait { waits / 2 } else { 0 }, self.now);
+        let options = ItemOptions {
+            group: self.maybe(group, &["a", "b", "c", "d"]).map(Arc::from),
+            delay: self.maybe(waits, &[1, 50, 300]),
+            due_time: self.maybe(waits, &[0, now - 100, now + 100]),
+            priority: self.maybe(priority, &[-9, -1, 1, 9]),
+            key: self.maybe(key, &["k", "l", "m", "n", "o"]).map(Arc::from),
+            ttl: self.maybe(ttl, &[1, 200, 900]),
+        };
+        let headers = self.maybe(200, &[("kind", "x")]).into_iter().collect();
+        Content::with_options(
+            now,
+            &options,
+            headers,
+            self.random.pick(&["1", "22", "4444", "x"]).as_bytes(),
+        )
+    }
+
+    fn batch(&mut self) -> Batch {
+        Batch {
+            queue: self.queue(),
+            items: (0..=self.random.below(3)).map(|_| self.item(true)).collect(),
+        }
+    }
+
+    fn leases(&mut self, least: u64) -> Vec<u64> {
+        let recent = &self.leases[self.leases.len().saturating_sub(5)..];
+        (0..self.random.between(least, 2)).map(|_| self.random.pick(recent)).collect()
+    }
+
+    fn changes(&mut self) -> SettingChanges {
+        SettingChanges {
+            paused: self.maybe(500, &[false, false, false, true]),
+            lease: self.maybe(500, &[1, 3]),
+            max_attempts: self.maybe(300, &[0, 1, 3]),
+            max_items: self.maybe(300, &[0, 5, 40]),
+            max_bytes: self.maybe(300, &[0, 0, 60]),
+            max_leased: self.maybe(300, &[0, 1, 4]),
+            max_per_hour: self.maybe(300, &[0, 0, 1_000, 3_600, 9_000]),
+            max_leased_per_group: self.maybe(300, &[0, 1, 1, 2]),
+            retry_delay: self.maybe(300, &[1, 3]),
+            max_retry_delay: self.maybe(300, &[2, 5]),
+            retry_jitter: self.maybe(300, &[false, true]),
+            keep_keys: self.maybe(300, &[0, 1, 5]),
+            keep_dead: self.maybe(300, &[0, 1, 5]),
+        }
+    }
+
+    fn command(&mut self) -> Command {
+        let (queue, key) = (self.queue(), self.random.pick(&["k", "l"]).into());
+        let (id, lease) =
+            (self.random.below(self.leases.len() as u64 + 5), self.maybe(700, &[1, 2]));
+        let work = match self.random.below(100) {
+            0..12 => Work::Push { queue, items: self.batch().items },
+            12..20 => Work::Commit {
+                acks: self.leases(0),
+                pushes: (0..=self.random.below(2)).map(|_| self.batch()).collect(),
+            },
+            20..42 => {
+                let acks = if self.random.per_mille(400) { self.leases(1) } else { Vec::new() };
+                let riders = Riders { acks, worker: self.maybe(500, &["w1", "w2"]).map(Arc::from) };
+                Work::Receive {
+                    queues: vec![queue, self.queue()],
+                    most: self.random.pick(&[1, 1, 3]),
+                    lease,
+                    riders,
+                }
+            }
+            42..47 => Work::Ack { leases: self.leases(1) },
+            47..52 => Work::Renew { leases: self.leases(1), lease },
+            52..60 => {
+                use Released::{Dead, Failed, Untried};
+                let as_what = self.random.pick(&[
+                    Failed(None),
+                    Failed(None),
+                    Failed(Some(0)),
+                    Untried(0),
+                    Untried(1),
+                    Dead,
+                ]);
+                Work::Release {
+                    leases: self.leases(1),
+                    as_what,
+                    error: self.random.pick(&["", "broken"]).into(),
+                }
+            }
+            60..63 => Work::Set { queue, changes: self.changes() },
+            63 if self.random.per_mille(100) => Work::Delete { queue },
+            63..65 => {
+                Work::ListItems { queue, state: self.maybe(500, &STATES), after: 0, most: 1_000 }
+            }
+            65 => Work::ListQueues { prefix: "".into(), after: None, most: 9 },
+            66..68 => {
+                Work::GetItem { queue, by: if lease.is_some() { By::Key(key) } else { By::Id(id) } }
+            }
+            68 => Work::Remove { queue, which: Which::State(self.random.pick(&STATES)) },
+            69 => Work::Remove {
+                queue,
+                which: if lease.is_some() { Which::Key(key) } else { Which::Ids(vec![id]) },
+            },
+            70..72 => Work::Retry { queue, ids: Vec::new() },
+            72 => {
+                let (cron, next) = (self.random.pick(&["a", "b"]).into(), self.occurrence());
+                let schedule = Schedule {
+                    name: key.into(),
+                    cron,
+                    zone: "UTC".into(),
+                    item: self.item(false),
+                    next,
+                    last: 0,
+                };
+                Work::SetSchedule { queue, schedule }
+            }
+            73 if lease.is_none() => Work::DeleteSchedule { queue, name: key },
+            73 => Work::ListSchedules { queue, after: "".into(), most: 1 },
+            74..80 => {
+                let queue = self.random.between(1, 3).cast_signed();
+                let actions = [
+                    Action::Push { queue, item: 5 },
+                    Action::Pop { queue },
+                    Action::Pop { queue },
+                    Action::Top { queue },
+                ];
+                return self.random.pick(&actions).into();
+            }
+            _ => return self.upkeep().into(),
+        };
+        work.into()
+    }
+
+    fn occurrence(&mut self) -> Occurrence {
+        Occurrence { time: self.now + self.random.between(1, 200), local: self.random.below(999) }
+    }
+
+    fn upkeep(&mut self) -> Upkeep {
+        self.now += self.random.below(40);
+        // The members' calendars differ a little.
+        let now = self.now - self.random.below(30);
+        match self.random.below(20) {
+            0..9 => Upkeep::Tick { from: self.clock },
+            9 => Upkeep::Sweep { at: self.clock },
+            10..17 => Upkeep::Due { now },
+            _ => {
+                let version = self.unbroken.firings().next().map_or(1, |(_, version, _)| version)
+                    - self.random.below(2);
+                Upkeep::Fire {
+                    version,
+                    now,
+                    at: now - self.random.below(500),
+                    next: self.occurrence(),
+                }
+            }
+        }
+    }
+
+    /// Executes a command everywhere, and compares all that follows from it.
+    fn execute(&mut self, command: Command) -> Option<Done> {
+        let can_be_named =
+            matches!(&command, Command::Work(work) if work.batches().next().is_some());
+        let request = (can_be_named && self.random.per_mille(500)).then(|| {
+            self.requests += 1;
+            RequestName { client: "me".into(), number: self.requests }
+        });
+        let (operation, mut bytes) = (Operation::new(command, request), Vec::new());
+        operation.encode(&mut bytes);
+        assert_eq!(decode_operations(&bytes), Ok(vec![operation.clone()]));
+        assert!(operation.known_len().is_none_or(|length| length == bytes.len()));
+
+        let before = QUEUES.map(|name| self.unbroken.available(&Name::from(name)));
+        let answer = self.unbroken.deliver(ORIGIN, &operation);
+        assert_eq!(
+            self.restored.deliver(ORIGIN, &operation),
+            answer,
+            "after a snapshot: {operation:?}"
+        );
+        let expected = match &operation.command {
+            Command::Work(work) => Some(self.model.work(work).map(Reply::Done)),
+            Command::Action(action) => Some(self.model.act(*action).map(Reply::Answer)),
+            Command::Upkeep(upkeep) => {
+                self.clock += u64::from(matches!(**upkeep, Upkeep::Tick { .. }));
+                self.model.upkeep(upkeep);
+                None
+            }
+        };
+        assert_eq!(answer.map(|answer| answer.result), expected, "{operation:?}");
+
+        let stirred = self.unbroken.take_stirred();
+        for (name, before) in QUEUES.into_iter().zip(before) {
+            let available = self.unbroken.available(&Name::from(name));
+            assert_eq!(available, self.model.available(name), "{name} after {operation:?}");
+            assert!(
+                available <= before || stirred.contains(&Name::from(name)),
+                "{name} wakes nobody: {operation:?}"
+            );
+        }
+        if self.random.per_mille(30) {
+            self.restore();
+        }
+        if operation.request.is_some() {
+            for queues in [&mut self.unbroken, &mut self.restored] {
+                let again = queues.deliver(ORIGIN, &operation).unwrap();
+                assert_eq!((again.duplicate, Some(again.result)), (true, expected.clone()));
+            }
+        }
+        let kind = format!("{expected:?}").replace("Some(Ok(Done(", "").replace("Some(Err(", "");
+        *self
+            .seen
+            .entry(kind.chars().take_while(char::is_ascii_alphabetic).collect())
+            .or_default() += 1;
+        let Some(Ok(Reply::Done(done))) = expected else { return None };
+        self.leases.extend(done.handed_out().iter().map(|item| item.lease));
+        Some(done)
+    }
+
+    fn restore(&mut self) {
+        assert_eq!(self.restored.digest(), self.unbroken.digest());
+        self.restored = Queues::new(Limits::DEFAULT);
+        self.unbroken.encode(&mut |part| self.restored.read_part(part)).unwrap();
+        self.restored.parts_end().unwrap();
+        let state =
+            |it: &Queues| (it.digest(), it.state_memory(), it.next_timer(), it.needs_clock());
+        assert_eq!(state(&self.restored), state(&self.unbroken));
+    }
+
+    /// Good workers leave nothing: no item, no timer, and no entry of an index that would take memory.
+    fn drain(&mut self) {
+        let queues = || QUEUES.map(Box::<str>::from).to_vec();
+        for queue in queues() {
+            let changes =
+                SettingChanges { paused: Some(false), keep_dead: Some(1), ..Default::default() };
+            self.execute(Work::Set { queue: queue.clone(), changes }.into());
+            for name in ["k", "l"] {
+                self.execute(
+                    Work::DeleteSchedule { queue: queue.clone(), name: name.into() }.into(),
+                );
+            }
+        }
+        self.execute(Upkeep::Due { now: self.now + 10_000 }.into());
+        for _ in 0..2_000 {
+            let receive = Work::Receive {
+                queues: queues(),
+                most: 100,
+                lease: None,
+                riders: Riders::default(),
+            };
+            let leases: Vec<_> = self
+                .execute(receive.into())
+                .unwrap()
+                .handed_out()
+                .iter()
+                .map(|it| it.lease)
+                .collect();
+            if !leases.is_empty() {
+                assert_eq!(self.execute(Work::Ack { leases }.into()), Some(Done::Lost(0)));
+            } else if self.unbroken.needs_clock() {
+                self.execute(Upkeep::Tick { from: self.clock }.into());
+            } else {
+                break;
+            }
+        }
+        assert_eq!((self.unbroken.next_timer(), self.unbroken.needs_clock()), (None, false));
+        let mut empty = Queues::new(Limits::DEFAULT);
+        for queue in queues() {
+            empty.apply(&Operation::new(
+                Work::Set { queue, changes: SettingChanges::default() },
+                None,
+            ));
+        }
+        assert_eq!(self.unbroken.items_memory(), empty.items_memory());
+    }
+}
+
+#[test]
+fn answers_are_those_of_the_model_also_across_snapshots() {
+    let mut seen = BTreeMap::new();
+    for seed in 0..from_environment("FTQ_RUNS").unwrap_or(200) {
+        println!("seed {seed}");
+        let mut run = Run::new(seed, seen);
+        for _ in 0..400 {
+            let command = run.command();
+            run.execute(command);
+        }
+        run.drain();
+        seen = run.seen;
+    }
+    for kind in [
+        "Stored",
+        "Exchanged",
+        "Schedules",
+        "QueueAtLimit",
+        "LeaseLost",
+        "ItemNotFound",
+        "NotInteger",
+    ] {
+        assert!(seen.get(kind).is_some_and(|count| *count > 50), "too few of {kind}: {seen:?}");
+    }
+}
