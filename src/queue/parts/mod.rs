@@ -37,6 +37,7 @@ use self::queues::{
 };
 use super::fresh::Value;
 use super::items::Leases;
+use super::totals::Tally;
 use super::{Queues, StoredQueue};
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
@@ -285,6 +286,7 @@ impl Queues {
         if !self.enter(id, &queue.name) {
             return Err(Malformed("two queues have one name"));
         }
+        self.settle(id, Tally::default(), Tally::of(&queue));
         self.queues.insert(id, queue);
         Ok(())
     }
