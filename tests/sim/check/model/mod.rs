@@ -156,7 +156,9 @@ impl Model {
             Upkeep::Sweep { at } if *at == self.clock => {
                 self.queues.values_mut().for_each(|line| line.sweep(self.clock));
             }
-            Upkeep::GiveBack { leases } => drop(self.release(leases, Released::Untried(0), "")),
+            Upkeep::GiveBack { leases } => {
+                self.release(leases, Released::Untried(0), "");
+            }
             Upkeep::Due { now } => {
                 let ended: usize =
                     self.queues.values_mut().map(|line| line.reach(*now, self.clock)).sum();
@@ -209,7 +211,9 @@ impl Model {
             line.admit(comes.fold([0, 0], total), goes.fold([0, 0], total), batch)?;
         }
         self.ack(acks);
-        batches.iter().for_each(|(name, _)| drop(self.make(name)));
+        for (name, _) in batches {
+            self.make(name);
+        }
         for (batch, item) in stored {
             let id = self.line(batches[batch].0)?.add(item.clone(), bytes_of(item));
             if ids.firsts[batch] == 0 {
