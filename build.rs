@@ -36,7 +36,8 @@ fn generate_grpc() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
     let mut compiler = protox::Compiler::new(["proto"])?;
     compiler.include_imports(true).include_source_info(true);
-    compiler.open_files(["ftqueue/v1/ftqueue.proto", "ftqueue/v1/queues.proto"])?;
+    compiler
+        .open_files(["ftqueue", "queues", "monitor"].map(|it| format!("ftqueue/v1/{it}.proto")))?;
     fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
     tonic_prost_build::configure()
         .build_transport(false)

@@ -39,6 +39,8 @@ mod console;
 #[cfg(feature = "server")]
 mod metrics;
 #[cfg(feature = "server")]
+mod monitor;
+#[cfg(feature = "server")]
 mod runtime;
 mod tls;
 mod watched;

@@ -59,12 +59,14 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "callers",
         ],
     ),
-    ("metrics", &["runtime", "api", "callers", "tls"]),
+    ("monitor", &["runtime", "queue", "operation", "callers", "proto", "types"]),
+    ("metrics", &["runtime", "api", "monitor", "operation", "callers", "tls"]),
     (
         "api",
         &[
             "console",
             "cron",
+            "monitor",
             "runtime",
             "replica",
             "operation",
@@ -85,6 +87,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         &[
             "api",
             "metrics",
+            "monitor",
             "runtime",
             "replica",
             "storage",

@@ -14,6 +14,7 @@ use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 use tower::{Layer, Service};
 
+use crate::monitor::Slowest;
 use crate::proto::{DESCRIPTORS, ft_queue_server, queues_server};
 use crate::runtime::WaitsSince;
 
@@ -40,11 +41,14 @@ const TIMES: [Duration; 14] = [
 pub(crate) struct CallStats {
     /// By the paths of their requests.
     methods: Arc<BTreeMap<String, Arc<Method>>>,
+    /// Of the calls that were answered, also with an error.
+    pub slowest: Slowest,
 }
 
 /// What is known of a method's calls.
 struct Method {
     name: String,
+    slowest: Slowest,
     counts: Mutex<Counts>,
 }
 
@@ -64,18 +68,25 @@ impl CallStats {
     /// No calls yet.
     pub(crate) fn new() -> Self {
         let descriptors = FileDescriptorSet::decode(DESCRIPTORS).expect("build.rs has made them");
-        let mut methods = BTreeMap::new();
+        let (mut methods, slowest) = (BTreeMap::new(), Slowest::default());
         for service in descriptors.file.iter().flat_map(|file| &file.service) {
             let path = format!("ftqueue.v1.{}", service.name());
             if [ft_queue_server::SERVICE_NAME, queues_server::SERVICE_NAME].contains(&&*path) {
                 for method in &service.method {
                     let name = method.name().to_owned();
                     let path = format!("/{path}/{name}");
-                    methods.insert(path, Arc::new(Method { name, counts: Mutex::default() }));
+                    methods.insert(
+                        path,
+                        Arc::new(Method {
+                            name,
+                            slowest: slowest.clone(),
+                            counts: Mutex::default(),
+                        }),
+                    );
                 }
             }
         }
-        Self { methods: Arc::new(methods) }
+        Self { methods: Arc::new(methods), slowest }
     }
 
     /// The methods that were called, by name, and their calls.
@@ -171,13 +182,14 @@ struct Call {
 
 impl Call {
     fn end(self, answer: &Response<Body>) {
+        let until = self.waits.as_ref().and_then(WaitsSince::get).unwrap_or_else(Instant::now);
+        let time = until.saturating_duration_since(self.begun);
+        self.method.slowest.note(time);
         // A success has its status behind the answer.
         if let Some(status) = Status::from_header_map(answer.headers()) {
             let reason = status.get_details_error_info().map(|info| info.reason);
             return self.fail(status.code(), reason.unwrap_or_default());
         }
-        let until = self.waits.and_then(|waits| waits.get()).unwrap_or_else(Instant::now);
-        let time = until.saturating_duration_since(self.begun);
         let mut counts = self.method.counts.lock().unwrap_or_else(PoisonError::into_inner);
         counts.succeeded += 1;
         counts.total += time;

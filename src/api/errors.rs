@@ -61,6 +61,8 @@ pub(super) enum Failure {
         /// Whether one of them may still come. Otherwise no replica has them, and the items are dead.
         is_late: bool,
     },
+    /// The replica's own state has no queue of this name. Nothing was executed.
+    QueueNotHere,
     /// The replica makes another backup.
     BackupUnderWay,
     /// The replica cannot make a backup; another one may be able to.
@@ -236,6 +238,12 @@ fn row(failure: Failure) -> Row {
             let message = format!("this replica cannot answer: {detail}; {}", in_words(sent));
             Row { code: Code::Unavailable, reason, message, metadata }
         }
+        Failure::QueueNotHere => Row {
+            code: Code::NotFound,
+            reason: "QUEUE_NOT_FOUND",
+            message: "no queue has this name".to_owned(),
+            metadata: vec![outcome(false)],
+        },
         Failure::BackupUnderWay => Row {
             code: Code::ResourceExhausted,
             reason: "BACKUP_UNDER_WAY",

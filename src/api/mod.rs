@@ -31,13 +31,15 @@ use tower::ServiceBuilder;
 use tower::util::{BoxCloneService, BoxCloneSyncService, MapRequestLayer, MapResponseLayer};
 
 use self::access::identify;
-use self::bounds::admission;
 use self::bounds::capacity::Capacity;
-use self::services::{admin, health, integers, reflection};
+use self::bounds::{admission, long_answers};
+use self::services::{admin, health, integers, monitor, reflection};
 use self::transport::connections::Places;
 use self::transport::{compression, connections, refusals};
+use crate::monitor::Monitor;
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::proto::ft_queue_server::FtQueueServer;
+use crate::proto::monitor_server::MonitorServer;
 use crate::runtime::{Backups, Durability, Handle};
 use crate::tls::Protocol;
 
@@ -75,6 +77,13 @@ pub(crate) struct Ports {
     pub http: Option<HttpPort>,
 }
 
+/// What watches a replica, for its page and its metrics.
+#[derive(Clone)]
+pub(crate) struct Observers {
+    pub calls: CallStats,
+    pub monitor: Monitor,
+}
+
 /// Serves the replica's callers, whom it counts in `calls`, until `stop` ends, and then until their connections are closed. Those that have no
 /// call under way are closed at once; nobody is cut off: the caller of this function bounds the wait.
 ///
@@ -82,7 +91,7 @@ pub(crate) struct Ports {
 /// When the server cannot be built or fails as a whole.
 pub(crate) async fn serve(
     ports: Ports,
-    calls: CallStats,
+    Observers { calls, monitor }: Observers,
     replica: Handle,
     backups: Backups,
     settings: Settings,
@@ -92,6 +101,7 @@ pub(crate) async fn serve(
     let capacity = Capacity::of(settings.memory);
     let health = HealthServer::new(health::Health::new(replica.readiness()));
     let gate = security.gate.clone();
+    let monitor = MonitorServer::new(monitor::Service::new(monitor, security.clone(), &capacity));
     let admin = admin::Admin::new(replica.clone(), backups, settings.durability, security);
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
@@ -101,6 +111,7 @@ pub(crate) async fn serve(
         .add_service(queue.max_decoding_message_size(MAX_REQUEST))
         .add_service(queues)
         .add_service(admin.max_decoding_message_size(MAX_REQUEST))
+        .add_service(monitor.max_decoding_message_size(MAX_REQUEST))
         .add_service(health.max_decoding_message_size(MAX_REQUEST))
         .add_service(reflection::service()?.max_decoding_message_size(MAX_REQUEST));
     let service = ServiceBuilder::new()
@@ -111,6 +122,7 @@ pub(crate) async fn serve(
         .layer(MapRequestLayer::new(compression::look_at_messages))
         .layer(MapRequestLayer::new(reflection::in_one_version))
         .layer(MapResponseLayer::new(refusals::explain))
+        .layer(MapResponseLayer::new(long_answers::hold))
         .service(routes.prepare());
     let places = Places::up_to(capacity.connections);
     let accept = |port, protocol| connections::accept(port, protocol, gate.clone(), places.clone());

@@ -47,7 +47,7 @@ impl Caller {
     }
 
     /// Whether it has the right on the queue of this name.
-    pub(super) fn has(&self, right: Right, queue: &str) -> bool {
+    pub(crate) fn has(&self, right: Right, queue: &str) -> bool {
         self.admin || self.grants(right).iter().any(|grant| grant.covers(queue))
     }
 

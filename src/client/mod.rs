@@ -19,6 +19,8 @@ mod failure;
 mod host;
 mod link;
 mod location;
+#[cfg(feature = "server")]
+mod monitor;
 mod names;
 mod options;
 mod queues;

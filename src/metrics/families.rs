@@ -8,13 +8,14 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;
 
 use super::format::Format;
-use super::queues::{of_events, of_queues, whole};
+use super::queues::{of_events, of_events_by_queue, of_queues, whole};
 use super::security::of_security;
 use super::usage::of_usage;
 use super::writer::{Families, Histogram};
 use crate::api::{CallStats, Security};
+use crate::operation::Name;
 use crate::runtime::{
-    Counters, Durability, PeerReport, QueueStats, Readiness, Report, RingCounters,
+    Counters, Durability, ItemEvents, PeerReport, QueueStats, Readiness, Report, RingCounters,
 };
 
 /// What is known at one moment.
@@ -23,6 +24,7 @@ pub(super) struct Scrape {
     pub(super) counters: Counters,
     pub(super) durability: Durability,
     pub(super) queues: QueueStats,
+    pub(super) by_queue: Vec<(Name, ItemEvents)>,
     pub(super) calls: CallStats,
     pub(super) security: Security,
     pub(super) now: SystemTime,
@@ -53,6 +55,7 @@ impl Collector for Scrape {
         of_queues(&self.queues, self.now, &mut families)?;
         of_usage(&self.report.usage, &mut families)?;
         of_events(&self.report.item_events, &mut families)?;
+        of_events_by_queue(&self.by_queue, &mut families)?;
         self.of_calls(&mut families)?;
         of_security(&self.security, &mut families)?;
         self.of_progress(&mut families)?;

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::writer::Families;
+use crate::operation::Name;
 use crate::runtime::{ItemEvents, QueueLength, QueueStats};
 use crate::text::shown;
 
@@ -103,6 +104,33 @@ pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt
     )?;
     let help = "Items that became dead: their last attempt failed, or their worker gave them up";
     families.counter("items_died", help, died)
+}
+
+/// Writes the same for each of some queues.
+pub(super) fn of_events_by_queue(
+    queues: &[(Name, ItemEvents)],
+    families: &mut Families<'_>,
+) -> fmt::Result {
+    let queues: Vec<_> = queues.iter().map(|(name, it)| (label(&name.to_string()), *it)).collect();
+    families.counters(
+        "queue_events",
+        "What happened to the items of the 100 busiest queues, whichever replica was called: use max over replicas, not sum",
+        queues.iter().flat_map(|(name, events)| {
+            let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, fired } = *events;
+            let counts = [
+                ("pushed", pushed),
+                ("done", done),
+                ("failed", failed),
+                ("lease_ended", leases_ended),
+                ("died", died),
+                ("expired", expired),
+                ("skipped", skipped),
+                ("refused", refused),
+                ("fired", fired),
+            ];
+            counts.map(|(event, count)| ([("queue", name.as_str()), ("event", event)], count))
+        }),
+    )
 }
 
 fn by_state(items: &[u64; 4]) -> impl Iterator<Item = (&'static str, i64)> {

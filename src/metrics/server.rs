@@ -19,7 +19,7 @@ use tracing::{debug, warn};
 
 use super::families::Scrape;
 use super::format::Format;
-use crate::api::{CallStats, Denial, Origin, Purpose, Security};
+use crate::api::{Denial, Observers, Origin, Purpose, Security};
 use crate::callers::Right;
 use crate::runtime::{Durability, Handle, QueueStats, Refusal};
 use crate::tls::Protocol;
@@ -43,7 +43,7 @@ const LOOKS: u32 = 10;
 /// What the page is made of.
 struct Source {
     replica: Handle,
-    calls: CallStats,
+    observers: Observers,
     durability: Durability,
     security: Security,
     /// What the queues had when they were looked at last.
@@ -72,10 +72,12 @@ impl Source {
 
     async fn scrape(&self) -> Result<Scrape, Refusal> {
         let queues = self.queues().await?;
+        let by_queue = self.observers.monitor.look().await?.counters();
         let (report, counters) = self.replica.report_and_counters().await?;
-        let (durability, calls, now) = (self.durability, self.calls.clone(), SystemTime::now());
+        let (durability, calls, now) =
+            (self.durability, self.observers.calls.clone(), SystemTime::now());
         let security = self.security.clone();
-        Ok(Scrape { report, counters, durability, queues, calls, security, now })
+        Ok(Scrape { report, counters, durability, queues, by_queue, calls, security, now })
     }
 }
 
@@ -83,12 +85,12 @@ impl Source {
 pub(crate) async fn serve(
     listener: TcpListener,
     replica: Handle,
-    calls: CallStats,
+    observers: Observers,
     durability: Durability,
     security: Security,
 ) {
     let source =
-        Arc::new(Source { replica, calls, durability, security, queues: Mutex::new(None) });
+        Arc::new(Source { replica, observers, durability, security, queues: Mutex::new(None) });
     let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
         let (stream, peer) = match listener.accept().await {

@@ -53,6 +53,7 @@ impl Queues {
         (most, seconds): (u32, Option<u32>),
         Riders { acks, worker }: &Riders,
     ) -> Result<Done, Rejection> {
+        self.note_ask(names, worker.as_ref());
         let lost = self.ack(acks);
         let room = self.room();
         let worker =

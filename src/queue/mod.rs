@@ -3,12 +3,14 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
+mod activity;
 mod bodies;
 mod budget;
 mod dead;
 mod details;
 mod digest;
 mod execute;
+mod facts;
 mod fresh;
 mod groups;
 mod held;
@@ -39,8 +41,11 @@ mod uploads;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use activity::Noted;
+pub(crate) use activity::{Activity, MOST_ACTIVE};
 pub use bodies::{Bodies, Stored};
 use digest::Digest;
+pub(crate) use facts::{Hindrance, Holding, QueueFacts};
 use items::{Leases, StoredQueue};
 pub(crate) use lookup::{Lookup, Pattern};
 pub(crate) use parts::{MAX_STATE_PART, body_part};
@@ -138,6 +143,10 @@ pub struct Queues {
     stirred: Option<Vec<QueueId>>,
     /// What happened to items, until somebody asks. No part of the state.
     events: ItemEvents,
+    /// The same by queue, once the monitor has asked. No part of the state.
+    noted: Option<Noted>,
+    /// How many of all items are ready, leased, delayed and dead.
+    by_state: [u64; 4],
 
     /// How many queues, items, clients and uploads there are to be, while the state is read from parts.
     announced: [u64; 4],
@@ -176,6 +185,8 @@ impl Queues {
             deleted: Vec::new(),
             stirred: None,
             events: ItemEvents::default(),
+            noted: None,
+            by_state: [0; 4],
             announced: [0; 4],
             requests: Requests::new(limits),
             planted: None,

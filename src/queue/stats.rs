@@ -140,7 +140,7 @@ impl QueueStats {
 
 impl StoredQueue {
     /// See [`QueueLength::pushed_at`].
-    fn next_pushed_at(&self) -> Option<u64> {
+    pub(super) fn next_pushed_at(&self) -> Option<u64> {
         // An item has waited for a worker only since it was due.
         let since = |value: Value| match value {
             Value::Integer(_) => 0,

@@ -57,9 +57,12 @@ impl Queues {
         for (first, batch) in ids.firsts.iter_mut().zip(plan) {
             *first = self.store_batch(batch);
         }
-        for (place, queue) in skipped {
+        for (place, name) in skipped {
             ids.skipped |= 1 << place;
-            queue.into_iter().for_each(|queue| self.note(queue, |events| events.skipped += 1));
+            // This call may have made the queue.
+            if let Some(queue) = self.find(name) {
+                self.note(queue, |events| events.skipped += 1);
+            }
         }
         let [first, ..] = ids.firsts;
         let is_simple = batches <= 1 && ids.skipped == 0;
@@ -86,7 +89,7 @@ impl Queues {
     fn plan_batches<'a>(
         &self,
         batches: impl Iterator<Item = (&'a str, &'a [Content])>,
-    ) -> (Vec<Planned<'a>>, Vec<(usize, Option<QueueId>)>) {
+    ) -> (Vec<Planned<'a>>, Vec<(usize, &'a str)>) {
         let (mut plan, mut skipped, mut keys) = (Vec::new(), Vec::new(), BTreeSet::new());
         let (mut last_body, mut places) = (self.bodies.last(), 0..);
         for (name, contents) in batches {
@@ -98,7 +101,7 @@ impl Queues {
                 if let Some(key) = details.and_then(|details| details.key.as_ref())
                     && (self.is_taken(queue, key) || !keys.insert((name, Arc::clone(key))))
                 {
-                    skipped.push((place, queue));
+                    skipped.push((place, name));
                     continue;
                 }
                 // Stubs begin with the first limit.

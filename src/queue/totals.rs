@@ -14,6 +14,7 @@ use crate::operation::{Name, QueueId};
 pub(super) struct Tally {
     items: u64,
     dead: u64,
+    counts: [u64; 4],
     records: u64,
     size: Size,
     due: Option<u64>,
@@ -28,6 +29,7 @@ impl Tally {
         Self {
             items: counts.iter().sum(),
             dead,
+            counts,
             records: work.map_or(0, Records::handed_out_memory),
             size: queue.size(),
             due: work.and_then(Records::next_end).map(|(tick, _)| tick),
@@ -55,6 +57,11 @@ impl Queues {
     /// The one place that updates the totals.
     pub(super) fn settle(&mut self, id: QueueId, before: Tally, after: Tally) {
         self.items = self.items - before.items + after.items;
+        for (sum, (before, after)) in
+            self.by_state.iter_mut().zip(before.counts.iter().zip(after.counts))
+        {
+            *sum = *sum - before + after;
+        }
         self.records = self.records - before.records + after.records;
         self.size = self.size - before.size + after.size;
         if after.dead > before.dead {
@@ -75,8 +82,11 @@ impl Queues {
     }
 
     /// Counts what happened to items of a queue.
-    pub(super) fn note(&mut self, _queue: QueueId, count: impl Fn(&mut ItemEvents)) {
+    pub(super) fn note(&mut self, queue: QueueId, count: impl Fn(&mut ItemEvents)) {
         count(&mut self.events);
+        if let Some(noted) = &mut self.noted {
+            noted.count(queue, count);
+        }
     }
 
     /// From now on [`Self::take_stirred`] tells which queues may have more to hand out.

@@ -11,7 +11,7 @@ use super::space::usage::Usage;
 use super::status::Status;
 use super::view::View;
 use crate::entry::DiskState;
-use crate::queue::{ItemEvents, QueueStats};
+use crate::queue::{Activity, ItemEvents, QueueStats};
 use crate::types::{Incarnation, Instant, ReplicaId, Seq, ViewNumber};
 use crate::wire::Dropped;
 
@@ -50,6 +50,8 @@ pub struct Report {
     pub copied: Option<u64>,
     /// How full it is.
     pub usage: Usage,
+    /// Whether pushes are refused because no majority has room on its disks.
+    pub disks_refuse_pushes: bool,
     /// What was counted since the start.
     pub counters: Counters,
     /// What this replica's calls and ticks did to items since the start.
@@ -96,6 +98,8 @@ pub struct PeerReport {
     pub acked: Seq,
     /// How far it says it has delivered.
     pub delivered: Seq,
+    /// Whether it said last that its disk is nearly full.
+    pub disk_is_short: bool,
     /// The round trip to it.
     pub round_trip: Duration,
     /// How far its wall clock is ahead of this replica's, in milliseconds; none if that is not known.
@@ -131,6 +135,7 @@ impl Replica {
             disk: self.own_disk.state(),
             copied: self.copies.in_progress().map(Copying::bytes),
             usage: self.usage(),
+            disks_refuse_pushes: self.refusal_for_disks(now, false).is_some(),
             counters: self.counters.clone(),
             item_events: self.item_events,
             peers: others.map(|id| self.peer_report(id, now)).collect(),
@@ -140,6 +145,11 @@ impl Replica {
     /// Looks at some more queues; true once that were all.
     pub fn look_at_queues(&self, stats: &mut QueueStats) -> bool {
         self.queues.look(stats)
+    }
+
+    /// What happened in the queues since this was asked last.
+    pub(crate) fn take_activity(&mut self) -> Activity {
+        self.queues.take_activity()
     }
 
     fn peer_report(&self, id: ReplicaId, now: Instant) -> PeerReport {
@@ -153,6 +163,7 @@ impl Replica {
             suspected: self.describe_absence(id, now),
             acked: self.latest_ring().map_or(Seq(0), |ring| ring.acks.of(id)),
             delivered: self.peers.delivered_by(id),
+            disk_is_short: self.fill_of(id).is_some_and(|fill| fill.is_short),
             round_trip: self.peers.round_trip_to(id).smoothed(),
             clock_offset: self.clock_offset_of(id, now),
         }

@@ -331,6 +331,12 @@ impl EventLoop {
                 let is_all = self.replica.look_at_queues(&mut stats);
                 answer.send((stats, is_all)).ok();
             }
+            Some(Query::Read(read)) => read(self.replica.queues()),
+            Some(Query::Activity(answer)) => {
+                let activity = Some(self.replica.take_activity());
+                let present = activity.filter(|_| keeps_pace(self.replica.readiness()));
+                answer.send(present.unwrap_or_default()).ok();
+            }
             Some(Query::Bodies(stubs, answer)) => {
                 let found = stubs.into_iter().map(|stub| self.replica.look_for_body(stub));
                 answer.send(found.collect()).ok();
@@ -566,17 +572,28 @@ impl EventLoop {
         let stopping =
             self.stopped_by.map(|_| Readiness::NotReady(Reason::Stopping, "stopping".to_owned()));
         let readiness = stopping.as_ref().unwrap_or_else(|| self.replica.readiness());
+        let mut was_behind = false;
         self.readiness.send_if_modified(|published| {
             let changed = published != readiness;
             if changed {
+                was_behind = !keeps_pace(published);
                 published.clone_from(readiness);
             }
             changed
         });
+        if was_behind {
+            self.replica.take_activity();
+        }
         if stopping.is_none() {
             self.service_log.tell(self.clock.now(), &self.replica);
         }
     }
+}
+
+/// Whether what a replica executes has only just happened. One that catches up executes hours in seconds, and the monitor must
+/// not take that for the present traffic.
+fn keeps_pace(readiness: &Readiness) -> bool {
+    matches!(readiness, Readiness::Ready | Readiness::NotReady(Reason::ChangingView, _))
 }
 
 async fn stopped(stop: &mut watch::Receiver<bool>) {

@@ -10,7 +10,7 @@ use super::counters::Counters;
 use super::shared::Shared;
 use crate::callers::{Held, Screen};
 use crate::operation::{Executed, Operation};
-use crate::queue::QueueStats;
+use crate::queue::{Activity, QueueStats, Queues};
 use crate::replica::{Readiness, Refusal, Report, Unavailable, Whereabouts};
 use crate::types::Stub;
 use crate::wire::ClusterKey;
@@ -91,6 +91,10 @@ pub(crate) enum Query {
     Report(oneshot::Sender<(Report, Counters)>),
     /// What is in some more queues; true once that were all.
     Queues(QueueStats, oneshot::Sender<(QueueStats, bool)>),
+    /// To look at the queues.
+    Read(Box<dyn FnOnce(&Queues) + Send>),
+    /// What happened in the queues since this was asked last.
+    Activity(oneshot::Sender<Activity>),
     /// To use another cluster key.
     Rekey(Box<ClusterKey>),
     /// To give back the items of these leases: no caller has heard of them.
@@ -176,6 +180,28 @@ impl Handle {
                 return Ok(stats);
             }
         }
+    }
+
+    /// Reads the queues as they are at this replica. Calls wait meanwhile, so it must be quick.
+    ///
+    /// # Errors
+    /// That the replica is stopping.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Queues) -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let query = |answer: oneshot::Sender<T>| {
+            Query::Read(Box::new(move |queues| drop(answer.send(read(queues)))))
+        };
+        self.ask_in_turn(query).await.ok_or_else(|| shutting_down(false))
+    }
+
+    /// What happened in the queues since this was asked last.
+    ///
+    /// # Errors
+    /// That the replica is stopping.
+    pub(crate) async fn take_activity(&self) -> Result<Activity, Refusal> {
+        self.ask_in_turn(Query::Activity).await.ok_or_else(|| shutting_down(false))
     }
 
     /// Passes each change of the cluster key on to the replica, until one of them ends.

@@ -19,9 +19,10 @@ const SYMBOLS: [&str; 9] = [
     "grpc.reflection.v1alpha.ServerReflection",
 ];
 const FILES: [&str; 2] = ["google/protobuf/any.proto", "google/protobuf/duration.proto"];
-const SERVICES: [&str; 6] = [
+const SERVICES: [&str; 7] = [
     "ftqueue.v1.FTQueue",
     "ftqueue.v1.FTQueueAdmin",
+    "ftqueue.v1.Monitor",
     "ftqueue.v1.Queues",
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",

@@ -1,5 +1,6 @@
 //! `serve --http`: calls as JSON, what is refused, and what the page reads.
 
 mod calls;
+mod monitor;
 mod port;
 mod refusals;

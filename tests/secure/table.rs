@@ -84,6 +84,12 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Queues/SetSchedule" => row!("manage and push", Name, SetScheduleRequest { schedule }),
         "Queues/DeleteSchedule" => row!("manage", Name, DeleteScheduleRequest { queue, name }),
         "Queues/ListSchedules" => row!("read", Name, ListSchedulesRequest { queue }),
+        "Monitor/GetOverview" => row!("known", Nothing, GetOverviewRequest {}),
+        "Monitor/ListQueueStatuses" => row!("any", Prefix, ListQueueStatusesRequest { prefix }),
+        "Monitor/GetQueueReport" => {
+            ("any", By::Name, GetQueueReportRequest { name: queue }.encode_to_vec())
+        }
+        "Monitor/ListWorkers" => row!("read", Name, ListWorkersRequest { queue }),
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
         "FTQueueAdmin/Backup" => row!("admin", Nothing, BackupRequest {}),
         "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
@@ -116,10 +122,9 @@ fn seen(by: By, target: Target, answer: Result<Bytes, Status>) -> String {
         }
         // All three answers begin with the lost leases.
         (By::Lease, Ok(bytes)) => AckResponse::decode(bytes).unwrap().lost == [target.lease],
-        (By::Prefix, Ok(bytes)) => {
-            let page = ListQueuesResponse::decode(bytes).unwrap();
-            page.queues.is_empty() && page.next_page_token.is_empty()
-        }
+        // Both answers begin with the queues and the next page.
+        (By::Prefix, Ok(bytes)) => ListQueuesResponse::decode(bytes)
+            .is_ok_and(|page| page.queues.is_empty() && page.next_page_token.is_empty()),
         _ => false,
     };
     match answer {

@@ -66,7 +66,7 @@ fn identify(gate: &Gate, request: &mut Request<Body>) -> Result<(), Denial> {
     let purpose = match (service, call) {
         // The probes of Docker and Kubernetes have neither TLS nor credentials.
         ("/grpc.health.v1.Health", _) => return Ok(()),
-        ("/ftqueue.v1.FTQueue" | "/ftqueue.v1.Queues", _)
+        ("/ftqueue.v1.FTQueue" | "/ftqueue.v1.Queues" | "/ftqueue.v1.Monitor", _)
         | ("/ftqueue.v1.FTQueueAdmin", "Status") => Purpose::Other,
         (
             "/grpc.reflection.v1.ServerReflection" | "/grpc.reflection.v1alpha.ServerReflection",

@@ -29,7 +29,11 @@ const STREAMS: [&str; 3] = [
 const BACKUP: &str = "/ftqueue.v1.FTQueueAdmin/Backup";
 
 /// What is asked of a replica to see how it is.
-const LOOKS: [&str; 2] = ["/grpc.health.v1.Health/Check", "/ftqueue.v1.FTQueueAdmin/Status"];
+const LOOKS: [&str; 3] = [
+    "/grpc.health.v1.Health/Check",
+    "/ftqueue.v1.FTQueueAdmin/Status",
+    "/ftqueue.v1.Monitor/GetOverview",
+];
 /// How many places are kept for those who look. Each is had for a moment, unless its caller reads no answer.
 const KEPT_FOR_LOOKS: usize = 64;
 

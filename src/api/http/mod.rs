@@ -6,6 +6,7 @@
 //! guard     keeps other web sites out
 //! connect   the Connect protocol: a request becomes a gRPC call, and its answer a response
 //! request   reads a request's body within bounds
+//! reads     /status.json and the other GET requests
 //! refusal   errors as JSON
 //! page      the page's files
 //! ```
@@ -13,6 +14,7 @@
 mod connect;
 mod guard;
 mod page;
+mod reads;
 mod refusal;
 mod request;
 mod server;
@@ -36,7 +38,12 @@ pub(crate) struct HttpPort {
 }
 
 pub(super) fn router(bridge: Bridge, hosts: Vec<String>) -> Router {
-    Router::new()
+    let with_read = |router: Router<_>, (path, method)| {
+        router.route(path, get(move |bridge, request| reads::read(method, bridge, request)))
+    };
+    reads::READS
+        .into_iter()
+        .fold(Router::new(), with_read)
         .route("/", get(page::index))
         .route("/assets/{name}", get(page::asset))
         .method_not_allowed_fallback(async || Refusal::wrong_method("GET, HEAD"))

@@ -70,7 +70,7 @@ impl Service<http::Request<Body>> for Bounded {
         let answer = self.server.call(http::Request::from_parts(head, body));
         Box::pin(async move {
             let _taken = taken;
-            answer.await.map(long_answers::hold)
+            answer.await
         })
     }
 }

@@ -10,7 +10,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
-use crate::proto::{ft_queue_admin_server, ft_queue_server, queues_server};
+use crate::proto::{ft_queue_admin_server, ft_queue_server, monitor_server, queues_server};
 use crate::runtime::Readiness;
 
 /// The names that say whether the replica can answer calls: the server as a whole, the queue services, and what Kubernetes
@@ -19,9 +19,10 @@ const READINESS: [&str; 4] =
     ["", ft_queue_server::SERVICE_NAME, queues_server::SERVICE_NAME, "readiness"];
 /// The names that say whether the process is alive: what Kubernetes suggests for liveness probes, and the services that
 /// answer without a majority.
-const LIVENESS: [&str; 5] = [
+const LIVENESS: [&str; 6] = [
     "liveness",
     ft_queue_admin_server::SERVICE_NAME,
+    monitor_server::SERVICE_NAME,
     health_server::SERVICE_NAME,
     "grpc.reflection.v1.ServerReflection",
     "grpc.reflection.v1alpha.ServerReflection",

@@ -20,6 +20,7 @@ use tonic_types::StatusExt as _;
 
 use super::executor::{Call, Executor};
 use super::services::integers::Service;
+use crate::monitor::Monitor;
 use crate::operation::work::Work;
 use crate::operation::{Answer, Executed, Reply};
 use crate::proto::ft_queue_admin_client::FtQueueAdminClient;
@@ -64,9 +65,10 @@ impl Edge {
         let served = tokio::spawn(async move {
             let stop = async move { drop(stopping.wait_for(|stop| *stop).await) };
             let calls = super::CallStats::new();
+            let monitor = Monitor::new(handle.clone(), calls.slowest.clone(), String::new(), 10);
             super::serve(
                 super::Ports { grpc: listener, http: None },
-                calls,
+                super::Observers { calls, monitor },
                 handle,
                 backups,
                 super::Settings { durability: Durability::Fsync, memory: u64::MAX },

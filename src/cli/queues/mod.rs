@@ -1,9 +1,10 @@
-//! Work queues: `ftqueue send`, `work`, `queues`, `peek`, `set`, `pause`, `resume`, `retry`, `purge`, `delete`, `receive`,
+//! Work queues: `ftqueue send`, `work`, `queues`, `workers`, `peek`, `set`, `pause`, `resume`, `retry`, `purge`, `delete`, `receive`,
 //! `ack`, `release`, `schedule`.
 
 mod json;
 mod leases;
 mod manage;
+mod motion;
 mod names;
 mod options;
 mod peek;
@@ -14,6 +15,7 @@ mod settings;
 mod tables;
 mod variables;
 mod work;
+mod workers;
 
 use std::future::Future;
 use std::io::{self, Write as _};
@@ -39,8 +41,11 @@ pub(crate) enum QueuesCommand {
     /// Run a command for each item of a queue
     Work(work::WorkArguments),
 
-    /// List the queues and how many items they hold
+    /// List the queues, how many items they hold, and how fast they move
     Queues(tables::QueuesArguments),
+
+    /// List the workers, and what each holds
+    Workers(workers::WorkersArguments),
 
     /// List a queue's items and why their last attempts failed
     Peek(peek::PeekArguments),
@@ -89,6 +94,7 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Send(arguments) => send::run(arguments).await,
         QueuesCommand::Work(arguments) => work::run(arguments).await,
         QueuesCommand::Queues(arguments) => tables::queues(arguments).await,
+        QueuesCommand::Workers(arguments) => interruptible(workers::run(arguments)).await,
         QueuesCommand::Peek(arguments) => interruptible(peek::run(arguments)).await,
         QueuesCommand::Set(arguments) => interruptible(settings::set(arguments)).await,
         QueuesCommand::Pause(arguments) => interruptible(settings::pause(arguments)).await,

@@ -1,18 +1,22 @@
 //! `ftqueue queues`: what queues hold.
 
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use clap::Args;
-use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
+use serde::Serialize;
 use tokio::time::sleep;
 
 use super::json::QueueRecord;
+use super::motion::{self, Motion};
 use super::{Caller, named, print, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::stop::signals::Signals;
 use crate::client::Queue;
+use crate::proto::ListQueueStatusesRequest;
 
 /// The width of a table, whatever the terminal's: a line can be pasted anywhere.
 const WIDTH: u16 = 80;
@@ -28,6 +32,9 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 #[command(after_help = "\
 `ready` items wait for a worker. `leased` items are with a worker. `delayed` items wait for their time or their next attempt. \
 `dead` items expired or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries them again.
+
+`age` is that of the next ready item. `in/s` and `out/s` count the items that were pushed and done, over the last minute. `note` \
+says why ready items do not move.
 
 Examples:
   ftqueue queues
@@ -72,8 +79,17 @@ pub(super) async fn queues(arguments: QueuesArguments) -> io::Result<Exit> {
     }
 }
 
+/// A line of `--json`.
+#[derive(Serialize)]
+struct Line<'a> {
+    #[serde(flatten)]
+    queue: QueueRecord<'a>,
+    #[serde(flatten)]
+    motion: Option<&'a Motion>,
+}
+
 async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result<Exit> {
-    let mut next = None;
+    let (mut next, mut after) = (None, String::new());
     loop {
         let page = caller.client.describe_queues(&arguments.prefix, MOST, next.as_deref()).await;
         let page = match page {
@@ -81,8 +97,14 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
             Err(error) => return caller.failed("queues", &error),
         };
         next = page.next;
+        let request =
+            ListQueueStatusesRequest { prefix: arguments.prefix.clone(), page_size: MOST, after };
+        let motions = motion::of_page(&caller.client, request).await;
+        after = page.entries.last().map(|queue| queue.name.clone()).unwrap_or_default();
         if caller.json {
-            page.entries.iter().try_for_each(|queue| print(&QueueRecord::from(queue)))?;
+            for queue in &page.entries {
+                print(&Line { queue: queue.into(), motion: motions.get(&queue.name) })?;
+            }
             if next.is_some() {
                 continue;
             }
@@ -90,7 +112,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
         }
         let clear = if arguments.watch && io::stdout().is_terminal() { CLEAR } else { "" };
         let queues: Vec<_> = page.entries.into_iter().map(Queue::from).collect();
-        writeln!(io::stdout(), "{clear}{}", queues_table(&queues))?;
+        writeln!(io::stdout(), "{clear}{}", queues_table(&queues, &motions))?;
         if next.is_some() {
             tell(&format!("these are the first {MOST}: name a PREFIX, or use --json for all"));
         }
@@ -98,14 +120,21 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
     }
 }
 
-fn queues_table(queues: &[Queue]) -> String {
-    let mut table = table(&["name", "ready", "leased", "delayed", "dead", "paused"], 1..5);
+fn queues_table(queues: &[Queue], motions: &BTreeMap<String, Motion>) -> String {
+    let header = ["name", "ready", "leased", "delayed", "dead", "age", "in/s", "out/s", "note"];
+    let mut table = table(&header, 1..8);
+    // If the width does not suffice, names and notes are wrapped, never numbers.
+    for column in table.column_iter_mut().skip(1).take(7) {
+        column.set_constraint(ColumnConstraint::ContentWidth);
+    }
     for queue in queues {
         let counts =
             [queue.ready, queue.leased, queue.delayed, queue.dead].map(|it| it.to_string());
-        let paused = if queue.paused { "yes" } else { "" };
-        let row = [named(&queue.name)].into_iter().chain(counts).chain([paused.to_owned()]);
-        table.add_row(row);
+        let mut motion = motions.get(&queue.name).map(Motion::cells).unwrap_or_default();
+        if queue.paused {
+            motion[3] = "paused".to_owned();
+        }
+        table.add_row([named(&queue.name)].into_iter().chain(counts).chain(motion));
     }
     table.trim_fmt()
 }
@@ -142,9 +171,10 @@ mod tests {
             dead: items,
         };
         let long = "n".repeat(100);
-        let shown = queues_table(&[queue(&long, 100_000_000), queue("\x1b[2J\n日本", 0)]);
+        let shown =
+            queues_table(&[queue(&long, 100_000_000), queue("\x1b[2J\n日本", 0)], &BTreeMap::new());
         assert!(shown.lines().all(|line| line.chars().count() <= usize::from(WIDTH)), "{shown}");
-        assert_eq!(shown.matches('n').count(), 101 + 1, "{shown}");
+        assert_eq!(shown.matches('n').count(), 101 + 3, "{shown}");
         assert_eq!(shown.matches("100000000").count(), 4, "{shown}");
         assert!(shown.contains("\\u{1b}[2J\\n日本") && !shown.contains('\x1b'), "{shown}");
     }

@@ -18,6 +18,10 @@ pub(super) struct HttpArguments {
     #[arg(long, env = "FTQUEUE_HTTP_HOST", value_name = "NAME,…", value_delimiter = ',')]
     #[arg(value_parser = host)]
     http_host: Vec<String>,
+
+    /// The time between two values of a history, in whole seconds: for tests
+    #[arg(long, env = "FTQUEUE_HISTORY_STEP", hide = true, default_value = "10s", value_parser = seconds)]
+    pub history_step: u32,
 }
 
 impl HttpArguments {
@@ -26,6 +30,12 @@ impl HttpArguments {
         let own = self.http.iter().map(|address| address.host().to_owned());
         own.chain(self.http_host.iter().cloned()).collect()
     }
+}
+
+fn seconds(text: &str) -> Result<u32, String> {
+    let seconds = humantime::parse_duration(text).map_err(|error| error.to_string())?.as_secs();
+    let seconds = u32::try_from(seconds).ok().filter(|seconds| (1..=60).contains(seconds));
+    seconds.ok_or_else(|| "expected 1s to 60s".to_owned())
 }
 
 fn host(text: &str) -> Result<String, String> {

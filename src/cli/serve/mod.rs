@@ -29,6 +29,7 @@ use super::stop::stdin;
 use crate::api::{self, Security};
 use crate::config::Config;
 use crate::metrics;
+use crate::monitor::Monitor;
 use crate::runtime;
 use crate::runtime::{Address, Backups, DRAIN_TIME, Durability, NotStarted, Start};
 use crate::storage::{self, DataDirectory, Owner, SEGMENT_LENGTH};
@@ -239,6 +240,8 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         let hangups = signal(SignalKind::hangup()).map_err(no_signals)?;
         tokio::spawn(read_at_hangups(hangups, security.files.clone()));
         let sockets = Sockets {
+            cluster: arguments.cluster_name.clone(),
+            history_step: arguments.http.history_step,
             grpc: bind("gRPC", &arguments.listen).await?,
             http: match &arguments.http.http {
                 Some(address) => Some((bind("HTTP", address).await?, arguments.http.hosts())),
@@ -330,6 +333,9 @@ async fn read_at_hangups(mut hangups: Signal, files: Option<Watching>) {
 
 /// Where the process is called. Until it can answer, those who connect are refused, and try another replica at once.
 struct Sockets {
+    /// For the monitor: the cluster's name, and the seconds between two values of a history.
+    cluster: String,
+    history_step: u32,
     grpc: Socket,
     /// With the names by which it is called.
     http: Option<(Socket, Vec<String>)>,
@@ -403,16 +409,21 @@ async fn run_until_told(
     let metrics = sockets.metrics.map(listen).transpose()?;
     let mut ring = tokio::spawn(event_loop.run());
     let calls = api::CallStats::new();
+    let monitor =
+        Monitor::new(handle.clone(), calls.slowest.clone(), sockets.cluster, sockets.history_step);
+    tokio::spawn(monitor.clone().run());
+    let observers = api::Observers { calls, monitor };
     if let Some(listener) = metrics {
         tokio::spawn(metrics::serve(
             listener,
             handle.clone(),
-            calls.clone(),
+            observers.clone(),
             durability,
             security.clone(),
         ));
     }
-    let api = api::serve(ports, calls, handle, backups, settings, security, told_to_stop(stopping));
+    let api =
+        api::serve(ports, observers, handle, backups, settings, security, told_to_stop(stopping));
     let mut api = tokio::spawn(api);
 
     tokio::select! {

@@ -175,7 +175,7 @@ impl Replica {
     }
 
     /// None for a replica that has told nothing, such as one of the release before.
-    fn fill_of(&self, id: ReplicaId) -> Option<Fill> {
+    pub(in crate::replica) fn fill_of(&self, id: ReplicaId) -> Option<Fill> {
         if id == self.me.id { Some(self.fill()) } else { self.fills.told[id.index()] }
     }
 }

@@ -246,8 +246,14 @@ async fn an_operator_looks_pauses_retries_and_purges() {
     let table = ok(&cluster, &["queues"]);
     let cells =
         |line: usize| table.lines().nth(line).unwrap().split_whitespace().collect::<Vec<_>>();
-    assert_eq!(cells(0), ["name", "ready", "leased", "delayed", "dead", "paused"]);
-    assert_eq!(cells(1), ["mail", "3", "0", "0", "0", "yes"]);
+    assert_eq!(
+        cells(0),
+        ["name", "ready", "leased", "delayed", "dead", "age", "in/s", "out/s", "note"]
+    );
+    assert_eq!(
+        [&cells(1)[..5], &cells(1)[7..]].concat(),
+        ["mail", "3", "0", "0", "0", "0", "paused"]
+    );
     ok(&cluster, &["resume", "mail"]);
 
     // The lease on a line, then the body as it is.

@@ -1,0 +1,54 @@
+//! The calls of `Monitor` as GET requests. Their JSON suits scripts: every field is there, and numbers are numbers.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use hyper::Uri;
+use percent_encoding::percent_decode_str;
+use prost_reflect::SerializeOptions;
+use serde_json::{Map, Value};
+
+use super::connect::{Bridge, Format};
+use super::refusal::Refusal;
+use super::request::{from_json, malformed};
+use crate::api::errors::Failure;
+
+/// Each path, and the method behind it. The query has the fields of its request.
+pub(super) const READS: [(&str, &str); 3] = [
+    ("/status.json", "/ftqueue.v1.Monitor/GetOverview"),
+    ("/queue.json", "/ftqueue.v1.Monitor/GetQueueReport"),
+    ("/workers.json", "/ftqueue.v1.Monitor/ListWorkers"),
+];
+
+pub(super) async fn read(
+    method: &'static str,
+    State(bridge): State<Arc<Bridge>>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let (mut head, _) = request.into_parts();
+    let uri = std::mem::replace(&mut head.uri, Uri::from_static(method));
+    let kind = bridge.method(method).ok_or_else(Refusal::unknown_path)?.input();
+    let message = async move {
+        from_json(kind, fields(uri.query().unwrap_or_default())?.to_string().as_bytes())
+    };
+    let options = SerializeOptions::new()
+        .use_proto_field_name(true)
+        .skip_default_fields(false)
+        .stringify_64_bit_integers(false);
+    bridge.pass(head, message, Format::Json(options)).await
+}
+
+/// A query as a JSON object. Protobuf's JSON takes numbers as strings too.
+fn fields(query: &str) -> Result<Value, Failure> {
+    let decoded = |text: &str| {
+        let text = text.replace('+', " ");
+        percent_decode_str(&text).decode_utf8().map(String::from).map_err(|it| malformed(&it))
+    };
+    let mut fields = Map::new();
+    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        fields.insert(decoded(name)?, decoded(value)?.into());
+    }
+    Ok(fields.into())
+}

@@ -1,0 +1,102 @@
+//! How queues move, for `ftqueue queues`: their ages and rates, and why they stand still.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::client::Client;
+use crate::proto::{ListQueueStatusesRequest, QueueStatus};
+
+/// How one queue moves. The fields are those of `QueueStatus`.
+#[derive(Serialize)]
+pub(super) struct Motion {
+    oldest_ms: Option<u64>,
+    in_per_second: f64,
+    out_per_second: f64,
+    failed_per_second: f64,
+    hindrance: String,
+    at_limit: bool,
+}
+
+/// By name, for a page of queues. Empty if the replica cannot tell, as one of release 0.2.0: the counts are shown all the same.
+pub(super) async fn of_page(
+    client: &Client,
+    request: ListQueueStatusesRequest,
+) -> BTreeMap<String, Motion> {
+    let queues = client.read(request).await.map(|page| page.queues).unwrap_or_default();
+    let motion = |status: QueueStatus| {
+        let QueueStatus {
+            name,
+            oldest_ms,
+            in_per_second,
+            out_per_second,
+            failed_per_second,
+            hindrance,
+            at_limit,
+            ..
+        } = status;
+        (
+            name,
+            Motion {
+                oldest_ms,
+                in_per_second,
+                out_per_second,
+                failed_per_second,
+                hindrance,
+                at_limit,
+            },
+        )
+    };
+    queues.into_iter().map(motion).collect()
+}
+
+impl Motion {
+    /// The cells `age`, `in/s`, `out/s` and `note`.
+    pub(super) fn cells(&self) -> [String; 4] {
+        let note = match (self.hindrance.as_str(), self.at_limit) {
+            ("", true) => "at limit",
+            ("no_worker", _) => "no worker",
+            ("workers_busy", _) => "workers busy",
+            ("max_leased", _) => "max-leased",
+            ("rate", _) => "rate limit",
+            ("groups", _) => "groups wait",
+            ("paused", _) => "paused",
+            _ => "",
+        };
+        let age = self.oldest_ms.map(age).unwrap_or_default();
+        [age, rate(self.in_per_second), rate(self.out_per_second), note.to_owned()]
+    }
+}
+
+/// Milliseconds in a few characters.
+pub(super) fn age(milliseconds: u64) -> String {
+    match milliseconds / 1_000 {
+        seconds @ ..120 => format!("{seconds}s"),
+        seconds @ 120..7_200 => format!("{}m", seconds / 60),
+        seconds @ 7_200..172_800 => format!("{}h", seconds / 3_600),
+        seconds => format!("{}d", seconds / 86_400),
+    }
+}
+
+fn rate(per_second: f64) -> String {
+    let decimals = match per_second {
+        0.0 | 9.95.. => 0,
+        0.095.. => 1,
+        _ => 2,
+    };
+    format!("{per_second:.decimals$}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ages_and_rates_are_short_and_a_slow_queue_is_not_shown_as_still() {
+        assert_eq!(
+            [999, 119_999, 120_000, 7_200_000, 1 << 40].map(age),
+            ["0s", "119s", "2m", "2h", "12725d"]
+        );
+        assert_eq!([0.0, 0.014, 0.5, 9.96, 3_100.4].map(rate), ["0", "0.01", "0.5", "10", "3100"]);
+    }
+}

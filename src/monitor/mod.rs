@@ -1,0 +1,75 @@
+//! What piles up and why. Each replica executes every call, so each can watch the whole cluster in its own state. Nothing
+//! here is replicated or stored, and no answer of the queues depends on it.
+//!
+//! ```text
+//! watch      once a second: takes what happened to items, and updates the tables below
+//! traffic    rates, by queue
+//! askers     which worker asked for which queue, and when
+//! history    half an hour of values
+//! tracks     the queues that have a history
+//! replicas   the states of the replicas
+//! events     what happened lately
+//! status     a queue's status, and why it does not move
+//! viewer     what a caller may see
+//! overview, report, workers   the answers
+//! ```
+
+mod askers;
+mod events;
+mod history;
+mod overview;
+mod replicas;
+mod report;
+mod status;
+mod tracks;
+mod traffic;
+mod viewer;
+mod watch;
+mod workers;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, MutexGuard};
+use tokio::time::{MissedTickBehavior, interval};
+
+pub(crate) use self::history::Slowest;
+pub(crate) use self::viewer::Viewer;
+pub(crate) use self::watch::Watch;
+use crate::runtime::{Handle, Refusal};
+
+/// How often the monitor looks at its replica, whether or not anybody asks.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// Watches a replica. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Monitor(Arc<Mutex<Watch>>);
+
+impl Monitor {
+    /// A history gets a value after each `step` seconds.
+    pub(crate) fn new(replica: Handle, slowest: Slowest, cluster: String, step: u32) -> Self {
+        Self(Arc::new(Mutex::new(Watch::new(replica, slowest, cluster, step))))
+    }
+
+    /// Watches until the replica stops.
+    pub(crate) async fn run(self) {
+        let mut seconds = interval(LOOK_EVERY);
+        seconds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            seconds.tick().await;
+            if self.0.lock().await.tick().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// The tables, brought up to date. Readers take turns, so however many there are, the event loop has one of them.
+    ///
+    /// # Errors
+    /// If the replica stops.
+    pub(crate) async fn look(&self) -> Result<MutexGuard<'_, Watch>, Refusal> {
+        let mut watch = self.0.lock().await;
+        watch.catch_up().await?;
+        Ok(watch)
+    }
+}
