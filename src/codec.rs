@@ -13,7 +13,7 @@
 
 use std::fmt;
 
-use crate::types::Stub;
+use crate::types::{List, MAX_ADDRESS, Quorum, ReplicaSet, Stub, ids_of};
 
 /// The longest varint, in bytes: 64 bits, 7 to a byte.
 pub(crate) const MAX_VARINT_LEN: usize = 10;
@@ -203,6 +203,62 @@ pub(crate) const fn zigzag_len(value: i64) -> usize {
 
 const fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)).cast_unsigned()
+}
+
+impl ReplicaSet {
+    /// Appends its bytes: one or two.
+    pub(crate) fn encode(self, writer: &mut Writer<'_>) {
+        writer.varint(self.bits().into());
+    }
+
+    /// Reads its bytes.
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Self::from_bits(reader.varint()?).ok_or(Malformed("there is no such replica"))
+    }
+}
+
+impl Quorum {
+    /// Appends its bytes.
+    pub(crate) fn encode(self, writer: &mut Writer<'_>) {
+        self.voters.encode(writer);
+        self.before.encode(writer);
+    }
+
+    /// Reads its bytes.
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (voters, before) = (ReplicaSet::decode(reader)?, ReplicaSet::decode(reader)?);
+        if voters.is_empty() { Err(Malformed("nobody votes")) } else { Ok(Self { voters, before }) }
+    }
+}
+
+impl Writer<'_> {
+    /// Appends an address of at most [`MAX_ADDRESS`] bytes.
+    pub(crate) fn address(&mut self, address: &str) {
+        assert!(address.len() <= MAX_ADDRESS, "an address has {} bytes", address.len());
+        self.count(address.len());
+        self.bytes(address.as_bytes());
+    }
+
+    /// Appends a list of replicas.
+    pub(crate) fn replicas(&mut self, list: &List) {
+        ids_of(list).encode(self);
+        list.iter().for_each(|(_, address)| self.address(address));
+    }
+}
+
+impl Reader<'_> {
+    /// Reads an address. It can be empty, and has no control characters.
+    pub(crate) fn address(&mut self) -> Result<String, Malformed> {
+        let length = self.count(MAX_ADDRESS)?;
+        let text = std::str::from_utf8(self.take(length)?).ok();
+        let text = text.filter(|text| !text.contains(char::is_control));
+        text.map(str::to_owned).ok_or(Malformed("an address is not text"))
+    }
+
+    /// Reads a list of replicas.
+    pub(crate) fn replicas(&mut self) -> Result<List, Malformed> {
+        ReplicaSet::decode(self)?.iter().map(|id| Ok((id, self.address()?))).collect()
+    }
 }
 
 impl Stub {

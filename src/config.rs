@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::entry::MAX_MESSAGE;
 use crate::planted::PlantedBug;
 use crate::queue::Limits;
-use crate::types::{Level, MAX_REPLICAS, ReplicaId};
+use crate::types::{Level, List, ReplicaId, ReplicaSet, address_in, check_count, check_list};
 
 /// What a replica takes at most of any memory, in bytes.
 const LOG_MEMORY: usize = 128 << 20;
@@ -19,8 +19,15 @@ const BODY_FILE: u64 = 32 << 20;
 pub struct Config {
     /// This replica.
     pub id: ReplicaId,
-    /// N, the number of configured replicas: odd, 1 to [`MAX_REPLICAS`].
+    /// How many replicas the list has: odd, 1 to 9.
     pub replicas: usize,
+    /// The replicas of the command line. They make a first start; later they only say where to look for others. Addresses
+    /// are empty if they were not given.
+    pub list: List,
+    /// Whether it joins a cluster that exists: an empty disk then counts as lost, never as new.
+    pub joins: bool,
+    /// Where it serves clients, as the others are told: 1 to 255 bytes.
+    pub endpoint: Option<String>,
     /// The largest datagram, in bytes. 1,400 fits an Ethernet frame with room for tunnels' headers.
     pub max_datagram: usize,
     /// The longest message, in bytes: at most 256 KiB. Tests have shorter ones.
@@ -87,21 +94,17 @@ impl Config {
     /// # Errors
     /// Says what is wrong when `replicas` is even, too large or zero, or `id` is not below it.
     pub fn new(id: ReplicaId, replicas: usize) -> Result<Self, String> {
-        if replicas == 0 || replicas > MAX_REPLICAS {
-            return Err(format!("a cluster has 1 to {MAX_REPLICAS} replicas, not {replicas}"));
-        }
-        if replicas.is_multiple_of(2) {
-            return Err(format!(
-                "a cluster has an odd number of replicas, not {replicas}: one more than an odd number \
-                 survives no more failures"
-            ));
-        }
+        check_count(replicas)?;
         if id.index() >= replicas {
             return Err(format!("replica ids are 0 to {}, not {}", replicas - 1, id.0));
         }
+        let list = ReplicaSet::below(replicas).iter().map(|id| (id, String::new())).collect();
         Ok(Self {
             id,
             replicas,
+            list,
+            joins: false,
+            endpoint: None,
             max_datagram: 1_400,
             max_message: MAX_MESSAGE,
             // What Linux long granted at most by default.
@@ -130,6 +133,19 @@ impl Config {
             raises_level: true,
             planted: None,
         })
+    }
+
+    /// The defaults for one replica of a list, in any order. Its ids can have gaps.
+    ///
+    /// # Errors
+    /// Says what is wrong with the list, or that it lacks `id`.
+    pub fn with_list(id: ReplicaId, mut list: List) -> Result<Self, String> {
+        check_list(&mut list)?;
+        if address_in(&list, id).is_none() {
+            return Err(format!("the list has no replica {}", id.0));
+        }
+        let defaults = Self::new(ReplicaId(0), list.len())?;
+        Ok(Self { id, list, ..defaults })
     }
 
     /// Sets the memory that the replica can use, in bytes, and the shares of it.

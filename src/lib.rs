@@ -101,7 +101,9 @@ struct IntegersPage;
 pub mod testing {
     pub use crate::codec::Malformed;
     pub use crate::config::Config;
-    pub use crate::entry::{Body, DiskState, Entry, Fold, Record, Replacement, Replay, Salvage};
+    pub use crate::entry::{
+        Body, Configuration, DiskState, Entry, Fold, Record, Replacement, Replay, Salvage,
+    };
     pub use crate::operation::*;
     pub use crate::planted::PlantedBug;
     pub use crate::queue::*;

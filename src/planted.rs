@@ -165,6 +165,38 @@ pub enum PlantedBug {
     OverlookDowngrade,
     /// A cluster that goes on after a loss, or from a backup, gives out leases of before again.
     ReuseLeases,
+    /// A view that changes the voters begins with the acks of the new ones alone.
+    CommitWithoutBefore,
+    /// The voters before go on committing until the next view.
+    CommitByBefore,
+    /// The acks of members that do not vote count.
+    CountAnyAck,
+    /// The promises of replicas that do not vote count.
+    CountAnyPromise,
+    /// Promises are counted by the voters of the proposer's own log.
+    PromisesByOwnLog,
+    /// Promises are counted by the proposer's command line.
+    PromisesByCommandLine,
+    /// While a change is not over, only the new voters must promise.
+    PromisesOfNewOnly,
+    /// While a change is not over, only the voters before must promise.
+    PromisesOfOldOnly,
+    /// The next view drops the voters before, though the change is not over.
+    ForgetBefore,
+    /// A view takes up the wanted voters, though the last change is not over.
+    SecondChangeEarly,
+    /// A replica that joins counts as one that has promised nothing.
+    JoinAsNew,
+    /// A replica with a lost disk counts answers by its command line.
+    AnswersByCommandLine,
+    /// It needs no more answers once one does not list it as a voter.
+    RecoverUnlessVoter,
+    /// A view's entry does not fence the earlier incarnations of its members.
+    NoFenceByView,
+    /// A place goes to another machine without a tenure.
+    NoTenure,
+    /// A configuration is in force though its voters miss bodies.
+    InForceWithoutBodies,
     /// Bodies leave the memory although their file found no room.
     DropUnstoredBodies,
     /// Acks do not wait while bodies come faster than files are written.

@@ -1,11 +1,14 @@
 //! The vocabulary as types. The words are those of the glossary, docs/internals/glossary.md.
 
 use std::fmt;
-use std::ops::{Add, Sub};
+use std::ops::{Add, BitAnd, BitOr, Sub};
 use std::time::Duration;
 
-/// The most replicas that a cluster may have.
+/// The most replicas that can vote.
 pub const MAX_REPLICAS: usize = 9;
+
+/// Ids are below this. A replica that replaces another needs a free one, even in the largest cluster.
+pub const MAX_PLACES: usize = 12;
 
 /// Which operations a replica can execute. Each level includes those below it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -25,7 +28,7 @@ impl Level {
     pub const HIGHEST: Self = Self::WIDE;
 }
 
-/// A replica's number among the N configured ones: 0 to N-1.
+/// A replica's place in the cluster: below [`MAX_PLACES`], and 0 to N-1 at the first start.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ReplicaId(pub u8);
 
@@ -42,6 +45,226 @@ impl fmt::Display for ReplicaId {
     }
 }
 
+/// A set of replicas.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub struct ReplicaSet(u16);
+
+impl ReplicaSet {
+    /// No replica.
+    pub const EMPTY: Self = Self(0);
+    /// Every id that a cluster can have.
+    pub const ANY: Self = Self::below(MAX_PLACES);
+
+    /// The ids from 0 to `count - 1`; `count` is at most [`MAX_PLACES`].
+    pub const fn below(count: usize) -> Self {
+        Self((1 << count) - 1)
+    }
+
+    /// One replica.
+    pub fn of(id: ReplicaId) -> Self {
+        Self(1 << id.0)
+    }
+
+    /// Bit k stands for replica k.
+    pub(crate) fn bits(self) -> u16 {
+        self.0
+    }
+
+    /// None if a bit stands for no possible id.
+    pub(crate) fn from_bits(bits: u64) -> Option<Self> {
+        u16::try_from(bits).ok().map(Self).filter(|set| Self::ANY.includes(*set))
+    }
+
+    /// Adds a replica.
+    pub fn insert(&mut self, id: ReplicaId) {
+        *self = *self | Self::of(id);
+    }
+
+    /// Whether it has this replica.
+    pub fn contains(self, id: ReplicaId) -> bool {
+        self.includes(Self::of(id))
+    }
+
+    /// Whether it has all of these.
+    pub fn includes(self, other: Self) -> bool {
+        (other - self).is_empty()
+    }
+
+    /// Whether it has no replica.
+    pub fn is_empty(self) -> bool {
+        self == Self::EMPTY
+    }
+
+    /// How many replicas it has.
+    pub fn len(self) -> usize {
+        self.0.count_ones() as usize
+    }
+
+    /// One more than its highest id; 0 if it is empty.
+    pub fn end(self) -> usize {
+        (u16::BITS - self.0.leading_zeros()) as usize
+    }
+
+    /// How many of its replicas are more than half.
+    pub fn majority(self) -> usize {
+        self.len() / 2 + 1
+    }
+
+    /// Whether `among` has more than half of its replicas.
+    pub fn has_majority_in(self, among: Self) -> bool {
+        (self & among).len() >= self.majority()
+    }
+
+    /// Its replicas, in id order.
+    pub fn iter(mut self) -> impl Iterator<Item = ReplicaId> + Clone {
+        std::iter::from_fn(move || {
+            let lowest = (!self.is_empty()).then(|| ReplicaId(self.0.trailing_zeros() as u8))?;
+            self.0 &= self.0 - 1;
+            Some(lowest)
+        })
+    }
+
+    /// Those of its replicas that pass a test.
+    pub fn filter(self, test: impl Fn(ReplicaId) -> bool) -> Self {
+        self.iter().filter(|id| test(*id)).collect()
+    }
+
+    /// The largest of its subsets that pass a test; of several, the one with the lowest ids.
+    pub(crate) fn largest_subset(self, test: impl Fn(Self) -> bool) -> Option<Self> {
+        if test(self) {
+            return Some(self);
+        }
+        let smaller = |set: &Self| (!set.is_empty()).then(|| Self((set.0 - 1) & self.0));
+        let subsets = std::iter::successors(smaller(&self), smaller).filter(|set| test(*set));
+        subsets.max_by_key(|set| (set.len(), set.0.reverse_bits()))
+    }
+}
+
+impl fmt::Debug for ReplicaSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.iter().map(|id| id.0)).finish()
+    }
+}
+
+impl FromIterator<ReplicaId> for ReplicaSet {
+    fn from_iter<I: IntoIterator<Item = ReplicaId>>(ids: I) -> Self {
+        ids.into_iter().map(Self::of).fold(Self::EMPTY, Self::bitor)
+    }
+}
+
+impl BitOr for ReplicaSet {
+    type Output = Self;
+
+    fn bitor(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+}
+
+impl BitAnd for ReplicaSet {
+    type Output = Self;
+
+    fn bitand(self, other: Self) -> Self {
+        Self(self.0 & other.0)
+    }
+}
+
+impl Sub for ReplicaSet {
+    type Output = Self;
+
+    fn sub(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
+    }
+}
+
+/// Whose promises and acks count (docs/internals/members.md, A2).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Quorum {
+    /// The replicas that vote; at least one.
+    pub voters: ReplicaSet,
+    /// The replicas that voted before them, until that change is known to be over; then empty.
+    pub before: ReplicaSet,
+}
+
+impl Quorum {
+    /// Of these voters, with no change in progress.
+    pub fn of(voters: ReplicaSet) -> Self {
+        Self { voters, before: ReplicaSet::EMPTY }
+    }
+
+    /// All replicas that count.
+    pub fn all(self) -> ReplicaSet {
+        self.voters | self.before
+    }
+
+    /// Whether `set` has a majority of the voters, and one of those before.
+    pub fn is_met_by(self, set: ReplicaSet) -> bool {
+        self.voters.has_majority_in(set)
+            && (self.before.is_empty() || self.before.has_majority_in(set))
+    }
+}
+
+/// Replicas in id order, each with the `host:port` at which it takes datagrams.
+pub type List = Vec<(ReplicaId, String)>;
+
+/// The ids of a list.
+pub fn ids_of(list: &List) -> ReplicaSet {
+    list.iter().map(|(id, _)| *id).collect()
+}
+
+/// The address that a list has for a replica.
+pub fn address_in(list: &List, id: ReplicaId) -> Option<&str> {
+    list.iter().find(|(other, _)| *other == id).map(|(_, address)| address.as_str())
+}
+
+/// Checks how many replicas are to vote.
+///
+/// # Errors
+/// Says, for users, that the number is even, too large or zero.
+pub fn check_count(replicas: usize) -> Result<(), String> {
+    if replicas == 0 || replicas > MAX_REPLICAS {
+        return Err(format!("a cluster has 1 to {MAX_REPLICAS} replicas, not {replicas}"));
+    }
+    if replicas.is_multiple_of(2) {
+        return Err(format!(
+            "a cluster has an odd number of replicas, not {replicas}: one more than an odd number \
+             survives no more failures"
+        ));
+    }
+    Ok(())
+}
+
+/// Checks a list of replicas that are to vote, and sorts it by id.
+///
+/// # Errors
+/// Says, for users, what is wrong with its length, an id or an address.
+pub fn check_list(list: &mut List) -> Result<(), String> {
+    list.sort();
+    for (index, (id, address)) in list.iter().enumerate() {
+        let (number, earlier) = (id.0, &list[..index]);
+        if id.index() >= MAX_PLACES {
+            return Err(format!("replica ids are 0 to {}, not {number}", MAX_PLACES - 1));
+        }
+        if !(1..=MAX_ADDRESS).contains(&address.len()) || address.contains(char::is_control) {
+            return Err(format!(
+                "the address of replica {number} must be text of 1 to {MAX_ADDRESS} bytes"
+            ));
+        }
+        if earlier.iter().any(|(other, _)| other == id) {
+            return Err(format!("replica {number} is in the list twice"));
+        }
+        if let Some((other, _)) = earlier.iter().find(|(_, other)| other == address) {
+            return Err(format!("replicas {} and {number} have the same address", other.0));
+        }
+    }
+    check_count(list.len())
+}
+
+/// The longest address, in bytes.
+pub const MAX_ADDRESS: usize = 255;
+
+/// The most bytes of all addresses of a configuration: it must fit one datagram.
+pub const MAX_ADDRESSES: usize = 800;
+
 /// Replicas as sentences name them: `replica 1`, `replicas 0 and 2`.
 pub fn in_words(ids: &[ReplicaId]) -> String {
     let numbers: Vec<_> = ids.iter().map(|id| id.0.to_string()).collect();
@@ -55,6 +278,29 @@ pub fn in_words(ids: &[ReplicaId]) -> String {
 /// One life of a replica: it rises with every start, so messages of an earlier life can be told apart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Incarnation(pub u64);
+
+impl Incarnation {
+    /// The highest tenure. Incarnations stay below half of what datagrams can carry.
+    pub const MAX_TENURE: u16 = 2_047;
+    /// Milliseconds since 1970 fit so many bits until the year 2527.
+    const CLOCK_BITS: u32 = 44;
+
+    /// The lowest incarnation of a tenure. It is above all those of the machines that had the place before
+    /// (docs/internals/members.md, A10).
+    pub fn first_of(tenure: u16) -> Self {
+        Self(u64::from(tenure) << Self::CLOCK_BITS)
+    }
+
+    /// How often its place had been given an address when it began; 0 for the machines of the first start.
+    pub fn tenure(self) -> u16 {
+        u16::try_from(self.0 >> Self::CLOCK_BITS).unwrap_or(u16::MAX)
+    }
+
+    /// The rest of it: normally the time of its start, in milliseconds since 1970.
+    pub fn within_tenure(self) -> u64 {
+        self.0 & ((1 << Self::CLOCK_BITS) - 1)
+    }
+}
 
 impl fmt::Display for Incarnation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -150,7 +396,7 @@ pub struct Member {
 }
 
 /// What tells a new disk from all others: drawn at random when a replica first uses it; never 0.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct DiskId(pub u64);
 
 /// Where a view's entries begin in a log: those from `first` on, up to the next boundary, carry `view`.

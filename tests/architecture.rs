@@ -125,6 +125,7 @@ const DOORS: &[(&str, &[&str])] = &[
     ("datagrams", &[]),
     ("bodies", &[]),
     ("space", &[]),
+    ("configuration", &[]),
 ];
 
 /// The names after `crate::` in a line of code.

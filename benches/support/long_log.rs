@@ -61,7 +61,7 @@ impl LongLog {
         let opened = Storage::open(folder, owner(id), SEGMENT_LENGTH, &mut |record| match record {
             Record::Append(entry) => {
                 last = entry.seq;
-                if let Body::View(members) = &entry.body {
+                if let Body::View(members, _) = &entry.body {
                     view = Some((entry.view, members[0]));
                 }
             }

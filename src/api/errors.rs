@@ -229,6 +229,7 @@ fn row(failure: Failure) -> Row {
                 }
                 Unavailable::ShuttingDown => "SHUTTING_DOWN",
                 Unavailable::ClocksDiffer => "CLOCKS_DIFFER",
+                Unavailable::Removed => "REMOVED",
                 Unavailable::UpgradeUnderWay { waiting_for } => {
                     let ids: Vec<_> = waiting_for.iter().map(|id| id.0.to_string()).collect();
                     metadata.push(("waiting_for", ids.join(",")));

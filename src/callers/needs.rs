@@ -22,10 +22,16 @@ pub(crate) struct Needs<'a> {
 pub(super) enum Target<'a> {
     Names(&'a [Box<str>]),
     Batches(&'a [Batch]),
+    /// None of them, but the cluster itself.
+    Cluster,
     Label(i64),
     Id(QueueId),
     Leases(&'a [u64]),
-    Page { prefix: &'a str, after: Option<&'a str>, most: u32 },
+    Page {
+        prefix: &'a str,
+        after: Option<&'a str>,
+        most: u32,
+    },
 }
 
 /// What follows from a caller's rights alone.
@@ -90,7 +96,8 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 ("ListSchedules", Read, name(queue))
             }
         },
-        Command::Upkeep(_) => unreachable!("no request becomes upkeep"),
+        Command::Configure(_) => ("SetReplicas", Right::Admin, Target::Cluster),
+        Command::Upkeep(_) | Command::InForce(_) => unreachable!("no request becomes upkeep"),
     };
     Needs { call, right, on, also }
 }
@@ -124,6 +131,7 @@ fn decide(caller: &Caller, right: Right, on: Target<'_>) -> Decision {
     let missing = match on {
         Target::Names(names) => names.iter().find_map(|name| lacks(name)),
         Target::Batches(batches) => batches.iter().find_map(|batch| lacks(&batch.queue)),
+        Target::Cluster => Some(Missing::on("*", right)),
         Target::Label(label) => lacks(text_of(&Name::Label(label), &mut Digits::default())),
         Target::Id(_) | Target::Leases(_) | Target::Page { .. } => return Decision::LookUp,
     };

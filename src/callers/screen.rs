@@ -68,7 +68,7 @@ impl Screen {
                 let patterns = self.caller.patterns(right);
                 return Err(Held::Listed(queues.list_among(patterns, prefix, after, most)));
             }
-            Target::Names(_) | Target::Batches(_) | Target::Label(_) => {
+            Target::Names(_) | Target::Batches(_) | Target::Label(_) | Target::Cluster => {
                 unreachable!("the name alone decides")
             }
         }

@@ -5,11 +5,13 @@ use bytes::Bytes;
 use super::{Body, Entry, MAX_MESSAGE, Record};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{
-    DiskId, Incarnation, LocalSeq, MAX_REPLICAS, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    DiskId, Incarnation, LocalSeq, MAX_PLACES, Member, MessageName, Quorum, ReplicaId, Seq,
+    ViewNumber,
 };
 
 const MESSAGE: u8 = 1;
 const VIEW: u8 = 2;
+const VIEW_WITH_VOTERS: u8 = 3;
 
 const APPEND: u8 = 1;
 const DROP: u8 = 2;
@@ -36,11 +38,14 @@ pub(crate) fn encode_entry(entry: &Entry, out: &mut Vec<u8>) {
             writer.count(payload.len());
             writer.bytes(payload);
         }
-        Body::View(members) => {
-            assert!((1..=MAX_REPLICAS).contains(&members.len()), "a view has members");
-            writer.u8(VIEW);
+        Body::View(members, quorum) => {
+            assert!((1..=MAX_PLACES).contains(&members.len()), "a view has members");
+            writer.u8(if quorum.is_some() { VIEW_WITH_VOTERS } else { VIEW });
             writer.count(members.len());
             members.iter().for_each(|member| encode_member(*member, writer));
+            if let Some(quorum) = quorum {
+                quorum.encode(writer);
+            }
         }
     }
 }
@@ -73,7 +78,7 @@ pub(crate) fn encode_record(record: &Record, out: &mut Vec<u8>) {
             Writer::new(out).u64(disk.0);
         }
         Record::Formatted(disks) => {
-            assert!((1..=MAX_REPLICAS).contains(&disks.len()), "replicas have disks");
+            assert!((1..=MAX_PLACES).contains(&disks.len()), "replicas have disks");
             out.push(FORMATTED);
             encode_disks(disks, &mut Writer::new(out));
         }
@@ -99,7 +104,7 @@ pub(crate) fn encode_member(member: Member, writer: &mut Writer<'_>) {
     writer.varint(member.incarnation.0);
 }
 
-/// Reads an entry. Ids are below `MAX_REPLICAS`; whether there is such a replica is for the caller to judge.
+/// Reads an entry. Ids are below `MAX_PLACES`; whether there is such a replica is for the caller to judge.
 pub(crate) fn decode_entry(reader: &mut Reader<'_>) -> Result<Entry, Malformed> {
     let seq = Seq(reader.varint()?);
     let view = decode_view_number(reader)?;
@@ -117,8 +122,8 @@ pub(crate) fn decode_entry(reader: &mut Reader<'_>) -> Result<Entry, Malformed> 
             let payload = Bytes::copy_from_slice(reader.take(length)?);
             Body::Message { name: MessageName { origin, incarnation, local }, payload }
         }
-        VIEW => {
-            let count = reader.count(MAX_REPLICAS)?;
+        kind @ (VIEW | VIEW_WITH_VOTERS) => {
+            let count = reader.count(MAX_PLACES)?;
             let mut members = Vec::with_capacity(count);
             for _ in 0..count {
                 members.push(decode_member(reader)?);
@@ -126,7 +131,8 @@ pub(crate) fn decode_entry(reader: &mut Reader<'_>) -> Result<Entry, Malformed> 
             if members.is_empty() || !members.is_sorted_by(|one, next| one.id < next.id) {
                 return Err(Malformed("a view's members are none or out of order"));
             }
-            Body::View(members)
+            let quorum = (kind == VIEW_WITH_VOTERS).then(|| Quorum::decode(reader));
+            Body::View(members, quorum.transpose()?)
         }
         _ => return Err(Malformed("an entry's kind is unknown")),
     };
@@ -159,9 +165,9 @@ pub(crate) fn decode_record(reader: &mut Reader<'_>) -> Result<Record, Malformed
     }
 }
 
-/// Reads the ids of at most `MAX_REPLICAS` disks; 0 stands for one that is not known.
+/// Reads the ids of at most `MAX_PLACES` disks; 0 stands for one that is not known.
 pub(crate) fn decode_disks(reader: &mut Reader<'_>) -> Result<Vec<DiskId>, Malformed> {
-    let count = reader.count(MAX_REPLICAS)?;
+    let count = reader.count(MAX_PLACES)?;
     (0..count).map(|_| reader.u64().map(DiskId)).collect()
 }
 
@@ -179,7 +185,7 @@ pub(crate) fn decode_member(reader: &mut Reader<'_>) -> Result<Member, Malformed
 
 fn decode_id(reader: &mut Reader<'_>) -> Result<ReplicaId, Malformed> {
     let id = ReplicaId(reader.u8()?);
-    if id.index() < MAX_REPLICAS { Ok(id) } else { Err(Malformed("there is no such replica")) }
+    if id.index() < MAX_PLACES { Ok(id) } else { Err(Malformed("there is no such replica")) }
 }
 
 #[cfg(test)]
@@ -202,7 +208,7 @@ mod tests {
             Record::Append(Entry {
                 seq: Seq(1 << 50),
                 view,
-                body: Body::View(vec![member(0, 5), member(2, u64::MAX)]),
+                body: Body::View(vec![member(0, 5), member(2, u64::MAX)], None),
             }),
             Record::Drop { after: Seq(0) },
             Record::Promise(view),

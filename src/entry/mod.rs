@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
+mod configuration;
 mod disk_state;
 mod encoding;
 mod record;
@@ -13,6 +14,7 @@ mod replay;
 
 use bytes::Bytes;
 
+pub use self::configuration::Configuration;
 pub use self::disk_state::DiskState;
 pub(crate) use self::encoding::{
     decode_disks, decode_entry, decode_member, decode_record, decode_view_number, encode_disks,
@@ -21,7 +23,7 @@ pub(crate) use self::encoding::{
 pub use self::record::Record;
 pub(crate) use self::replay::MAX_PART;
 pub use self::replay::{Fold, Replacement, Replay, Salvage};
-use crate::types::{Level, Member, MessageName, Seq, ViewNumber};
+use crate::types::{Level, Member, MessageName, Quorum, Seq, ViewNumber};
 
 /// One position of the log.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -45,8 +47,9 @@ pub enum Body {
         /// Its operations: 1 byte to 256 KiB.
         payload: Bytes,
     },
-    /// The entry's view begins here, with these members in id order; at least one.
-    View(Vec<Member>),
+    /// The entry's view begins here, with these members in id order; at least one. Without a quorum, the replicas of the first
+    /// start vote.
+    View(Vec<Member>, Option<Quorum>),
 }
 
 /// The most bytes of a message's operations.
@@ -60,7 +63,7 @@ impl Entry {
     pub fn name(&self) -> Option<MessageName> {
         match &self.body {
             Body::Message { name, .. } => Some(*name),
-            Body::View(_) => None,
+            Body::View(..) => None,
         }
     }
 
@@ -75,7 +78,7 @@ impl Entry {
     pub(crate) fn memory(&self) -> usize {
         let body = match &self.body {
             Body::Message { payload, .. } => payload.len(),
-            Body::View(members) => members.len() * size_of::<Member>(),
+            Body::View(members, _) => members.len() * size_of::<Member>(),
         };
         size_of::<Self>() + body
     }

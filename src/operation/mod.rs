@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
+mod configure;
 mod name;
 pub(crate) mod options;
 mod upkeep;
@@ -16,6 +17,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use self::configure::{Configure, Objection};
 pub(crate) use self::name::integer;
 pub use self::name::{Name, QueueId};
 pub use self::upkeep::Upkeep;
@@ -94,6 +96,16 @@ pub enum Command {
     Work(Arc<Work>),
     /// What replicas do by themselves. It takes no sequence and is answered to nobody.
     Upkeep(Arc<Upkeep>),
+    /// Changes the list of replicas. The queues know nothing of it.
+    Configure(Arc<Configure>),
+    /// The configuration with this number is in force. Replicas send it by themselves.
+    InForce(u64),
+}
+
+impl From<Configure> for Command {
+    fn from(configure: Configure) -> Self {
+        Self::Configure(Arc::new(configure))
+    }
 }
 
 impl From<Action> for Command {
@@ -133,6 +145,8 @@ pub enum Reply {
     Answer(Answer),
     /// A call of `Queues`.
     Done(Done),
+    /// [`Configure`]: the number of the configuration that has its list, or why there is none.
+    Configured(Result<u64, Objection>),
 }
 
 /// What a call of `FTQueue` is answered that could be done.
@@ -261,6 +275,7 @@ const PUSH: u8 = 4;
 const POP: u8 = 5;
 const TOP: u8 = 6;
 const SIZE: u8 = 7;
+const IN_FORCE: u8 = 49;
 /// The bit of a tag that says that a request name follows.
 const NAMED: u8 = 0x80;
 
@@ -276,6 +291,7 @@ impl Operation {
             Command::Action(_) => Level::INTEGERS,
             Command::Work(work) => work.level(),
             Command::Upkeep(upkeep) => upkeep.level(),
+            Command::Configure(_) | Command::InForce(_) => Level::WIDE,
         }
     }
 
@@ -289,12 +305,16 @@ impl Operation {
             Command::Action(action) => action.parts().0,
             Command::Work(work) => work.tag(),
             Command::Upkeep(upkeep) => upkeep.tag(),
+            Command::Configure(_) => Configure::TAG,
+            Command::InForce(_) => IN_FORCE,
         };
         writer.u8(if self.request.is_some() { tag | NAMED } else { tag });
         match &self.command {
             Command::Action(action) => action.encode_integers(&mut writer),
             Command::Work(work) => work.encode(&mut writer),
             Command::Upkeep(upkeep) => upkeep.encode(&mut writer),
+            Command::Configure(configure) => configure.encode(&mut writer),
+            Command::InForce(number) => writer.varint(*number),
         }
         if let Some(request) = &self.request {
             assert!(request.is_valid(), "the request name is out of its range: {request:?}");
@@ -313,7 +333,7 @@ impl Operation {
                 zigzag_len(first) + second.map_or(0, zigzag_len)
             }
             Command::Work(work) => work.known_len()?,
-            Command::Upkeep(_) => return None,
+            Command::Upkeep(_) | Command::Configure(_) | Command::InForce(_) => return None,
         };
         let name = self.request.as_ref().map_or(0, |request| {
             varint_len(request.number) + 1 + request.client.len() + varint_len(self.unknown_at)
@@ -324,6 +344,8 @@ impl Operation {
     fn decode(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Self, Malformed> {
         let tag = reader.u8()?;
         let command = match tag & !NAMED {
+            Configure::TAG => Configure::decode(reader)?.into(),
+            IN_FORCE => Command::InForce(reader.varint()?),
             work if work::is_work(work) => Work::decode(work, reader, message)?.into(),
             upkeep if Upkeep::has_tag(upkeep) => Upkeep::decode(upkeep, reader, message)?.into(),
             action => Action::decode(action, reader)?.into(),

@@ -15,6 +15,7 @@ impl Queues {
         match &operation.command {
             Command::Upkeep(upkeep) => self.upkeep(origin, upkeep),
             Command::Action(_) | Command::Work(_) => Some(self.apply(operation)),
+            Command::Configure(_) | Command::InForce(_) => None,
         }
     }
 
@@ -62,7 +63,9 @@ impl Queues {
                 }
                 self.work(work).map(Reply::Done)
             }
-            Command::Upkeep(_) => unreachable!("it is no call"),
+            Command::Upkeep(_) | Command::Configure(_) | Command::InForce(_) => {
+                unreachable!("it is no call")
+            }
         };
         Executed { sequence: self.sequence, duplicate: false, result }
     }
@@ -128,8 +131,9 @@ impl Queues {
                 };
                 // Only a member that lies can have sent another one, or more of them.
                 return match &*operations {
-                    [Operation { command: Command::Upkeep(_), .. }] => None,
-                    [operation] => Some(self.apply(operation)),
+                    [call @ Operation { command: Command::Action(_) | Command::Work(_), .. }] => {
+                        Some(self.apply(call))
+                    }
                     _ => None,
                 };
             }

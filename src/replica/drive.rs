@@ -13,10 +13,14 @@ impl Replica {
     /// Takes one event in. What follows from it comes with the next [`Self::settle`].
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
         self.forgive_own_pause(now);
+        self.follow_configuration(now);
         match event {
             _ if self.plant_in_call(&event, effects) => {}
             Event::Call { call, operation, deadline, wait_until } => {
-                self.on_call(now, Call { id: call, operation, deadline, wait_until }, effects);
+                let call = Call { id: call, operation, deadline, wait_until };
+                if let Some(call) = self.screen_configure(now, call, effects) {
+                    self.on_call(now, call, effects);
+                }
             }
             Event::Gone(calls) => self.on_gone(&calls),
             Event::Unheard { leases } => self.give_back(leases),
@@ -49,6 +53,7 @@ impl Replica {
 
     /// Does what follows from the events so far, all but sending: numbers, appends, delivers.
     pub fn settle(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        self.follow_configuration(now);
         self.watch_own_disk(now, effects);
         if self.view_attention {
             self.assess_readiness(now);
@@ -61,6 +66,7 @@ impl Replica {
         self.raise_level_if_all_take_part();
         self.keep_calendar(now);
         self.run_ring(now, effects);
+        self.follow_configuration(now);
         if self.writes.last() > before {
             self.write_delivered(effects);
         }
@@ -89,6 +95,7 @@ impl Replica {
             self.send_ack();
             self.repeat_acks();
         }
+        self.give_addresses(effects);
         self.empty_outbox(effects);
         self.assert_invariants();
     }
@@ -105,12 +112,16 @@ impl Replica {
             self.watch_room(now, effects);
             self.assess_readiness(now);
             self.refuse_unsent_calls(now, effects);
+            self.refuse_calls_if_removed(now, effects);
             self.shed_load(now, effects);
             self.set_brake(now);
             self.consider_proposing(now, effects);
             self.write_delivered(effects);
             self.send_heartbeats(now);
             self.tell_ready();
+            self.tell_of_list(now, effects);
+            self.declare_in_force(now);
+            self.ask_if_listed(now, effects);
         } else if self.wish.due().is_some_and(|due| due <= now) {
             self.consider_proposing(now, effects);
         }

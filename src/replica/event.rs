@@ -10,7 +10,7 @@ use super::loan::Loan;
 use crate::entry::{Record, Replacement};
 use crate::operation::work::Content;
 use crate::operation::{Executed, Operation};
-use crate::types::{Instant, ReplicaId, Stub};
+use crate::types::{Instant, List, ReplicaId, Stub};
 use crate::wire::{Chunk, CopyPlace, FragmentNack};
 
 /// A call that waits for its answer, named by the runtime; never used twice in one incarnation of a replica.
@@ -101,12 +101,16 @@ pub enum Effect {
         /// The sealed bytes.
         datagram: Bytes,
     },
-    /// Send a datagram to a second replica with an id that is in use.
+    /// These are the other replicas from now on. Until the list first changes, those of the command line are.
+    Addresses(List),
+    /// Send a datagram to a machine that does not have the place of its id.
     Tell {
-        /// Its id. It listens at the port that the list of replicas has for that.
+        /// That id.
         id: ReplicaId,
         /// The address that it spoke from.
         address: IpAddr,
+        /// Where it listens; none for the port that the list of replicas has for its id.
+        port: Option<u16>,
         /// The sealed bytes.
         datagram: Bytes,
     },
@@ -248,6 +252,8 @@ pub enum Unavailable {
     },
     /// It is stopping.
     ShuttingDown,
+    /// It no longer belongs to the cluster.
+    Removed,
     /// Some replicas may not know the operation yet.
     UpgradeUnderWay {
         /// Which, in id order.
@@ -295,6 +301,10 @@ pub enum Reason {
     Diverged,
     /// Another process has its id.
     IdInUse,
+    /// It was started to join a cluster, and waits to be added to the list.
+    Joining,
+    /// It no longer belongs to the cluster.
+    Removed,
 }
 
 impl Reason {
@@ -314,6 +324,8 @@ impl Reason {
             Self::NoView => "NO_VIEW",
             Self::Diverged => "DIVERGED",
             Self::IdInUse => "ID_IN_USE",
+            Self::Joining => "JOINING",
+            Self::Removed => "REMOVED",
         }
     }
 }

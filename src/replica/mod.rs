@@ -26,6 +26,7 @@
 //! bodies     long bodies: in memory, in files, or missing
 //! space      memory and disk, before they run out
 //! datagrams  datagrams in and out
+//! configuration  which replicas the cluster has, and how that changes
 //! ```
 //!
 //! What is `pub(super)` in a room stays in that room. `tests/architecture.rs` lists the files that other rooms can import.
@@ -39,6 +40,7 @@ mod bodies;
 mod calendar;
 mod calls;
 mod catch_up;
+mod configuration;
 mod datagrams;
 mod detector;
 mod disk;
@@ -63,6 +65,8 @@ mod view;
 mod readiness;
 mod report;
 
+pub use configuration::fate::Fate;
+pub use configuration::progress::{ConfigurationReport, PlaceReport, Progress};
 pub use counters::Counters;
 pub use detector::peers::Unreached;
 pub use event::{
@@ -84,17 +88,16 @@ use self::calls::ticks::Ticks;
 use self::catch_up::Copies;
 use self::catch_up::brake::Brake;
 use self::catch_up::learner::Learner;
+use self::configuration::Listing;
 use self::datagrams::Datagrams;
 use self::datagrams::outbox::Outbox;
 use self::detector::Detector;
 use self::detector::peers::Peers;
 use self::disk::OwnDisk;
-use self::ids::ReplicaSet;
 use self::log::entries::Log;
 use self::log::writes::Writes;
 use self::repair::resend::Resend;
 use self::repair::sync_time::SyncTime;
-use self::ring::commit::Quorum;
 use self::ring::messages::Messages;
 use self::ring::state::Ring;
 use self::space::Fills;
@@ -107,14 +110,16 @@ use crate::config::Config;
 use crate::entry::{DiskState, Record};
 use crate::planted::planted;
 use crate::queue::{ItemEvents, Queues};
-use crate::types::{Incarnation, Instant, LocalSeq, Member, Seq, ViewNumber};
+use crate::types::{
+    Incarnation, Instant, LocalSeq, MAX_PLACES, Member, ReplicaSet, Seq, ViewNumber, ids_of,
+};
 use crate::wire::ClusterKey;
 
 /// A replica without its socket, disk and clock.
 pub struct Replica {
     config: Config,
     me: Member,
-    quorum: Quorum,
+    listing: Listing,
     jitter: Jitter,
 
     // Where it stands in the protocol.
@@ -182,14 +187,13 @@ impl Replica {
         seed: u64,
         now: Instant,
     ) -> Self {
-        let (id, replicas) = (config.id, config.replicas);
-        let quorum = Quorum::majority_of(replicas);
+        let id = config.id;
         let message_window = config.unnumbered_window + known_window(&config);
         let mut queues = Queues::new(config.limits);
         queues.plant(config.planted);
         let mut replica = Self {
             me: Member { id, incarnation },
-            quorum,
+            listing: Listing::new(&config),
             jitter: Jitter::new(seed),
             status: Status::Outside(Learner::default()),
             status_since: now,
@@ -204,7 +208,7 @@ impl Replica {
             ticks: Ticks::default(),
             calendar: Calendar::default(),
             last_local: LocalSeq(0),
-            messages: Messages::new(replicas, message_window),
+            messages: Messages::new(MAX_PLACES, message_window),
             incoming: Incoming::new(&config),
             capacities: Capacities::default(),
             log: Log::default(),
@@ -213,8 +217,8 @@ impl Replica {
             queues,
             resend: Resend::default(),
             sync_time: SyncTime::default(),
-            peers: Peers::new(id, replicas, now),
-            detector: Detector::new(replicas, now),
+            peers: Peers::new(id, ids_of(&config.list), now),
+            detector: Detector::new(now),
             wish: Wish::default(),
             promise_time: PromiseTime::new(config.ack_timeout),
             view_attention: true,
@@ -223,7 +227,7 @@ impl Replica {
             keeper: Keeper::default(),
             incoming_bodies: Incoming::new(&config),
             fills: Fills::default(),
-            outbox: Outbox::new(replicas),
+            outbox: Outbox::default(),
             counters: Counters::default(),
             item_events: ItemEvents::default(),
             datagrams: Datagrams::new(&config, incarnation, key),
@@ -282,7 +286,7 @@ impl Replica {
     pub fn has_left(&self, now: Instant) -> bool {
         let staying = self.connected(now) - self.peers.leaving() - ReplicaSet::of(self.me.id);
         let alone =
-            (staying & self.of_use()).len() < self.quorum.size() && !planted!(self, LeaveInVain);
+            !self.quorum().is_met_by(staying & self.of_use()) && !planted!(self, LeaveInVain);
         let installed = |view: ViewNumber| self.peers.hears_from(view, now, self.config.silence);
         let dispensable = match &self.status {
             Status::Outside(learner) => learner.left_out_of.is_none_or(installed),
@@ -366,12 +370,13 @@ impl Replica {
         let held = self.messages.held() as u64;
         let per_origin =
             self.config.unstable_window + self.config.unnumbered_window + 2 * self.known_window();
-        assert!(held <= per_origin * self.config.replicas as u64, "the held messages are bounded");
+        assert!(held <= per_origin * MAX_PLACES as u64, "the held messages are bounded");
         if let Some(Ring { acks, gaps, .. }) = self.status.membership() {
             assert!(acks.of(self.me.id) <= durable, "only what is durable is acked");
             assert!(gaps.wanted() <= 256, "what is asked for is bounded");
             assert!(
                 planted!(self, DeliverAtMinority)
+                    || self.plants_wrong_voters()
                     || self.log.delivered_through() <= acks.committed_through().max(acks.before()),
                 "only what is committed is delivered"
             );
@@ -382,5 +387,5 @@ impl Replica {
 /// How far past its log's end a replica takes numberings in. No member gives out more than that: it would have to run
 /// past the delivered number of a majority.
 fn known_window(config: &Config) -> u64 {
-    config.undelivered_window + config.replicas as u64
+    config.undelivered_window + MAX_PLACES as u64
 }

@@ -12,6 +12,9 @@ impl Replica {
         if self.leaving {
             return Some((Unavailable::ShuttingDown, "it is stopping".to_owned()));
         }
+        if let Some(why) = self.describe_removal() {
+            return Some((Unavailable::Removed, why));
+        }
         if let Some(why) = self.describe_id_in_use() {
             return Some((Unavailable::NoView, why));
         }
@@ -28,14 +31,19 @@ impl Replica {
 
     /// That this replica does not reach a majority that can take part, and which replicas it reaches, if that is so.
     pub(super) fn lacks_majority(&self, now: Instant) -> Option<(Unavailable, String)> {
-        let reachable: Vec<_> = self.connected(now).iter().collect();
-        let unable = reachable.iter().copied().filter(|id| self.peers.is_leaving(*id));
-        let unable: Vec<_> = unable.collect();
-        let (replicas, needed) = (self.config.replicas, self.quorum.size());
-        if reachable.len() - unable.len() >= needed {
+        let (connected, leaving, quorum) =
+            (self.connected(now), self.peers.leaving(), self.quorum());
+        if quorum.is_met_by(connected - leaving) {
             return None;
         }
-        let reached = reachable.len();
+        let voters = if quorum.voters.has_majority_in(connected - leaving) {
+            quorum.before
+        } else {
+            quorum.voters
+        };
+        let reachable: Vec<_> = (connected & voters).iter().collect();
+        let unable: Vec<_> = (connected & voters & leaving).iter().collect();
+        let (reached, replicas, needed) = (reachable.len(), voters.len(), voters.majority());
         let mut detail =
             format!("no majority: it reaches {reached} of {replicas} replicas and needs {needed}");
         if !unable.is_empty() {
@@ -53,8 +61,7 @@ impl Replica {
 
     /// Whether those that are connected make a majority without the ones that members teach yet.
     fn has_majority_of_use(&self, now: Instant) -> bool {
-        let present = self.connected(now) & self.of_use();
-        present.len() >= self.quorum.size()
+        self.quorum().is_met_by(self.connected(now) & self.of_use())
     }
 
     /// Why calls cannot be answered, if they cannot.
@@ -62,6 +69,15 @@ impl Replica {
         let because = |reason, why: &str| Some((reason, why.to_owned()));
         if self.leaving {
             return because(Reason::Stopping, "it is stopping");
+        }
+        if let Some(why) = self.describe_removal() {
+            return Some((Reason::Removed, why));
+        }
+        if self.is_mute() {
+            return because(
+                Reason::Joining,
+                "it waits to be added to the cluster: see 'ftqueue replicas set --help'",
+            );
         }
         if self.own_disk.is_full() {
             return because(Reason::StorageFull, "its disk is full");
@@ -129,6 +145,7 @@ impl Replica {
             matches!(self.status, Status::Changing(_) | Status::Installing(_) | Status::Member(_))
                 && self.readiness == Readiness::Ready
                 && !self.leaving
+                && !matches!(readiness, Readiness::NotReady(Reason::Removed, _))
                 && self.lacks_room().is_none()
                 && !self.disk_hangs()
                 && self.lacks_majority(now).is_none()

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::Replica;
 use super::catch_up::copying::Copying;
+use super::configuration::progress::ConfigurationReport;
 use super::counters::Counters;
 use super::event::Readiness;
 use super::ring::commit::Acks;
@@ -22,8 +23,8 @@ pub struct Report {
     pub id: ReplicaId,
     /// Its incarnation.
     pub incarnation: Incarnation,
-    /// What it is: `new`, `recovering`, `outside`, `catching up`, `changing view`, `installing`, `member`, `leaving` or
-    /// `left`.
+    /// What it is: `new`, `recovering`, `outside`, `catching up`, `changing view`, `installing`, `member`, `leaving`,
+    /// `left`, `joining` or `removed`.
     pub status: &'static str,
     /// How long it has been that.
     pub status_for: Duration,
@@ -56,6 +57,8 @@ pub struct Report {
     pub counters: Counters,
     /// What this replica's calls and ticks did to items since the start.
     pub item_events: ItemEvents,
+    /// The list of replicas.
+    pub configuration: ConfigurationReport,
     /// The other replicas, in id order.
     pub peers: Vec<PeerReport>,
 }
@@ -100,6 +103,8 @@ pub struct PeerReport {
     pub delivered: Seq,
     /// Whether it said last that its disk is nearly full.
     pub disk_is_short: bool,
+    /// How far it says that its copy is, or else its fetching of bodies: 0 to 100.
+    pub copy_percent: Option<u8>,
     /// The round trip to it.
     pub round_trip: Duration,
     /// How far its wall clock is ahead of this replica's, in milliseconds; none if that is not known.
@@ -113,6 +118,8 @@ impl Replica {
         let status = match self.leaving {
             true if self.has_left(now) => "left",
             true => "leaving",
+            false if self.describe_removal().is_some() => "removed",
+            false if self.is_mute() => "joining",
             false => match (&self.status, self.own_disk.state()) {
                 (Status::Outside(_), DiskState::Empty | DiskState::New) => "new",
                 (Status::Outside(_), DiskState::Lost) => "recovering",
@@ -138,6 +145,7 @@ impl Replica {
             disks_refuse_pushes: self.refusal_for_disks(now, false).is_some(),
             counters: self.counters.clone(),
             item_events: self.item_events,
+            configuration: self.configuration_report(now),
             peers: others.map(|id| self.peer_report(id, now)).collect(),
         }
     }
@@ -164,6 +172,7 @@ impl Replica {
             acked: self.latest_ring().map_or(Seq(0), |ring| ring.acks.of(id)),
             delivered: self.peers.delivered_by(id),
             disk_is_short: self.fill_of(id).is_some_and(|fill| fill.is_short),
+            copy_percent: self.attained_by(id).and_then(|attained| attained.percent),
             round_trip: self.peers.round_trip_to(id).smoothed(),
             clock_offset: self.clock_offset_of(id, now),
         }

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use super::catch_up::learner::{Fetch, Learner};
-use super::ids::ReplicaSet;
 use super::ring::state::Ring;
 use super::view::{NewView, View};
 use super::views::proposal::Proposal;
 use crate::config::Config;
-use crate::types::{Incarnation, Instant, ViewNumber};
+use crate::types::{Incarnation, Instant, ReplicaSet, ViewNumber};
 
 /// What a replica is.
 #[derive(Debug)]
@@ -127,6 +126,11 @@ impl Status {
     /// Whether this replica is installing view `number`.
     pub(super) fn installs(&self, number: ViewNumber) -> bool {
         matches!(self, Self::Installing(install) if install.new_view.view.number == number)
+    }
+
+    /// Whether it is outside, and members are known to have delivered more.
+    pub(super) fn is_behind(&self) -> bool {
+        matches!(self, Self::Outside(learner) if learner.is_behind())
     }
 
     /// In a word or two, for people.

@@ -2,9 +2,10 @@
 
 use std::fmt;
 
-use super::ids::ReplicaSet;
+use crate::entry::{Body, Entry};
 use crate::types::{
-    Boundary, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    Boundary, Incarnation, LocalSeq, Member, MessageName, Quorum, ReplicaId, ReplicaSet, Seq,
+    ViewNumber,
 };
 use crate::wire::Chunk;
 
@@ -17,6 +18,8 @@ pub struct View {
     pub members: Vec<Member>,
     /// The number of its first entry, which holds its members. The chosen log ends just before it.
     pub start: Seq,
+    /// Whose acks count in it. That never changes while it lasts.
+    pub quorum: Quorum,
 }
 
 impl View {
@@ -67,11 +70,32 @@ pub(super) struct NewView {
     /// Whose log was chosen, and its boundaries.
     pub(super) source: ReplicaId,
     pub(super) boundaries: Vec<Boundary>,
+    /// Whether NEWVIEW and the view's entry say who votes. They do not before the list first changes.
+    pub(super) names_voters: bool,
+}
+
+impl NewView {
+    /// The view's first entry.
+    pub(super) fn entry(&self) -> Entry {
+        let View { number, members, start, quorum } = self.view.clone();
+        Entry {
+            seq: start,
+            view: number,
+            body: Body::View(members, self.names_voters.then_some(quorum)),
+        }
+    }
 }
 
 /// The chunk that announces a view.
 pub(super) fn new_view_chunk(new_view: &NewView) -> Chunk {
-    let NewView { view, source, boundaries } = new_view.clone();
-    let View { number, members, start } = view;
-    Chunk::NewView { number, members, start, source, boundaries }
+    let NewView { view, source, boundaries, names_voters } = new_view.clone();
+    let View { number, members, start, quorum } = view;
+    Chunk::NewView {
+        number,
+        members,
+        start,
+        source,
+        boundaries,
+        quorum: names_voters.then_some(quorum),
+    }
 }

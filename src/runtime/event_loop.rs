@@ -447,7 +447,8 @@ impl EventLoop {
                         None => datagrams.push((to, vec![datagram])),
                     }
                 }
-                Effect::Tell { id, address, datagram } => self.tell(id, address, &datagram),
+                Effect::Tell { id, address, datagram, .. } => self.tell(id, address, &datagram),
+                Effect::Addresses(_) => {}
                 Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
                     unreachable!("taken out before")
                 }

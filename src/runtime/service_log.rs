@@ -105,7 +105,7 @@ fn members(view: &View) -> String {
 mod tests {
     use super::*;
     use crate::replica::Reason;
-    use crate::types::{Incarnation, Seq, ViewNumber};
+    use crate::types::{Incarnation, Quorum, ReplicaSet, Seq, ViewNumber};
 
     fn at(seconds: u64) -> Instant {
         Instant(seconds * 1_000_000_000)
@@ -115,7 +115,12 @@ mod tests {
         let member =
             |(id, life): &(u8, u64)| Member { id: ReplicaId(*id), incarnation: Incarnation(*life) };
         let number = ViewNumber { round, proposer: ReplicaId(0) };
-        View { number, members: members.iter().map(member).collect(), start: Seq(1) }
+        View {
+            number,
+            members: members.iter().map(member).collect(),
+            start: Seq(1),
+            quorum: Quorum::of(ReplicaSet::below(3)),
+        }
     }
 
     fn not_ready(why: &str) -> Readiness {

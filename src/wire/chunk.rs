@@ -5,7 +5,8 @@ use bytes::Bytes;
 use super::transfer::{Capacity, CopyPlace, Fragment, FragmentNack, Transfer};
 use crate::entry::Entry;
 use crate::types::{
-    Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, Stub, ViewNumber,
+    Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, Quorum, ReplicaId, ReplicaSet,
+    Seq, Stub, ViewNumber,
 };
 
 /// What a datagram says of its sender before its chunks. The view covers every chunk: a receiver in another view
@@ -74,8 +75,35 @@ pub struct LogEnd {
     pub held_from: Seq,
     /// Where the views of the last entries begin, numbers and views rising; at most `MAX_BOUNDARIES`, the last ones.
     pub boundaries: Vec<Boundary>,
-    /// Below which lives promises do not count, in id order; at most `MAX_REPLICAS`.
+    /// Below which lives promises do not count, in id order; at most `MAX_PLACES`.
     pub fences: Vec<Member>,
+    /// Who votes in the last entry's view; none for the replicas of the first start. `before` is empty once the view's first
+    /// entry is delivered.
+    pub quorum: Option<Quorum>,
+    /// No configuration in the log has a higher number, delivered or not; from 1.
+    pub configuration: u64,
+}
+
+impl LogEnd {
+    /// Whether the log has nothing about a change of the list.
+    pub(super) fn is_of_first_list(&self) -> bool {
+        self.quorum.is_none() && self.configuration == 1
+    }
+}
+
+/// How far a replica is with the latest configuration (docs/internals/members.md, A6 and A7).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Attained {
+    /// The [version](crate::entry::Configuration::version) of the latest configuration that it knows of.
+    pub known: u64,
+    /// The version of one whose delivery is on its disk.
+    pub durable: u64,
+    /// Whether it misses no body that another replica can have.
+    pub has_bodies: bool,
+    /// Whether its disk counts as lost.
+    pub recovers: bool,
+    /// How far its copy is, or else the fetching of bodies: 0 to 100.
+    pub percent: Option<u8>,
 }
 
 /// What a replica knows of what another one must have on its disk.
@@ -135,7 +163,7 @@ pub enum Chunk {
         delivered: Seq,
         /// Whether it wants a view without it: it is about to stop, has no room to write, or its disk is new or lost.
         leaving: bool,
-        /// Whom it hears, each at most once, in id order; at most `MAX_REPLICAS`.
+        /// Whom it hears, each at most once, in id order; at most `MAX_PLACES`.
         heard: Vec<Heard>,
     },
     /// "Promise me to take no part in views below this one."
@@ -154,7 +182,7 @@ pub enum Chunk {
     NewView {
         /// Its number, not `NONE`.
         number: ViewNumber,
-        /// Its members in id order, each once; 1 to `MAX_REPLICAS`.
+        /// Its members in id order, each once; 1 to `MAX_PLACES`.
         members: Vec<Member>,
         /// The entry number at which it starts, from 1: all below it is the chosen log.
         start: Seq,
@@ -162,6 +190,8 @@ pub enum Chunk {
         source: ReplicaId,
         /// The chosen log's boundaries, as in [`LogEnd`].
         boundaries: Vec<Boundary>,
+        /// Who votes in it; none for the replicas of the first start.
+        quorum: Option<Quorum>,
     },
     /// "I lack these entries; send them."
     Fetch {
@@ -204,17 +234,17 @@ pub enum Chunk {
     },
     /// "This is what I know of what others must have on their disks."
     Known {
-        /// Of each replica of which something is known, in id order; at most `MAX_REPLICAS`.
+        /// Of each replica of which something is known, in id order; at most `MAX_PLACES`.
         lives: Vec<Known>,
     },
     /// "My disk is new, and these are the disks that I have heard of."
     NewDisks {
-        /// By replica, the sender's own included; 1 to `MAX_REPLICAS`, 0 for one that is not known.
+        /// By replica, the sender's own included; 1 to `MAX_PLACES`, 0 for one that is not known.
         disks: Vec<DiskId>,
     },
     /// "The cluster was started with these disks."
     Formatted {
-        /// By replica; at most `MAX_REPLICAS`, none where that is not known any more.
+        /// By replica; at most `MAX_PLACES`, none where that is not known any more.
         disks: Vec<DiskId>,
     },
     /// "I may lack what was on my disk; what do you know?"
@@ -227,6 +257,8 @@ pub enum Chunk {
         last: Seq,
         /// As in [`LogEnd`].
         fences: Vec<Member>,
+        /// Who votes in the sender's view, at least one; none for the replicas of the first start.
+        voters: Option<ReplicaSet>,
     },
     /// "I hold this message or entry, which is longer than a datagram; ask for its fragments."
     Announce(Box<Transfer>),
@@ -243,6 +275,10 @@ pub enum Chunk {
         /// Whether the sender's disk is sound, and it has executed the body's push. Otherwise it may get the body yet.
         is_sure: bool,
     },
+    /// "This is how far I am with the list of replicas."
+    Attained(Attained),
+    /// "Clients reach me here": at most `MAX_ADDRESS` bytes.
+    Endpoint(String),
 }
 
 impl Chunk {
@@ -255,7 +291,11 @@ impl Chunk {
                 | Self::FragmentNack(_)
                 | Self::Capacity(_)
                 | Self::NoBody { .. }
-        )
+                | Self::NewView { quorum: Some(_), .. }
+                | Self::Recovery { voters: Some(_), .. }
+                | Self::Attained(_)
+                | Self::Endpoint(_)
+        ) || matches!(self, Self::Promise { log, .. } if !log.is_of_first_list())
     }
 }
 

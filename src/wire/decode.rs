@@ -5,11 +5,12 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
-use super::chunk::{Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
+use super::chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::encode::{
-    ACK, ANNOUNCE, CAPACITY, COPY, COPY_REQUEST, DATA, ENTRY, FETCH, FORMATTED, FRAGMENT,
-    FRAGMENT_NACK, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS, NEW_VIEW, NO_BODY, PREPARE, PROMISE,
-    RECOVER, RECOVERY, SEQUENCE, SUMMARY,
+    ACK, ANNOUNCE, ATTAINED, CAPACITY, COPY, COPY_REQUEST, DATA, ENDPOINT, ENTRY, FETCH, FORMATTED,
+    FRAGMENT, FRAGMENT_NACK, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS, NEW_VIEW,
+    NEW_VIEW_WITH_VOTERS, NO_BODY, NO_PERCENT, PREPARE, PROMISE, PROMISE_WITH_VOTERS, RECOVER,
+    RECOVERY, RECOVERY_WITH_VOTERS, SEQUENCE, SUMMARY,
 };
 use super::limits::{
     MAX_ASKED, MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES,
@@ -22,8 +23,8 @@ use super::transfer::{
 use crate::codec::{Malformed, Reader};
 use crate::entry::{Body, decode_disks, decode_entry};
 use crate::types::{
-    Boundary, DiskId, Incarnation, Level, LocalSeq, Member, MessageName, ReplicaId, Seq, Stub,
-    ViewNumber,
+    Boundary, DiskId, Incarnation, Level, LocalSeq, MAX_PLACES, Member, MessageName, Quorum,
+    ReplicaId, ReplicaSet, Seq, Stub, ViewNumber,
 };
 
 /// Reads one datagram's body.
@@ -77,9 +78,9 @@ impl<'a> Decoder<'a> {
             ACK => self.ack(),
             NACK => self.nack(),
             HEARTBEAT => self.heartbeat(),
-            NEW_VIEW => self.new_view(),
+            tag @ (NEW_VIEW | NEW_VIEW_WITH_VOTERS) => self.new_view(tag == NEW_VIEW_WITH_VOTERS),
             PREPARE => Ok(Chunk::Prepare { number: self.proposed()? }),
-            PROMISE => self.promise(),
+            tag @ (PROMISE | PROMISE_WITH_VOTERS) => self.promise(tag == PROMISE_WITH_VOTERS),
             FETCH => {
                 let (from, to) = self.span()?;
                 Ok(Chunk::Fetch { from: Seq(from), to: Seq(to) })
@@ -106,19 +107,21 @@ impl<'a> Decoder<'a> {
             },
             FORMATTED => Ok(Chunk::Formatted { disks: self.disks()? }),
             RECOVER => Ok(Chunk::Recover),
-            RECOVERY => {
+            tag @ (RECOVERY | RECOVERY_WITH_VOTERS) => {
                 let (last_view, last) = (self.view_number()?, Seq(self.number()?));
                 if (last == Seq(0)) != (last_view == ViewNumber::NONE) {
                     return Err(Malformed("a log's end has no view"));
                 }
-                Ok(Chunk::Recovery { last_view, last, fences: self.members()? })
+                let fences = self.members()?;
+                let voters = (tag == RECOVERY_WITH_VOTERS).then(|| self.voters()).transpose()?;
+                Ok(Chunk::Recovery { last_view, last, fences, voters })
             }
             ANNOUNCE => Ok(Chunk::Announce(Box::new(self.transfer()?))),
             FRAGMENT => self.fragment(),
             FRAGMENT_NACK => self.fragment_nack(),
             CAPACITY => Ok(Chunk::Capacity(Box::new(Capacity {
                 level: Level(self.reader.u8()?),
-                windows: self.list(self.replicas, Self::amount)?,
+                windows: self.list(MAX_PLACES, Self::amount)?,
                 unasked: self.amount()?,
                 brake: self.amount()?,
                 fill: Fill {
@@ -131,8 +134,33 @@ impl<'a> Decoder<'a> {
                 clock: self.number()?,
             }))),
             NO_BODY => Ok(Chunk::NoBody { stub: self.stub()?, is_sure: self.reader.bool()? }),
+            ATTAINED => self.attained(),
+            ENDPOINT => Ok(Chunk::Endpoint(self.reader.address()?)),
             _ => Err(Malformed("a chunk's tag is unknown")),
         }
+    }
+
+    fn attained(&mut self) -> Result<Chunk, Malformed> {
+        Ok(Chunk::Attained(Attained {
+            known: self.number()?,
+            durable: self.number()?,
+            has_bodies: self.reader.bool()?,
+            recovers: self.reader.bool()?,
+            percent: match self.reader.u8()? {
+                NO_PERCENT => None,
+                percent @ ..=100 => Some(percent),
+                _ => return Err(TOO_GREAT),
+            },
+        }))
+    }
+
+    fn voters(&mut self) -> Result<ReplicaSet, Malformed> {
+        let voters = ReplicaSet::decode(&mut self.reader)?;
+        if voters.is_empty() { Err(Malformed("nobody votes")) } else { Ok(voters) }
+    }
+
+    fn quorum_if(&mut self, follows: bool) -> Result<Option<Quorum>, Malformed> {
+        follows.then(|| Quorum::decode(&mut self.reader)).transpose()
     }
 
     fn fragment(&mut self) -> Result<Chunk, Malformed> {
@@ -247,28 +275,35 @@ impl<'a> Decoder<'a> {
         Ok(Chunk::Heartbeat { sent_at, delivered, leaving, heard })
     }
 
-    fn new_view(&mut self) -> Result<Chunk, Malformed> {
+    fn new_view(&mut self, has_voters: bool) -> Result<Chunk, Malformed> {
         let number = self.proposed()?;
         let members = self.members()?;
         let start = self.seq()?;
         let source = self.replica()?;
         let boundaries = self.boundaries()?;
+        let quorum = self.quorum_if(has_voters)?;
         if members.is_empty() {
             return Err(Malformed("a view has no members"));
         }
         if boundaries.last().is_some_and(|last| last.first >= start) {
             return Err(Malformed("a chosen log reaches past the view's start"));
         }
-        Ok(Chunk::NewView { number, members, start, source, boundaries })
+        Ok(Chunk::NewView { number, members, start, source, boundaries, quorum })
     }
 
-    fn promise(&mut self) -> Result<Chunk, Malformed> {
+    fn promise(&mut self, has_voters: bool) -> Result<Chunk, Malformed> {
         let number = self.proposed()?;
         let last_view = self.view_number()?;
         let (last, delivered) = (Seq(self.number()?), Seq(self.number()?));
         let past = self.number()?;
         let boundaries = self.boundaries()?;
         let fences = self.members()?;
+        let configuration = if has_voters { self.positive()? } else { 1 };
+        let has_quorum = has_voters && self.reader.bool()?;
+        let quorum = self.quorum_if(has_quorum)?;
+        if has_voters && !has_quorum && configuration == 1 {
+            return Err(Malformed("a promise has a shorter form"));
+        }
         let Some(held_from) = delivered.next().0.checked_sub(past).filter(|from| *from > 0) else {
             return Err(Malformed("more is held than there is"));
         };
@@ -293,6 +328,8 @@ impl<'a> Decoder<'a> {
                 held_from: Seq(held_from),
                 boundaries,
                 fences,
+                quorum,
+                configuration,
             }),
         })
     }
@@ -355,7 +392,7 @@ impl<'a> Decoder<'a> {
             Body::Message { name, .. } => {
                 small(name.origin, name.incarnation) && name.local.0 <= MAX_NUMBER
             }
-            Body::View(members) => {
+            Body::View(members, _) => {
                 members.iter().all(|member| small(member.id, member.incarnation))
             }
         };

@@ -3,13 +3,13 @@
 //! A chunk is a tag byte and its fields; it ends where its fields end. Everything that counts is a varint, ids are
 //! one byte, clocks four. What no peer would accept is a bug here, and asserted.
 
-use super::chunk::{Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
+use super::chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::limits::{MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES};
 use super::transfer::{Capacity, Cause, CopyPlace, Fragment, Subject, Transfer};
 use crate::codec::Writer;
 use crate::entry::{Entry, encode_disks, encode_entry};
 use crate::types::{
-    Boundary, Incarnation, LocalSeq, MAX_REPLICAS, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    Boundary, Incarnation, LocalSeq, MAX_PLACES, Member, MessageName, ReplicaId, Seq, ViewNumber,
 };
 
 pub(super) const DATA: u8 = 1;
@@ -36,6 +36,15 @@ pub(super) const FRAGMENT: u8 = 21;
 pub(super) const FRAGMENT_NACK: u8 = 22;
 pub(super) const CAPACITY: u8 = 23;
 pub(super) const NO_BODY: u8 = 24;
+pub(super) const ATTAINED: u8 = 32;
+pub(super) const ENDPOINT: u8 = 33;
+// The same as without the suffix, and then who votes. A cluster that never changed its list sends none of these.
+pub(super) const NEW_VIEW_WITH_VOTERS: u8 = 34;
+pub(super) const PROMISE_WITH_VOTERS: u8 = 35;
+pub(super) const RECOVERY_WITH_VOTERS: u8 = 36;
+
+/// Stands for no percentage.
+pub(super) const NO_PERCENT: u8 = 255;
 
 /// Appends a header's bytes. Sender and incarnation are not among them: the seal says them.
 pub(super) fn header(header: &Header, out: &mut Vec<u8>) {
@@ -65,11 +74,13 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
             proposed(*number, writer);
         }
         Chunk::Promise { number, log } => promise(*number, log, writer),
-        Chunk::NewView { number, members, start, source, boundaries: chosen } => {
+        Chunk::NewView { number, members, start, source, boundaries: chosen, quorum } => {
+            writer.u8(if quorum.is_some() { NEW_VIEW_WITH_VOTERS } else { NEW_VIEW });
             new_view(*number, members, writer);
             seq(*start, writer);
             replica(*source, writer);
             boundaries(chosen, writer);
+            quorum.iter().for_each(|quorum| quorum.encode(writer));
         }
         Chunk::Fetch { from, to } => {
             writer.u8(FETCH);
@@ -105,22 +116,23 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
         }
         Chunk::Known { lives } => known(lives, writer),
         Chunk::NewDisks { disks } => {
-            assert!((1..=MAX_REPLICAS).contains(&disks.len()), "{} disks", disks.len());
+            assert!((1..=MAX_PLACES).contains(&disks.len()), "{} disks", disks.len());
             writer.u8(NEW_DISKS);
             encode_disks(disks, writer);
         }
         Chunk::Formatted { disks } => {
-            assert!(disks.len() <= MAX_REPLICAS, "{} disks", disks.len());
+            assert!(disks.len() <= MAX_PLACES, "{} disks", disks.len());
             writer.u8(FORMATTED);
             encode_disks(disks, writer);
         }
         Chunk::Recover => writer.u8(RECOVER),
-        Chunk::Recovery { last_view, last, fences } => {
+        Chunk::Recovery { last_view, last, fences, voters } => {
             assert_eq!(*last == Seq(0), *last_view == ViewNumber::NONE, "a log's end has a view");
-            writer.u8(RECOVERY);
+            writer.u8(if voters.is_some() { RECOVERY_WITH_VOTERS } else { RECOVERY });
             view_number(*last_view, writer);
             number(last.0, writer);
             members(fences, writer);
+            voters.iter().for_each(|voters| voters.encode(writer));
         }
         Chunk::Announce(announced) => {
             writer.u8(ANNOUNCE);
@@ -139,6 +151,18 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
             writer.u8(NO_BODY);
             stub.encode(writer);
             writer.bool(*is_sure);
+        }
+        Chunk::Attained(Attained { known, durable, has_bodies, recovers, percent }) => {
+            writer.u8(ATTAINED);
+            number(*known, writer);
+            number(*durable, writer);
+            writer.bool(*has_bodies);
+            writer.bool(*recovers);
+            writer.u8(percent.map_or(NO_PERCENT, |percent| percent.min(100)));
+        }
+        Chunk::Endpoint(endpoint) => {
+            writer.u8(ENDPOINT);
+            writer.address(endpoint);
         }
     }
 }
@@ -206,7 +230,7 @@ fn index(index: usize, writer: &mut Writer<'_>) {
 }
 
 fn known(lives: &[Known], writer: &mut Writer<'_>) {
-    assert!(lives.len() <= MAX_REPLICAS, "{} lives", lives.len());
+    assert!(lives.len() <= MAX_PLACES, "{} lives", lives.len());
     assert!(lives.is_sorted_by(|a, b| a.life.id < b.life.id), "lives are out of order");
     writer.u8(KNOWN);
     writer.count(lives.len());
@@ -223,7 +247,7 @@ fn known(lives: &[Known], writer: &mut Writer<'_>) {
 
 /// A count, and members in id order.
 fn members(members: &[Member], writer: &mut Writer<'_>) {
-    assert!(members.len() <= MAX_REPLICAS, "{} members", members.len());
+    assert!(members.len() <= MAX_PLACES, "{} members", members.len());
     assert!(members.is_sorted_by(|a, b| a.id < b.id), "members are out of order");
     writer.count(members.len());
     for member in members {
@@ -281,7 +305,7 @@ fn heartbeat(
     heard: &[Heard],
     writer: &mut Writer<'_>,
 ) {
-    assert!(heard.len() <= MAX_REPLICAS, "a HEARTBEAT has heard {} replicas", heard.len());
+    assert!(heard.len() <= MAX_PLACES, "a HEARTBEAT has heard {} replicas", heard.len());
     assert!(heard.is_sorted_by(|a, b| a.replica < b.replica), "heard replicas are out of order");
     writer.u8(HEARTBEAT);
     writer.u32(sent_at);
@@ -300,7 +324,7 @@ fn promise(number: ViewNumber, log: &LogEnd, writer: &mut Writer<'_>) {
     assert!(log.delivered <= log.last, "delivered past the log's end");
     let held_from = Seq(1)..=log.delivered.next();
     assert!(held_from.contains(&log.held_from), "the first held one is not past the delivered");
-    writer.u8(PROMISE);
+    writer.u8(if log.is_of_first_list() { PROMISE } else { PROMISE_WITH_VOTERS });
     proposed(number, writer);
     view_number(log.last_view, writer);
     self::number(log.last.0, writer);
@@ -308,6 +332,11 @@ fn promise(number: ViewNumber, log: &LogEnd, writer: &mut Writer<'_>) {
     self::number(log.delivered.next().0 - log.held_from.0, writer);
     boundaries(&log.boundaries, writer);
     members(&log.fences, writer);
+    if !log.is_of_first_list() {
+        self::number(log.configuration, writer);
+        writer.bool(log.quorum.is_some());
+        log.quorum.iter().for_each(|quorum| quorum.encode(writer));
+    }
 }
 
 fn boundaries(boundaries: &[Boundary], writer: &mut Writer<'_>) {
@@ -332,7 +361,6 @@ fn proposed(number: ViewNumber, writer: &mut Writer<'_>) {
 fn new_view(number: ViewNumber, of: &[Member], writer: &mut Writer<'_>) {
     assert!(number != ViewNumber::NONE, "a view to install has no number");
     assert!(!of.is_empty(), "a view has members");
-    writer.u8(NEW_VIEW);
     view_number(number, writer);
     members(of, writer);
 }
@@ -357,7 +385,7 @@ fn view_number(view: ViewNumber, writer: &mut Writer<'_>) {
 }
 
 fn replica(id: ReplicaId, writer: &mut Writer<'_>) {
-    assert!(id.index() < MAX_REPLICAS, "there is no replica {id}");
+    assert!(id.index() < MAX_PLACES, "there is no replica {id}");
     writer.u8(id.0);
 }
 

@@ -7,7 +7,7 @@
 //! encode    chunks to bytes          decode    bytes to chunks, believing nothing
 //! datagram  pack: chunks to sealed datagrams; open: the way back
 //! seal      secrecy, authenticity, each datagram once
-//! notice    datagrams to and from a replica whose id is in use
+//! notice    datagrams to and from replicas that cannot take part in the ordinary ones
 //! dropped   why a datagram was dropped
 //! ```
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
@@ -25,7 +25,7 @@ mod dropped;
 mod notice;
 mod seal;
 
-pub use chunk::{Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
+pub use chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 pub use datagram::{Datagram, open, pack};
 pub use dropped::{Dropped, Rival};
 pub use limits::{

@@ -1,11 +1,13 @@
-//! Notices: datagrams to and from a replica whose id another one holds. They are apart from the ring's datagrams, and
-//! change nothing of what the receiver knows about the sender. So a replica that waits for its id can ask without being
-//! taken for the holder, and it can be answered by replicas that it never heard.
+//! Notices: datagrams to and from a replica whose ordinary ones are not accepted. Another one holds its id, or it does not know
+//! the present list of replicas. Notices change nothing of what the receiver knows about the sender. So a replica can ask without
+//! being taken for the holder of its id, and it can be answered by replicas that it never heard.
 //!
-//! All notices have the same length: an answer is never longer than the question.
+//! Questions and answers have the same length, so an answer is never longer than its question. A configuration answers nothing,
+//! and goes only to the addresses in it.
 //!
 //! ```text
-//! sealed: kind 1 | incarnation 8 | number 8 | address 16
+//! sealed: kind 1 | incarnation 8 | number 8 | 16 more
+//!         kind 1 | a configuration
 //! ```
 
 use std::net::{IpAddr, Ipv6Addr};
@@ -15,16 +17,20 @@ use bytes::Bytes;
 use super::dropped::Dropped;
 use super::seal::{NOTICE, Opener, SEAL_LEN, Sealer};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::entry::Configuration;
 use crate::types::{Incarnation, ReplicaId};
 
-/// How long a notice is, in bytes.
+/// How long a question or an answer is, in bytes.
 pub const NOTICE_LEN: usize = SEAL_LEN + 1 + 8 + 8 + 16;
 
 const KNOCK: u8 = 0;
 const TAKEN: u8 = 1;
+const CONFIGURATION: u8 = 2;
+const LISTED: u8 = 3;
+const DISMISSED: u8 = 4;
 
 /// What a notice says.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Notice {
     /// "Is my id still in use by another one?"
     Knock,
@@ -37,10 +43,28 @@ pub enum Notice {
         /// Where the holder of the id is.
         holder: IpAddr,
     },
+    /// "This was delivered": any configuration but the first.
+    Configuration(Box<Configuration>),
+    /// "Am I still in the list?"
+    Listed {
+        /// A hash of the sender's own address, as it was started with it.
+        address: u64,
+        /// Where it takes datagrams.
+        port: u16,
+    },
+    /// "You are not": the answer to LISTED.
+    Dismissed {
+        /// To which incarnation this is said.
+        incarnation: Incarnation,
+        /// The number of the configuration that says so.
+        configuration: u64,
+        /// Whether the place is still in the list, with another address.
+        is_replaced: bool,
+    },
 }
 
 /// A notice and who said it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NoticeFrom {
     /// The sender's id.
     pub sender: ReplicaId,
@@ -61,20 +85,29 @@ pub fn is_notice(datagram: &[u8]) -> bool {
 pub fn seal_notice(sealer: &mut Sealer, notice: &Notice) -> Bytes {
     let mut body = Vec::with_capacity(NOTICE_LEN);
     let mut writer = Writer::new(&mut body);
-    let (kind, incarnation, number, holder) = match *notice {
-        Notice::Knock => (KNOCK, Incarnation(0), 0, Ipv6Addr::UNSPECIFIED),
+    let (kind, incarnation, number, more) = match notice {
+        Notice::Knock => (KNOCK, Incarnation(0), 0, 0),
         Notice::Taken { incarnation, number, holder } => {
-            let holder = match holder {
+            let holder = match *holder {
                 IpAddr::V4(address) => address.to_ipv6_mapped(),
                 IpAddr::V6(address) => address,
             };
-            (TAKEN, incarnation, number, holder)
+            (TAKEN, *incarnation, *number, holder.to_bits())
+        }
+        Notice::Listed { address, port } => (LISTED, Incarnation(0), *address, (*port).into()),
+        Notice::Dismissed { incarnation, configuration, is_replaced } => {
+            (DISMISSED, *incarnation, *configuration, (*is_replaced).into())
+        }
+        Notice::Configuration(configuration) => {
+            writer.u8(CONFIGURATION);
+            configuration.encode(&mut writer);
+            return sealer.seal_notice(&body);
         }
     };
     writer.u8(kind);
     writer.u64(incarnation.0);
     writer.u64(number);
-    writer.bytes(&holder.octets());
+    writer.bytes(&more.to_be_bytes());
     sealer.seal_notice(&body)
 }
 
@@ -91,15 +124,27 @@ pub fn open_notice(opener: &Opener, datagram: &[u8]) -> Result<NoticeFrom, Dropp
 
 fn decode(body: &[u8]) -> Result<Notice, Malformed> {
     let mut reader = Reader::new(body);
-    let (kind, incarnation, number) = (reader.u8()?, Incarnation(reader.u64()?), reader.u64()?);
+    let notice = match reader.u8()? {
+        CONFIGURATION => Notice::Configuration(Box::new(Configuration::decode(&mut reader)?)),
+        kind => decode_short(kind, &mut reader)?,
+    };
+    if reader.is_empty() { Ok(notice) } else { Err(Malformed("a notice is too long")) }
+}
+
+fn decode_short(kind: u8, reader: &mut Reader<'_>) -> Result<Notice, Malformed> {
+    let (incarnation, number) = (Incarnation(reader.u64()?), reader.u64()?);
     let octets: [u8; 16] =
         reader.take(16)?.try_into().map_err(|_| Malformed("an address has 16 bytes"))?;
-    let holder = Ipv6Addr::from(octets);
-    let blank = (incarnation, number, holder) == (Incarnation(0), 0, Ipv6Addr::UNSPECIFIED);
-    match kind {
-        _ if !reader.is_empty() => Err(Malformed("a notice is too long")),
-        KNOCK if blank => Ok(Notice::Knock),
-        TAKEN => Ok(Notice::Taken { incarnation, number, holder: holder.to_canonical() }),
+    let more = u128::from_be_bytes(octets);
+    match (kind, incarnation.0, u16::try_from(more)) {
+        (KNOCK, 0, Ok(0)) if number == 0 => Ok(Notice::Knock),
+        (TAKEN, ..) => {
+            Ok(Notice::Taken { incarnation, number, holder: Ipv6Addr::from(octets).to_canonical() })
+        }
+        (LISTED, 0, Ok(port)) => Ok(Notice::Listed { address: number, port }),
+        (DISMISSED, _, Ok(flag @ (0 | 1))) => {
+            Ok(Notice::Dismissed { incarnation, configuration: number, is_replaced: flag == 1 })
+        }
         _ => Err(Malformed("a notice of no known kind")),
     }
 }

@@ -243,6 +243,9 @@ impl Run {
             "after a snapshot: {operation:?}"
         );
         let expected = match &operation.command {
+            Command::Configure(_) | Command::InForce(_) => {
+                unreachable!("the queues know nothing of the list")
+            }
             Command::Work(work) => Some(self.model.work(work).map(Reply::Done)),
             Command::Action(action) => Some(self.model.act(*action).map(Reply::Answer)),
             Command::Upkeep(upkeep) => {

@@ -55,7 +55,7 @@ impl Writer {
                 let (incarnation, local) = (Incarnation(5), LocalSeq(self.last));
                 let name = MessageName { origin, incarnation, local };
                 let body = if random.per_mille(50) {
-                    Body::View(vec![Member { id: origin, incarnation }])
+                    Body::View(vec![Member { id: origin, incarnation }], None)
                 } else {
                     Body::Message { name, payload }
                 };

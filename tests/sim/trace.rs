@@ -30,6 +30,8 @@ pub(crate) fn kind(chunk: &Chunk) -> &'static str {
         Chunk::FragmentNack(_) => "FRAGMENTNACK",
         Chunk::Capacity(_) => "CAPACITY",
         Chunk::NoBody { .. } => "NOBODY",
+        Chunk::Attained(_) => "ATTAINED",
+        Chunk::Endpoint(_) => "ENDPOINT",
     }
 }
 
@@ -66,7 +68,11 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
                 .map(|range| format!("{}.{}..={}", range.origin, range.from.0, range.to.0));
             sequences.chain(messages).collect::<Vec<_>>().join(" ")
         }
-        Chunk::Heartbeat { .. } | Chunk::Capacity(_) | Chunk::Recover => String::new(),
+        Chunk::Heartbeat { .. }
+        | Chunk::Capacity(_)
+        | Chunk::Recover
+        | Chunk::Attained(_)
+        | Chunk::Endpoint(_) => String::new(),
         Chunk::Announce(transfer) => subject(transfer.subject),
         Chunk::Fragment(fragment) => {
             format!("{} of {}", fragment.index, subject(fragment.transfer.subject))

@@ -22,6 +22,7 @@ impl Outcome {
         match self {
             Self::Executed(executed) => match &executed.result {
                 Ok(Reply::Answer(answer)) => format!("{answer:?}, sequence {}", executed.sequence),
+                Ok(Reply::Configured(outcome)) => format!("{outcome:?}"),
                 Ok(Reply::Done(done)) => {
                     format!("{}, sequence {}", describe_done(done), executed.sequence)
                 }

@@ -158,7 +158,7 @@ fn entry_line(entry: &Entry) -> String {
         Body::Message { name, payload } => {
             format!("{seq} of {view}: {name}, {} bytes", payload.len())
         }
-        Body::View(members) => {
+        Body::View(members, _) => {
             let members: Vec<_> =
                 members.iter().map(|one| format!("{}.{}", one.id, one.incarnation)).collect();
             format!("{seq} of {view}: the view of {}", members.join(" "))

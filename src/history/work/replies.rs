@@ -81,7 +81,7 @@ impl Told {
         let done = match result {
             Ok(Reply::Done(done)) => done,
             Err(Rejection::NameNotFound) => return Self::NoQueue,
-            Ok(Reply::Answer(_)) | Err(_) => return Self::Refused,
+            Ok(Reply::Answer(_) | Reply::Configured(_)) | Err(_) => return Self::Refused,
         };
         let lost = |bits: &u128| {
             let lost = work.leases().iter().enumerate().filter(|(place, _)| bits >> place & 1 == 1);

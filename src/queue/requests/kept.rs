@@ -23,7 +23,7 @@ impl Asked {
         let mut digest = Digest::new();
         match command {
             Command::Action(action) => return Some(Self::Action(*action)),
-            Command::Upkeep(_) => return None,
+            Command::Upkeep(_) | Command::Configure(_) | Command::InForce(_) => return None,
             Command::Work(work) => match &**work {
                 Work::Push { queue, items } => {
                     digest.add_bytes(queue.as_bytes());
@@ -73,6 +73,7 @@ impl Came {
     pub(in crate::queue) fn of(reply: &Reply) -> Self {
         match reply {
             Reply::Answer(answer) => Self::Answer(*answer),
+            Reply::Configured(_) => unreachable!("the queues never answer that"),
             Reply::Done(Done::Pushed { first }) => Self::Pushed(*first),
             Reply::Done(Done::Stored(ids)) => Self::Stored(**ids),
             Reply::Done(Done::Lost(lost)) => Self::Lost(*lost),

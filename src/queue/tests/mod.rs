@@ -21,7 +21,7 @@ fn apply(queues: &mut Queues, action: Action) -> Result<Answer, Rejection> {
     assert!(!executed.duplicate);
     executed.result.map(|reply| match reply {
         Reply::Answer(answer) => answer,
-        Reply::Done(done) => panic!("an action was answered {done:?}"),
+        done => panic!("an action was answered {done:?}"),
     })
 }
 

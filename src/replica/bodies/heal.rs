@@ -10,8 +10,7 @@ use crate::operation::work::Content;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Whereabouts;
-use crate::replica::ids::ReplicaSet;
-use crate::types::{Instant, MAX_REPLICAS, ReplicaId, Stub};
+use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet, Stub};
 use crate::wire::MAX_TRANSFER;
 
 /// How many bodies are fetched at a time, and how many bytes of them. A member leaves most of its link to the ring.
@@ -48,7 +47,7 @@ pub(super) struct Healer {
     /// The replica that is asked first: the last one that sent a body.
     source: Option<ReplicaId>,
     /// When each replica last sent a part of a body.
-    heard: [Instant; MAX_REPLICAS],
+    heard: [Instant; MAX_PLACES],
 }
 
 impl Healer {
@@ -56,8 +55,8 @@ impl Healer {
         self.fetches.is_empty()
     }
 
-    fn denials_of(&self, number: u64) -> usize {
-        self.denials.get(&number).map_or(0, |deniers| deniers.len())
+    fn deniers_of(&self, number: u64) -> ReplicaSet {
+        self.denials.get(&number).copied().unwrap_or_default()
     }
 }
 
@@ -235,28 +234,46 @@ impl Replica {
         self.ask_next_holder(now, stub, fetch.asked);
     }
 
-    /// Whether all other replicas are sure not to have a missing body.
+    /// The other replicas that can have a body which this one misses: the voters, and the former ones.
+    fn other_keepers(&self) -> ReplicaSet {
+        (self.quorum().all() | self.configuration().former) - ReplicaSet::of(self.me.id)
+    }
+
+    /// Whether all of them are sure not to have it.
     fn is_lost(&self, number: u64) -> bool {
-        self.keeper.healer.denials_of(number) == self.config.replicas - 1
+        self.keeper.healer.deniers_of(number).includes(self.other_keepers())
     }
 
     /// How many of the missing bodies no replica has.
     pub(in crate::replica) fn lost_bodies(&self) -> usize {
         let missing = self.queues.bodies().missing();
-        if self.config.replicas == 1 {
+        if self.other_keepers().is_empty() {
             return missing.len();
         }
         let denied = self.keeper.healer.denials.keys();
         denied.filter(|number| self.is_lost(**number) && missing.contains_key(number)).count()
     }
 
-    /// Whether each live body is durable here, or so many others deny having it.
-    pub(in crate::replica) fn has_bodies_unless_denied_by(&self, others: usize) -> bool {
+    /// Whether each live body is durable here, or enough others deny having it.
+    pub(in crate::replica) fn has_bodies_unless_denied(
+        &self,
+        are_enough: impl Fn(ReplicaSet) -> bool,
+    ) -> bool {
         let (missing, healer) = (self.queues.bodies().missing(), &self.keeper.healer);
         planted!(self, RecoveredWithoutBodies)
             || !self.has_unstored_healed()
-                && healer.denials.len() >= missing.len()
-                && missing.keys().all(|number| healer.denials_of(*number) >= others)
+                && missing.keys().all(|number| are_enough(healer.deniers_of(*number)))
+    }
+
+    /// Whether it has each body that a change of the list must keep. A body is given up only if all replicas that can answer deny
+    /// it, and a majority of those that should have had it lacks it. A dead machine must not hold up its own replacement.
+    pub(in crate::replica) fn has_bodies_that_others_have(&self, now: Instant) -> bool {
+        let (former, me) = (self.log.configuration().former, ReplicaSet::of(self.me.id));
+        let keepers = if former.is_empty() { self.quorum().voters } else { former };
+        let present = self.other_keepers() & (self.connected(now) - self.peers.leaving());
+        self.has_bodies_unless_denied(|deniers| {
+            deniers.includes(present) && keepers.has_majority_in(deniers | me)
+        })
     }
 
     /// How much of the live bodies this replica has, in percent; none if it misses nothing.

@@ -6,8 +6,7 @@ use std::time::Duration;
 use crate::operation::work::limits::LATEST;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::ids::ReplicaSet;
-use crate::types::{Instant, MAX_REPLICAS, ReplicaId};
+use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet};
 use crate::wire::Heard;
 
 /// How far the true time can be ahead of the calendar while calls still count from it, in milliseconds.
@@ -38,9 +37,9 @@ impl Reading {
 /// By replica.
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
-    readings: [Option<Reading>; MAX_REPLICAS],
+    readings: [Option<Reading>; MAX_PLACES],
     /// How long its last heartbeat was under way at most, if that is known.
-    transits: [Option<Duration>; MAX_REPLICAS],
+    transits: [Option<Duration>; MAX_PLACES],
 }
 
 impl Replica {
@@ -86,6 +85,11 @@ impl Replica {
         }
     }
 
+    /// A place has another machine, or none.
+    pub(in crate::replica) fn forget_clock(&mut self, id: ReplicaId) {
+        self.calendar.clocks.readings[id.index()] = None;
+    }
+
     /// The calendar, in milliseconds since 1970. None until the clocks of a majority are known.
     pub(super) fn calendar_time(&self, now: Instant) -> Option<u64> {
         if planted!(self, OwnClockAlone) {
@@ -110,11 +114,11 @@ impl Replica {
         offset.filter(|_| self.connected(now).contains(id))
     }
 
-    /// Whether the clocks of a majority are known, and pass a test.
+    /// Whether the clocks of a majority of the voters are known, and pass a test.
     fn most_clocks(&self, test: impl Fn(Reading) -> bool) -> bool {
         let passing: ReplicaSet =
             self.replicas().filter(|id| self.reading_of(*id).is_some_and(&test)).collect();
-        passing.len() >= self.quorum.size()
+        self.quorum().voters.has_majority_in(passing)
     }
 
     fn reading_of(&self, id: ReplicaId) -> Option<Reading> {

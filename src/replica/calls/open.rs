@@ -9,7 +9,8 @@ use super::unsent::{Packed, Unsent};
 use crate::operation::work::Work;
 use crate::operation::{Action, Command, Executed, Operation};
 use crate::replica::Replica;
-use crate::replica::event::{CallId, Effect, Reason, Refusal};
+use crate::replica::event::{CallId, Effect, Reason, Refusal, Unavailable};
+use crate::replica::status::Status;
 use crate::types::{Instant, Level, LocalSeq, in_words};
 
 /// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
@@ -144,6 +145,29 @@ impl Replica {
         }
     }
 
+    /// A removed replica is never a member again. So what it has multicast, and has not learnt to be delivered soon after its last
+    /// view, would only wait for its deadline.
+    pub(in crate::replica) fn refuse_calls_if_removed(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        if self.calls.open() == 0
+            || !matches!(self.status, Status::Outside(_))
+            || now.since(self.status_since) < self.config.heartbeat_interval * 2
+        {
+            return;
+        }
+        let Some(detail) = self.describe_removal() else { return };
+        for Overdue { call, sent, .. } in self.calls.take_overdue(Instant(u64::MAX)) {
+            let sent = sent || self.parked.has_acked(call);
+            self.parked.remove(call);
+            let refusal =
+                Refusal::Unavailable { reason: Unavailable::Removed, sent, detail: detail.clone() };
+            effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+        }
+    }
+
     /// What a call that was not multicast waits for.
     fn describe_unsent(&self, now: Instant) -> String {
         format!(
@@ -161,7 +185,11 @@ impl Replica {
         } else if self.log.ordered_through() < self.highest_seq() {
             format!("entry {}, which this replica lacks", self.log.ordered_through().next().0)
         } else {
-            format!("acks of entry {} by {} replicas", committed.next().0, self.quorum.size())
+            format!(
+                "acks of entry {} by {} replicas",
+                committed.next().0,
+                self.quorum().voters.majority()
+            )
         }
     }
 

@@ -20,8 +20,13 @@ fn member() -> Replica {
     let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
     let mut replica = Replica::new(Config::new(me, 1).unwrap(), Incarnation(7), &key, 1, START);
     let number = ViewNumber { round: 1, proposer: me };
-    let view = View { number, members: vec![replica.me], start: Seq(1) };
-    let ring = replica.begin_ring(NewView { view, source: me, boundaries: Vec::new() });
+    let view = View { number, members: vec![replica.me], start: Seq(1), quorum: replica.quorum() };
+    let ring = replica.begin_ring(NewView {
+        view,
+        source: me,
+        boundaries: Vec::new(),
+        names_voters: false,
+    });
     replica.status = Status::Member(ring);
     replica
 }

@@ -6,7 +6,7 @@ use std::mem::{Discriminant, discriminant};
 use bytes::Bytes;
 
 use super::uploads::Upload;
-use crate::operation::{Operation, Upkeep, decode_operations};
+use crate::operation::{Command, Operation, Upkeep, decode_operations};
 use crate::replica::event::CallId;
 use crate::types::Level;
 
@@ -78,6 +78,8 @@ pub(crate) struct Unsent {
     by_length: BTreeSet<(usize, CallId)>,
     /// The bytes of all these.
     bytes: usize,
+    /// The calls among them that change the list of replicas. Each travels alone and whole, so that a log shows it at a glance.
+    configures: BTreeSet<CallId>,
     /// The one operation that is being cut, and the number of the last one that was.
     upload: Option<Upload>,
     last_upload: u64,
@@ -87,7 +89,11 @@ pub(crate) struct Unsent {
 
 impl Unsent {
     pub(crate) fn add(&mut self, call: CallId, operation: Operation) {
+        let configures = matches!(operation.command, Command::Configure(_));
         self.insert(call, Waiting::new(operation));
+        if configures {
+            self.configures.insert(call);
+        }
     }
 
     fn insert(&mut self, call: CallId, waiting: Waiting) {
@@ -100,14 +106,22 @@ impl Unsent {
     fn remove(&mut self, call: CallId) -> Option<Waiting> {
         let waiting = self.by_age.remove(&call)?;
         self.bytes -= waiting.len();
+        self.configures.remove(&call);
         self.by_length.remove(&(waiting.len() / STEP, call));
         Some(waiting)
     }
 
     /// Sends what is no caller's.
     pub(crate) fn add_upkeep(&mut self, upkeep: Upkeep) {
-        let place = if matches!(upkeep, Upkeep::Raise { .. }) { 0 } else { self.upkeep.len() };
-        let waiting = Waiting::new(Operation::new(upkeep, None));
+        self.add_own(upkeep.into());
+    }
+
+    /// The same for any command.
+    pub(crate) fn add_own(&mut self, command: Command) {
+        let raises =
+            matches!(&command, Command::Upkeep(it) if matches!(**it, Upkeep::Raise { .. }));
+        let place = if raises { 0 } else { self.upkeep.len() };
+        let waiting = Waiting::new(Operation::new(command, None));
         self.bytes += waiting.len();
         self.upkeep.insert(place, waiting);
     }
@@ -202,6 +216,12 @@ impl Unsent {
             message.calls.push(None);
             self.bytes -= next.len();
             self.upkeep.pop_front();
+        }
+        if let Some(&call) = self.configures.first() {
+            if message.calls.is_empty() {
+                self.pack_whole(call, usize::MAX, &mut message);
+            }
+            return message;
         }
         while message.payload.len() < limit / 2
             && let Some((_, next)) = self.timed.pop_front()

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Instant, MAX_REPLICAS, ReplicaId, Seq};
+use crate::types::{Instant, MAX_PLACES, ReplicaId, Seq};
 
 /// Over how long a replica measures what it receives.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -37,7 +37,7 @@ pub(crate) struct Brake {
     last_received: Instant,
     /// The rate that it asks for, and that each of the others asks for, in bytes a second; 0 for none.
     wanted: u64,
-    told: [u32; MAX_REPLICAS],
+    told: [u32; MAX_PLACES],
     /// The lowest rate that a member obeys at present.
     rate: Option<u64>,
     /// At that rate, the log through this entry takes until then.

@@ -208,7 +208,7 @@ impl Replica {
             return;
         };
         assert!(!self.has_new_disk(), "who has a new disk learns nothing");
-        if copy.exceeds(self.config.replicas) {
+        if copy.exceeds(self.datagrams.replicas()) {
             self.counters.impossible_views += 1;
             return self.give_copy_up();
         }

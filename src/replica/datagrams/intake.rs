@@ -39,9 +39,12 @@ impl Replica {
                 return;
             }
         };
-        self.counters.datagrams_accepted += 1;
         let header = datagram.header;
         let sender = Member { id: header.sender, incarnation: header.incarnation };
+        if !self.admits(sender) {
+            return self.count_dropped(now, Dropped::OldIncarnation);
+        }
+        self.counters.datagrams_accepted += 1;
         self.note_level(sender, datagram.level);
         self.own_disk.listen(&header, &datagram.chunks);
         self.note_heard(now, header.sender, now);
@@ -138,9 +141,10 @@ impl Replica {
                 self.on_ready(now, sender, &log, effects);
             }
             Chunk::Promise { number, log } => self.on_promise(now, sender, number, *log, effects),
-            Chunk::NewView { number, members, start, source, boundaries } => {
-                let view = View { number, members, start };
-                self.on_new_view(now, NewView { view, source, boundaries }, effects);
+            Chunk::NewView { number, members, start, source, boundaries, quorum } => {
+                let view = View { number, members, start, quorum: self.or_first(quorum) };
+                let names_voters = quorum.is_some();
+                self.on_new_view(now, NewView { view, source, boundaries, names_voters }, effects);
             }
             Chunk::Fetch { from: first, to } => self.on_fetch(now, from, first, to),
             Chunk::Entry(entry) => self.on_entry(now, from, entry, effects),
@@ -158,12 +162,14 @@ impl Replica {
             Chunk::FragmentNack(nack) => self.on_fragment_nack(from, *nack, effects),
             Chunk::Capacity(capacity) => self.on_capacity(now, sender, &capacity),
             Chunk::NoBody { stub, is_sure } => self.on_no_body(now, from, stub, is_sure),
+            Chunk::Attained(attained) => self.on_attained(sender, attained),
+            Chunk::Endpoint(endpoint) => self.on_endpoint(from, endpoint),
             Chunk::Known { lives } => self.on_known(now, from, &lives, effects),
             Chunk::NewDisks { disks } => self.on_new_disks(now, from, disks),
             Chunk::Formatted { disks } => self.on_formatted(now, disks, effects),
             Chunk::Recover => self.on_recover(sender, effects),
-            Chunk::Recovery { last_view, last, fences } => {
-                self.on_recovery(sender, header.promised, (last_view, last), fences);
+            Chunk::Recovery { last_view, last, fences, voters } => {
+                self.on_recovery(sender, header.promised, (last_view, last), fences, voters);
             }
             // The chunks of the ring count only within one view.
             _ if !self.is_in_view(header) => {}

@@ -3,12 +3,14 @@
 //! ```text
 //! intake   opens a datagram, and passes each chunk to its handler
 //! outbox   packs the chunks that leave together
+//! notices  the same for replicas whose ordinary datagrams are not accepted
 //! upgrade  which version is spoken while replicas are upgraded one by one
 //! rekey    takes a new cluster key
 //! rivals   keeps out a second replica with the same id
 //! ```
 
 mod intake;
+mod notices;
 pub(super) mod outbox;
 mod rekey;
 mod rivals;
@@ -17,7 +19,7 @@ mod upgrade;
 use self::rivals::Rivals;
 use self::upgrade::Upgrade;
 use crate::config::Config;
-use crate::types::{Incarnation, Instant};
+use crate::types::{Incarnation, Instant, ids_of};
 use crate::wire::{ClusterKey, Dropped, Opener, Sealer};
 
 /// What a replica needs to seal and open datagrams.
@@ -32,7 +34,7 @@ pub(crate) struct Datagrams {
 
 impl Datagrams {
     pub(crate) fn new(config: &Config, incarnation: Incarnation, key: &ClusterKey) -> Self {
-        let opener = Opener::new(key, config.id, config.replicas);
+        let opener = Opener::new(key, config.id, ids_of(&config.list).end());
         #[cfg(feature = "planted-bugs")]
         let opener = {
             let mut opener = opener;
@@ -46,6 +48,15 @@ impl Datagrams {
             rivals: Rivals::default(),
             stranger: None,
         }
+    }
+
+    /// Ordinary datagrams that have this id or a higher one are dropped.
+    pub(crate) fn replicas(&self) -> usize {
+        self.opener.replicas()
+    }
+
+    pub(crate) fn set_replicas(&mut self, replicas: usize) {
+        self.opener.set_replicas(replicas);
     }
 
     /// Whether another replica holds this one's id.

@@ -5,37 +5,26 @@ use std::mem::{discriminant, take};
 
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::ids::{ReplicaSet, replica_ids};
 use crate::replica::view::{View, new_view_chunk};
-use crate::types::ReplicaId;
+use crate::types::{MAX_PLACES, ReplicaId, ReplicaSet};
 use crate::wire::{self, Chunk, Fragment, Header};
 
 /// How many fragments and pieces one replica is sent in a turn: its largest window.
 const MAX_BULK: usize = 1_024;
 
 /// Chunks by receiver.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Outbox {
     all: Vec<Chunk>,
-    one: Vec<Vec<Chunk>>,
+    one: [Vec<Chunk>; MAX_PLACES],
     /// What fills datagrams. It leaves last, so that numbers and acks do not wait behind it.
     bulk_for_members: Vec<Chunk>,
-    bulk_for_one: Vec<Vec<Chunk>>,
+    bulk_for_one: [Vec<Chunk>; MAX_PLACES],
     /// Who is told of the view: once, however often that was called for.
-    new_view: Vec<bool>,
+    new_view: ReplicaSet,
 }
 
 impl Outbox {
-    pub(crate) fn new(replicas: usize) -> Self {
-        Self {
-            all: Vec::new(),
-            one: vec![Vec::new(); replicas],
-            bulk_for_members: Vec::new(),
-            bulk_for_one: vec![Vec::new(); replicas],
-            new_view: vec![false; replicas],
-        }
-    }
-
     /// For every other replica.
     pub(crate) fn for_all(&mut self, chunk: Chunk) {
         self.all.push(chunk);
@@ -66,7 +55,7 @@ impl Outbox {
 
     /// Tells one replica of the present view.
     pub(super) fn new_view_for(&mut self, to: ReplicaId) {
-        self.new_view[to.index()] = true;
+        self.new_view.insert(to);
     }
 
     /// Drops what has not left: it belongs to a view that is no more.
@@ -74,18 +63,23 @@ impl Outbox {
         self.all.clear();
         self.bulk_for_members.clear();
         self.one.iter_mut().chain(&mut self.bulk_for_one).for_each(Vec::clear);
-        self.new_view.fill(false);
+        self.new_view = ReplicaSet::EMPTY;
     }
 }
 
 impl Replica {
     /// Packs, seals and sends what is in the outbox: to the next sequencer first, the ring waits for it.
     pub(in crate::replica) fn empty_outbox(&mut self, effects: &mut Vec<Effect>) {
-        if self.config.replicas == 1 || self.datagrams.rivals.has_holder() {
+        let others = self.known() - ReplicaSet::of(self.me.id);
+        if others.is_empty() || self.datagrams.rivals.has_holder() || self.is_mute() {
             return self.outbox.clear();
         }
         self.tell_of_view();
-        let others = others(self.me.id, self.config.replicas, self.next_sequencer());
+        for unknown in (ReplicaSet::ANY - others).iter() {
+            self.outbox.one[unknown.index()].clear();
+            self.outbox.bulk_for_one[unknown.index()].clear();
+        }
+        let others = in_turn(others, self.next_sequencer());
         let chunks = take(&mut self.outbox.all);
         self.send_chunks(chunks, others.clone(), effects);
         for to in others.clone() {
@@ -137,10 +131,8 @@ impl Replica {
         let Some(new_view) = self.status.new_view() else {
             return;
         };
-        for (tell, chunks) in self.outbox.new_view.iter_mut().zip(&mut self.outbox.one) {
-            if take(tell) {
-                chunks.insert(0, new_view_chunk(new_view));
-            }
+        for to in take(&mut self.outbox.new_view).iter() {
+            self.outbox.one[to.index()].insert(0, new_view_chunk(new_view));
         }
     }
 
@@ -161,12 +153,8 @@ impl Replica {
     }
 }
 
-/// All replicas but `me`, from `first` on.
-fn others(
-    me: ReplicaId,
-    replicas: usize,
-    first: ReplicaId,
-) -> impl Iterator<Item = ReplicaId> + Clone {
-    let from_first = replica_ids(replicas).cycle().skip(first.index()).take(replicas);
-    from_first.filter(move |id| *id != me)
+/// These replicas, from `first` on.
+fn in_turn(replicas: ReplicaSet, first: ReplicaId) -> impl Iterator<Item = ReplicaId> + Clone {
+    let earlier = ReplicaSet::below(first.index());
+    (replicas - earlier).iter().chain((replicas & earlier).iter())
 }

@@ -6,7 +6,7 @@ use crate::operation::{Operation, Upkeep};
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Unavailable;
-use crate::types::{Incarnation, Level, MAX_REPLICAS, Member, ReplicaId};
+use crate::types::{Incarnation, Level, MAX_PLACES, Member, ReplicaId};
 
 /// The first byte of the newest datagrams that the release before opens.
 const VERSION_BEFORE: u8 = 7;
@@ -15,7 +15,7 @@ const VERSION_BEFORE: u8 = 7;
 #[derive(Debug, Default)]
 pub(super) struct Upgrade {
     /// The highest level that each replica has shown, and in which incarnation. The next one may run the release before.
-    known: [Option<(Incarnation, Level)>; MAX_REPLICAS],
+    known: [Option<(Incarnation, Level)>; MAX_PLACES],
     /// The level to which this replica has asked to raise the state.
     asked: Option<Level>,
 }
@@ -51,7 +51,9 @@ impl Replica {
 
     /// Whether all datagrams leave in the newest version.
     pub(super) fn speaks_new(&self) -> bool {
-        self.queues.level() >= Level::WIDE || self.usable_level() >= Level::WIDE
+        self.queues.level() >= Level::WIDE
+            || !self.configuration().is_first()
+            || self.usable_level() >= Level::WIDE
     }
 
     /// Whether a replica takes part that knows no fragments, as far as is known.
@@ -63,7 +65,7 @@ impl Replica {
     /// A replica that is away may be on its way back to the release before.
     pub(in crate::replica) fn raise_level_if_all_take_part(&mut self) {
         if let Some(ring) = self.status.membership()
-            && ring.view().members.len() == self.config.replicas
+            && ring.view().set() == self.known()
             && ring.acks.held_by_members() >= ring.view().start
         {
             self.raise_level();

@@ -1,7 +1,6 @@
 //! Which replicas hear which. A view lasts only if all its members hear each other.
 
-use crate::replica::ids::ReplicaSet;
-use crate::types::MAX_REPLICAS;
+use crate::types::{MAX_PLACES, Quorum, ReplicaSet};
 
 /// Which replicas hear which, as far as this replica knows.
 #[derive(Clone, Copy, Debug)]
@@ -9,9 +8,9 @@ pub(crate) struct Links {
     /// This replica and those that it hears.
     pub(crate) present: ReplicaSet,
     /// Which replicas each of them hears.
-    pub(crate) hears: [ReplicaSet; MAX_REPLICAS],
-    /// How many replicas are a majority.
-    pub(crate) quorum: usize,
+    pub(crate) hears: [ReplicaSet; MAX_PLACES],
+    /// Which sets are a majority.
+    pub(crate) quorum: Quorum,
 }
 
 impl Links {
@@ -19,7 +18,7 @@ impl Links {
     /// Empty if there is none.
     pub(crate) fn best_set(&self, among: ReplicaSet) -> ReplicaSet {
         let lasts = |set: ReplicaSet| {
-            set.len() >= self.quorum
+            self.quorum.is_met_by(set)
                 && set.iter().all(|id| self.hears[id.index()].includes(set - ReplicaSet::of(id)))
         };
         (self.present & among).largest_subset(lasts).unwrap_or_default()
@@ -43,9 +42,9 @@ mod tests {
             ("size before low ids", "12 0234 0134 124 123", "01234", "1234"),
             ("a ring", "14 02 13 24 03", "01234", ""),
         ] {
-            let mut hears = [ReplicaSet::EMPTY; MAX_REPLICAS];
+            let mut hears = [ReplicaSet::EMPTY; MAX_PLACES];
             hears.iter_mut().zip(heard.split(' ')).for_each(|(hears, ids)| *hears = set(ids));
-            let quorum = heard.split(' ').count() / 2 + 1;
+            let quorum = Quorum::of(ReplicaSet::below(heard.split(' ').count()));
             let links = Links { present: ReplicaSet::ANY, hears, quorum };
             assert_eq!(links.best_set(set(among)), set(best), "{network}");
         }

@@ -26,7 +26,7 @@ use self::pace::Quiet;
 use self::readmission::Readmission;
 use self::stutter::Steadiness;
 use self::suspicion::Stall;
-use crate::types::Instant;
+use crate::types::{Instant, MAX_PLACES, ReplicaId};
 
 /// What the detector remembers besides the last words of each replica.
 #[derive(Debug)]
@@ -40,14 +40,20 @@ pub(crate) struct Detector {
 }
 
 impl Detector {
-    pub(crate) fn new(replicas: usize, now: Instant) -> Self {
+    pub(crate) fn new(now: Instant) -> Self {
         Self {
             heartbeat_due: now,
             quiet: Quiet::default(),
             stall: Stall::default(),
-            steadiness: Steadiness::new(replicas),
-            readmission: vec![Readmission::default(); replicas],
+            steadiness: Steadiness::new(MAX_PLACES),
+            readmission: vec![Readmission::default(); MAX_PLACES],
         }
+    }
+
+    /// A place has another machine, or none.
+    pub(crate) fn forget(&mut self, id: ReplicaId) {
+        self.readmission[id.index()] = Readmission::default();
+        self.steadiness.forget(id);
     }
 
     /// When the next heartbeat leaves.

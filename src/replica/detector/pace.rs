@@ -21,8 +21,7 @@ impl Replica {
     /// A heartbeat is about to be sent: sets when the next one is due.
     pub(in crate::replica) fn pace_heartbeats(&mut self, now: Instant) {
         let unheard = self.replicas().filter_map(|id| self.peers.unheard_for(id, now)).max();
-        let members = self.status.view().map_or(0, |view| view.members.len());
-        if members < self.config.replicas {
+        if self.status.view().is_none_or(|view| view.set() != self.known()) {
             self.detector.quiet.since = now;
         }
         self.note_unheard(now, unheard.unwrap_or_default());

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use super::links::Links;
 use crate::replica::Replica;
-use crate::replica::ids::{ReplicaSet, by_id, replica_ids};
 use crate::replica::round_trip::RoundTrip;
-use crate::types::{Incarnation, Instant, MAX_REPLICAS, ReplicaId, Seq, ViewNumber};
+use crate::replica::view::View;
+use crate::types::{
+    Incarnation, Instant, MAX_PLACES, Quorum, ReplicaId, ReplicaSet, Seq, ViewNumber,
+};
 use crate::wire::{Chunk, Header, Heard};
 
 /// How many refused datagrams make evidence: a single one may be of a moment before the other was there.
@@ -54,10 +56,14 @@ impl Replica {
     pub(in crate::replica) fn heartbeat(&self, now: Instant) -> Chunk {
         // What is delivered and not durable here would be learnt again by the next incarnation.
         let delivered = self.log.delivered_through().min(self.log.durable_through());
-        let able = self.takes_part() && self.lacks_room().is_none() && !self.disk_hangs();
-        let leaving = self.leaving || !able;
+        let leaving = !self.can_take_part();
         let heard = self.peers.heard(now, self.config.silence);
         Chunk::Heartbeat { sent_at: microseconds(now), delivered, leaving, heard }
+    }
+
+    /// Whether this replica can be a member, as far as it depends on itself.
+    pub(in crate::replica) fn can_take_part(&self) -> bool {
+        !self.leaving && self.takes_part() && self.lacks_room().is_none() && !self.disk_hangs()
     }
 
     /// Another replica is there.
@@ -91,9 +97,26 @@ impl Replica {
         self.replicas().filter(|id| *id == self.me.id || is_connected(*id)).collect()
     }
 
-    /// Which replicas hear which.
+    /// Which voters and members hear which.
     pub(in crate::replica) fn links(&self, now: Instant) -> Links {
-        self.peers.links(now, self.config.silence, self.quorum.size())
+        let links = self.peers.links(now, self.config.silence, self.quorum());
+        let members = self.status.view().map_or(ReplicaSet::EMPTY, View::set);
+        Links { present: links.present & (links.quorum.all() | members), ..links }
+    }
+
+    /// The largest set out of `among` that meets a quorum, and whose replicas all hear each other; empty if there is none.
+    pub(in crate::replica) fn best_set_for(
+        &self,
+        now: Instant,
+        quorum: Quorum,
+        among: ReplicaSet,
+    ) -> ReplicaSet {
+        self.peers.links(now, self.config.silence, quorum).best_set(among)
+    }
+
+    /// Whether a member of a view that may work is heard.
+    pub(in crate::replica) fn hears_working_view(&self, now: Instant) -> bool {
+        self.peers.hears_member(now, self.config.silence, self.quorum())
     }
 }
 
@@ -127,7 +150,9 @@ struct Peer {
 #[derive(Debug)]
 pub(crate) struct Peers {
     me: ReplicaId,
+    /// By place; only those that are `known` are looked at.
     all: Vec<Peer>,
+    known: ReplicaSet,
     round_trip: Duration,
     highest_view: ViewNumber,
     /// Round trips are not measured before this time: what arrives has waited here.
@@ -135,26 +160,22 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// Of `replicas` replicas, none of them heard yet.
-    pub(crate) fn new(me: ReplicaId, replicas: usize, now: Instant) -> Self {
-        let unheard = || Peer {
-            incarnation: None,
-            view: ViewNumber::NONE,
-            promised: ViewNumber::NONE,
-            promised_more: None,
-            view_changed: now,
-            last_heard: now,
-            refusals: 0,
-            hears: ReplicaSet::EMPTY,
-            delivered: Seq(0),
-            leaving: None,
-            last_heartbeat: None,
-            round_trip: RoundTrip::default(),
-        };
-        let all = (0..replicas).map(|_| unheard()).collect();
+    /// Of these replicas, none of them heard yet.
+    pub(crate) fn new(me: ReplicaId, known: ReplicaSet, now: Instant) -> Self {
+        let all = (0..MAX_PLACES).map(|_| Peer::unheard(now)).collect();
         let round_trip = RoundTrip::default().bound();
         let highest_view = ViewNumber::NONE;
-        Self { me, all, round_trip, highest_view, measures_from: now }
+        Self { me, all, known, round_trip, highest_view, measures_from: now }
+    }
+
+    /// These are the replicas from now on.
+    pub(crate) fn set_known(&mut self, known: ReplicaSet) {
+        self.known = known;
+    }
+
+    /// A place has another machine, or none.
+    pub(crate) fn forget(&mut self, now: Instant, id: ReplicaId) {
+        self.all[id.index()] = Peer::unheard(now);
     }
 
     /// A datagram of the replica in the header came. Its incarnation is at least the one known: the opener of
@@ -275,7 +296,7 @@ impl Peers {
     }
 
     fn others(&self) -> impl Iterator<Item = (ReplicaId, &Peer)> {
-        by_id(&self.all).filter(|(replica, _)| *replica != self.me)
+        (self.known - ReplicaSet::of(self.me)).iter().map(|id| (id, &self.all[id.index()]))
     }
 
     /// How long ago another replica was last heard, or this one started; none for this one.
@@ -335,7 +356,7 @@ impl Peers {
 
     /// All replicas that said so.
     pub(crate) fn leaving(&self) -> ReplicaSet {
-        replica_ids(self.all.len()).filter(|id| self.is_leaving(*id)).collect()
+        self.known.filter(|id| self.is_leaving(id))
     }
 
     /// Whether it said so once it had promised that view.
@@ -374,27 +395,29 @@ impl Peers {
         self.others().filter(|(_, peer)| member(peer)).map(|(id, _)| id).collect()
     }
 
-    /// Whether a member of a view that may work is heard: it promised no other one, does not leave, and hears `quorum`
-    /// replicas, itself among them, and this one.
-    pub(super) fn hears_member(&self, now: Instant, silence: Duration, quorum: usize) -> bool {
+    /// Whether a member of a view that may work is heard: it promised no other one, does not leave, and hears a majority,
+    /// itself among them, and this one. While the voters change, the view may be of either set.
+    pub(super) fn hears_member(&self, now: Instant, silence: Duration, quorum: Quorum) -> bool {
         self.others().any(|(id, peer)| {
             peer.is_heard(now, silence)
                 && peer.view != ViewNumber::NONE
                 && peer.promised == peer.view
                 && peer.leaving.is_none()
                 && peer.hears.contains(self.me)
-                && (peer.hears | ReplicaSet::of(id)).len() >= quorum
+                && [quorum.voters, quorum.before]
+                    .iter()
+                    .any(|set| set.has_majority_in(peer.hears | ReplicaSet::of(id)))
         })
     }
 
     /// Whether one of those that are `sound` is heard and in no view, and said since `since` that it promised another one: that
-    /// is being agreed on. Where its proposer is not sound, that is so once `quorum` of them promised it.
+    /// is being agreed on. Where its proposer is not sound, that is so once a majority promised it.
     pub(crate) fn hears_change(
         &self,
         now: Instant,
         silence: Duration,
         since: Instant,
-        (sound, quorum): (ReplicaSet, usize),
+        (sound, quorum): (ReplicaSet, Quorum),
     ) -> bool {
         let changes = |peer: &Peer| {
             peer.is_heard(now, silence)
@@ -402,9 +425,11 @@ impl Peers {
                 && peer.promised_more.is_some_and(|at| at >= since)
         };
         let changing = || self.others().filter(|(_, peer)| changes(peer));
-        let promised = |number| changing().filter(|(_, peer)| peer.promised == number).count();
+        let promised = |number| {
+            changing().filter(|(_, peer)| peer.promised == number).map(|(id, _)| id).collect()
+        };
         changing().filter(|(id, _)| sound.contains(*id)).any(|(_, peer)| {
-            sound.contains(peer.promised.proposer) || promised(peer.promised) >= quorum
+            sound.contains(peer.promised.proposer) || quorum.is_met_by(promised(peer.promised))
         })
     }
 
@@ -414,9 +439,9 @@ impl Peers {
         peer.is_heard(now, silence) && peer.hears.contains(self.me)
     }
 
-    fn links(&self, now: Instant, silence: Duration, quorum: usize) -> Links {
+    fn links(&self, now: Instant, silence: Duration, quorum: Quorum) -> Links {
         let mut present = ReplicaSet::of(self.me);
-        let mut hears = [ReplicaSet::EMPTY; MAX_REPLICAS];
+        let mut hears = [ReplicaSet::EMPTY; MAX_PLACES];
         for (id, peer) in self.others().filter(|(_, peer)| peer.is_heard(now, silence)) {
             present.insert(id);
             hears[id.index()] = peer.hears;
@@ -427,6 +452,23 @@ impl Peers {
 }
 
 impl Peer {
+    fn unheard(now: Instant) -> Self {
+        Self {
+            incarnation: None,
+            view: ViewNumber::NONE,
+            promised: ViewNumber::NONE,
+            promised_more: None,
+            view_changed: now,
+            last_heard: now,
+            refusals: 0,
+            hears: ReplicaSet::EMPTY,
+            delivered: Seq(0),
+            leaving: None,
+            last_heartbeat: None,
+            round_trip: RoundTrip::default(),
+        }
+    }
+
     fn is_heard(&self, now: Instant, silence: Duration) -> bool {
         self.incarnation.is_some()
             && self.refusals < REFUSALS
@@ -452,7 +494,7 @@ mod tests {
             let sent_at = u32::try_from(sent_at & u64::from(u32::MAX)).unwrap();
             let (delivered, promised) = (Seq(0), ViewNumber::NONE);
             let heartbeat = Heartbeat { sent_at, delivered, leaving: false, promised, heard };
-            let mut peers = Peers::new(me, 3, Instant(1));
+            let mut peers = Peers::new(me, ReplicaSet::below(3), Instant(1));
             peers.on_heartbeat(now, (me, life), other, &heartbeat);
             (peers, heartbeat)
         };

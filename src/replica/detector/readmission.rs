@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::ids::ReplicaSet;
 use crate::replica::view::View;
-use crate::types::{Instant, ReplicaId, Seq};
+use crate::types::{Instant, ReplicaId, ReplicaSet, Seq};
 
 /// A replica is a member for a moment where it is removed again this soon, in view timeouts.
 const MOMENT: u32 = 10;
@@ -98,6 +97,11 @@ impl Replica {
         self.is_near(id) && self.shows_that_it_learns(id, now) && self.can_be_tried(id, now)
     }
 
+    /// Whether the next view can have a replica: it is a member now, or can be added.
+    pub(in crate::replica) fn is_candidate(&self, id: ReplicaId, now: Instant) -> bool {
+        self.status.view().is_some_and(|view| view.set().contains(id)) || self.is_welcome(id, now)
+    }
+
     /// Whether a replica stays outside only because it is behind.
     pub(in crate::replica) fn must_only_catch_up(&self, id: ReplicaId, now: Instant) -> bool {
         let hears: ReplicaSet = self.peers.hears(id).into_iter().collect();
@@ -141,7 +145,7 @@ impl Replica {
     }
 
     /// Whether a replica can be a member of the next view without a long wait: it is one now, or near enough.
-    pub(super) fn is_at_hand(&self, id: ReplicaId) -> bool {
+    pub(in crate::replica) fn is_at_hand(&self, id: ReplicaId) -> bool {
         let member = self.status.view().is_some_and(|view| view.incarnation_of(id).is_some());
         member || self.is_near(id)
     }
@@ -174,7 +178,7 @@ impl Replica {
             return;
         }
         let me = self.me.id;
-        for id in self.replicas().filter(|id| *id != me) {
+        for id in view.quorum.voters.iter().filter(|id| *id != me) {
             let is_member = view.incarnation_of(id).is_some();
             let there = self.unreachable(id, now).is_none() && self.is_near(id);
             let (unit, delivered) = (self.config.view_timeout, self.peers.delivered_by(id));

@@ -3,9 +3,8 @@
 use super::links::Links;
 use super::verdict::Suspicion;
 use crate::replica::Replica;
-use crate::replica::ids::ReplicaSet;
 use crate::replica::view::View;
-use crate::types::{Instant, ReplicaId};
+use crate::types::{Instant, ReplicaId, ReplicaSet};
 
 /// How the replicas stand at one moment, as this replica sees them.
 #[derive(Debug)]
@@ -17,7 +16,7 @@ pub(crate) struct Standing {
     pub(crate) leaving: ReplicaSet,
     /// The suspected members of the present view, in id order.
     pub(crate) suspects: Vec<(ReplicaId, Suspicion)>,
-    /// The first replica that can be added to the present view.
+    /// The first voter that can be added to the present view.
     pub(crate) joins: Option<ReplicaId>,
     /// A larger set than the present view that could replace it.
     pub(crate) larger: Option<ReplicaSet>,
@@ -50,7 +49,7 @@ impl Replica {
         let (links, connected) = (self.links(now), self.connected(now));
         let (leaving, of_use) = (self.peers.leaving(), self.of_use());
         let (withholding, kept_out) = (self.withholding(now), self.kept_out(now));
-        let quorum = self.quorum.size();
+        let quorum = links.quorum;
         let reachable = connected - leaving;
         let best = links.best_set(ReplicaSet::ANY);
         let suspects = self.suspects(now, &links);
@@ -65,7 +64,7 @@ impl Replica {
         let suspected = lasting().map(|(id, _)| *id).collect();
         let Changes { joins, larger, excluded } = self.changes(now, best, reachable, suspected);
 
-        let hears_working_view = self.peers.hears_member(now, self.config.silence, quorum);
+        let hears_working_view = self.hears_working_view(now);
         // If a view works without this replica, the bad link is more likely its own.
         let declines = !withholding.is_empty()
             && (self.status.is_member() || !hears_working_view)
@@ -79,7 +78,7 @@ impl Replica {
             joins,
             larger,
             hears_working_view,
-            can_form_view: (reachable & of_use).len() >= quorum
+            can_form_view: quorum.is_met_by(reachable & of_use)
                 && !links.best_set(of_use).is_empty(),
             fit: fitting - kept_out,
             excluded,
@@ -100,7 +99,7 @@ impl Replica {
         let Some(members) = self.status.view().map(View::set) else {
             return Changes { joins: None, larger: None, excluded: ReplicaSet::EMPTY };
         };
-        let outside = self.replicas().collect::<ReplicaSet>() - members;
+        let outside = self.quorum().voters - members;
         let welcome = outside.filter(|id| self.is_welcome(id, now));
         let joins = (welcome & reachable & best).iter().next().filter(|_| best.includes(members));
         let larger = self.is_better(best, members, welcome).then_some(best);
@@ -108,7 +107,7 @@ impl Replica {
         // A replica that must wait is not added along with another, unless there is no majority without it.
         let waiting = (outside - welcome).filter(|id| self.failed_joins(id, now) > 0);
         let rest = (reachable - excluded - waiting).filter(|id| self.is_at_hand(id));
-        if rest.len() >= self.quorum.size() {
+        if self.quorum().is_met_by(rest) {
             excluded = excluded | waiting;
         }
         Changes { joins, larger, excluded }

@@ -62,6 +62,10 @@ impl Steadiness {
     pub(super) fn new(replicas: usize) -> Self {
         Self { replicas: vec![Steady::default(); replicas], delivered: Seq(0) }
     }
+
+    pub(super) fn forget(&mut self, id: ReplicaId) {
+        self.replicas[id.index()] = Steady::default();
+    }
 }
 
 impl Replica {
@@ -166,8 +170,7 @@ impl Replica {
                 && amiss <= level / STEADIER
                 && (*other == self.me.id || self.unreachable(*other, now).is_none())
         };
-        let steady = self.replicas().filter(is_steady);
-        steady.count() >= self.quorum.size()
+        self.quorum().is_met_by(self.replicas().filter(is_steady).collect())
     }
 }
 

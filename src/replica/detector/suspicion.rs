@@ -78,7 +78,8 @@ impl Replica {
         let judge = |&Member { id, incarnation }: &Member| {
             let in_view = peers.view_of(id) == view.number;
             let evidence = Evidence {
-                restarted: peers.incarnation_of(id) > Some(incarnation),
+                restarted: peers.incarnation_of(id) > Some(incarnation)
+                    || self.is_of_earlier_tenure(Member { id, incarnation }),
                 leaving: peers.is_leaving_since(id, view.number),
                 unheard: self.unheard(id, now),
                 stutters: self.stutters(id, view, now),

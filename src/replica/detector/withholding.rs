@@ -3,10 +3,9 @@
 //! each view that is to begin after that log fails (docs/internals/protocol.md, V8).
 
 use crate::replica::Replica;
-use crate::replica::ids::ReplicaSet;
 use crate::replica::status::Status;
 use crate::replica::view::View;
-use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
+use crate::types::{Instant, ReplicaId, ReplicaSet, Seq, ViewNumber};
 
 impl Replica {
     /// What this replica was to send did not come.
@@ -60,7 +59,7 @@ impl Replica {
     }
 
     /// Those that are to be no members yet, because of that.
-    pub(super) fn kept_out(&self, now: Instant) -> ReplicaSet {
+    pub(in crate::replica) fn kept_out(&self, now: Instant) -> ReplicaSet {
         let ids = self.replicas();
         let waits = |id: &ReplicaId| {
             self.times_withheld(*id, now) > 0

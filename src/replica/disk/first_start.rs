@@ -9,12 +9,12 @@ use crate::entry::{DiskState, Record};
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::types::{DiskId, Instant, MAX_REPLICAS, ReplicaId, Seq, ViewNumber, in_words};
+use crate::types::{DiskId, Instant, MAX_PLACES, ReplicaId, Seq, ViewNumber, in_words};
 use crate::wire::Chunk;
 
 /// The disks that each other replica with a new one last said it has heard of; its own among them.
 #[derive(Debug, Default)]
-pub(crate) struct NewDisks([Vec<DiskId>; MAX_REPLICAS]);
+pub(crate) struct NewDisks([Vec<DiskId>; MAX_PLACES]);
 
 impl NewDisks {
     /// The disk of another replica, if that is new; 0 where it is not known.
@@ -71,7 +71,7 @@ impl Replica {
         from: ReplicaId,
         disks: Vec<DiskId>,
     ) {
-        if disks.len() != self.config.replicas {
+        if disks.len() != self.known().len() || !self.configuration().is_first() {
             return;
         }
         if self.own_disk.state == DiskState::New {

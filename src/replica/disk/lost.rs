@@ -11,15 +11,14 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::backoff::Backoff;
 use crate::replica::event::Effect;
-use crate::replica::ids::ReplicaSet;
 use crate::replica::status::{Change, Status};
-use crate::types::{Instant, MAX_REPLICAS, Member, Seq, ViewNumber, in_words};
+use crate::types::{Instant, MAX_PLACES, Member, ReplicaSet, Seq, ViewNumber, in_words};
 use crate::wire::{Chunk, MAX_NUMBER};
 
 /// What others answered.
 #[derive(Debug, Default)]
 pub(crate) struct Recovering {
-    answers: [Option<Answer>; MAX_REPLICAS],
+    answers: [Option<Answer>; MAX_PLACES],
     again: Backoff,
     /// When the answers are asked for again.
     stale: Option<Instant>,
@@ -41,6 +40,23 @@ impl Recovering {
         };
         answers().filter(move |answer| !fenced(answer.from))
     }
+
+    fn answered(&self) -> ReplicaSet {
+        self.counting().map(|answer| answer.from.id).collect()
+    }
+
+    fn greatest(&self) -> Option<&Answer> {
+        self.counting().max_by_key(|answer| answer.end)
+    }
+}
+
+/// How many voters must answer, besides the asker: one of every majority that it can have been part of.
+fn needed_of(voters: ReplicaSet) -> usize {
+    voters.len() - voters.majority() + 1
+}
+
+fn are_enough(others: ReplicaSet, voters: ReplicaSet) -> bool {
+    (others & voters).len() >= needed_of(voters)
 }
 
 /// What one other replica answered.
@@ -52,14 +68,11 @@ struct Answer {
     /// Its last entry's view and number.
     end: (ViewNumber, Seq),
     fences: Vec<Member>,
+    /// Who votes in its view.
+    voters: ReplicaSet,
 }
 
 impl Replica {
-    /// How many others must answer: one of every majority that this replica was part of.
-    fn answers_needed(&self) -> usize {
-        self.config.replicas - self.quorum.size() + 1
-    }
-
     /// Asks those that have not answered.
     pub(in crate::replica) fn ask_what_was_lost(&mut self, now: Instant) {
         if self.own_disk.state != DiskState::Lost || !self.own_disk_is_durable() {
@@ -74,7 +87,7 @@ impl Replica {
         }
         recovering.again.start(now);
         if recovering.again.take_due(now, bounds, &mut self.jitter) {
-            let answered: ReplicaSet = recovering.counting().map(|answer| answer.from.id).collect();
+            let answered = recovering.answered();
             for id in self.replicas() {
                 if id != self.me.id && !answered.contains(id) {
                     self.outbox.for_one(id, Chunk::Recover);
@@ -108,8 +121,8 @@ impl Replica {
             return;
         }
         let (last_view, last) = (self.log.last_view(), self.log.ordered_through());
-        let fences = self.log.lives().fences();
-        self.outbox.for_one_once(from.id, Chunk::Recovery { last_view, last, fences });
+        let (fences, voters) = (self.fences(), self.log.quorum().map(|quorum| quorum.voters));
+        self.outbox.for_one_once(from.id, Chunk::Recovery { last_view, last, fences, voters });
     }
 
     /// Another replica says what it knows.
@@ -119,6 +132,7 @@ impl Replica {
         promised: ViewNumber,
         end: (ViewNumber, Seq),
         fences: Vec<Member>,
+        voters: Option<ReplicaSet>,
     ) {
         let fence = fences.iter().find(|fence| fence.id == self.me.id);
         // An answer to an earlier incarnation says nothing of what was promised and acked between.
@@ -126,7 +140,8 @@ impl Replica {
         // An incarnation that leaves none to come after it is a lie.
         let plausible = fences.iter().all(|fence| fence.incarnation.0 < MAX_NUMBER / 2);
         if self.own_disk.state == DiskState::Lost && of_this_life && plausible {
-            let answer = Answer { from, promised, end, fences };
+            let voters = voters.unwrap_or_else(|| self.first_voters());
+            let answer = Answer { from, promised, end, fences, voters };
             self.own_disk.recovering.answers[from.id.index()] = Some(answer);
         }
     }
@@ -136,16 +151,19 @@ impl Replica {
         if !self.own_disk_is_durable() {
             return;
         }
-        let Some(end) = self.greatest_answer() else {
+        let Some((end, voters)) = self.greatest_answer() else {
             return;
         };
         let through = self.log.delivered_through();
-        let own = self.log.boundaries().view_at(through).unwrap_or(ViewNumber::NONE);
-        if (own, through).cmp(&end) == Ordering::Less {
+        if (self.log.delivered_view(), through).cmp(&end) == Ordering::Less {
             return;
         }
         // If this replica acked a body, one of so many others has it.
-        if !self.has_bodies_unless_denied_by(self.answers_needed()) {
+        if !self.has_bodies_unless_denied(|deniers| are_enough(deniers, voters)) {
+            return;
+        }
+        // Until a change is in force, the voters before can be the only ones that have it.
+        if !self.log.configuration().former.is_empty() && !self.has_bodies_that_others_have(now) {
             return;
         }
         let answers = std::mem::take(&mut self.own_disk.recovering).answers;
@@ -165,28 +183,37 @@ impl Replica {
         self.own_disk.settled = true;
     }
 
-    /// The greatest log of those who answered, once they are enough.
-    fn greatest_answer(&self) -> Option<(ViewNumber, Seq)> {
-        let answers = || self.own_disk.recovering.counting();
-        let needed = self.answers_needed();
-        (answers().count() >= needed).then(|| answers().map(|answer| answer.end).max())?
+    /// The greatest log of those who answered and its voters, once enough of these have. That holds also if this replica is not
+    /// among them: it may have been added since (docs/internals/members.md, A8).
+    fn greatest_answer(&self) -> Option<((ViewNumber, Seq), ReplicaSet)> {
+        let &Answer { end, mut voters, .. } = self.own_disk.recovering.greatest()?;
+        if planted!(self, AnswersByCommandLine) {
+            voters = self.listed();
+        }
+        let is_enough = are_enough(self.own_disk.recovering.answered(), voters)
+            || planted!(self, RecoverUnlessVoter) && !voters.contains(self.me.id);
+        is_enough.then_some((end, voters))
     }
 
     /// For people.
     pub(super) fn describe_recovery(&self, now: Instant) -> String {
-        let answered = self.own_disk.recovering.counting().count();
-        let (needed, copied) = (self.answers_needed(), self.copies.in_progress());
+        let voters = self
+            .own_disk
+            .recovering
+            .greatest()
+            .map_or_else(|| self.quorum().voters, |it| it.voters);
+        let answered = (self.own_disk.recovering.answered() & voters).len();
+        let (needed, copied) = (needed_of(voters), self.copies.in_progress());
         match (self.greatest_answer(), copied) {
-            (None, _) if self.config.replicas > 1 && self.all_others_are_new() => {
+            (None, _) if voters.len() > 1 && self.all_others_are_new() => {
                 "its disk was lost, and all other replicas are new: if the cluster never answered a call, start it with an \
                  empty data directory; otherwise see 'ftqueue recover --help'"
                     .to_owned()
             }
             (None, _) => {
-                let set = self.connected(now);
-                let unheard: Vec<_> =
-                    self.replicas().filter(|id| !set.contains(*id)).collect();
-                let wait = match unheard.len() + needed >= self.config.replicas {
+                let unheard: Vec<_> = (voters - self.connected(now)).iter().collect();
+                let others = voters - ReplicaSet::of(self.me.id);
+                let wait = match unheard.len() + needed > others.len() {
                     true => format!("; it does not reach {}", in_words(&unheard)),
                     false => String::new(),
                 };
@@ -196,7 +223,7 @@ impl Replica {
             (Some(_), None) if let Some(percent) = self.percent_of_bodies() => {
                 format!("its disk was lost: fetching bodies from the other replicas, {percent} % done")
             }
-            (Some((_, through)), None) => {
+            (Some(((_, through), _)), None) => {
                 let delivered = self.log.delivered_through().0;
                 format!("its disk was lost: entry {delivered} of {} is recovered", through.0)
             }
@@ -226,11 +253,20 @@ mod tests {
                 earlier_life.map(|life| Member { incarnation: Incarnation(life), ..asker });
             let members = [replica.me].into_iter().chain(earlier).collect();
             let number = ViewNumber { round: 1, proposer: me };
-            let view = View { number, members, start: Seq(1) };
-            let ring = replica.begin_ring(NewView { view, source: me, boundaries: Vec::new() });
+            let view = View { number, members, start: Seq(1), quorum: replica.quorum() };
+            let ring = replica.begin_ring(NewView {
+                view,
+                source: me,
+                boundaries: Vec::new(),
+                names_voters: false,
+            });
             replica.status = Status::Member(ring);
             replica.own_disk.state = disk;
-            replica.log.append(Entry { seq: Seq(1), view: number, body: Body::View(Vec::new()) });
+            replica.log.append(Entry {
+                seq: Seq(1),
+                view: number,
+                body: Body::View(Vec::new(), None),
+            });
             replica.deliver_through(Seq(delivered), &mut Vec::new());
             replica.on_recover(asker, &mut Vec::new());
             replica.log.lives().fences() == [asker]

@@ -16,9 +16,8 @@ use self::first_start::NewDisks;
 use self::lost::Recovering;
 use self::old_copy::Heard;
 use self::own_disk::Began;
-use super::ids::ReplicaSet;
 use crate::entry::DiskState;
-use crate::types::{DiskId, Incarnation, Instant, ReplicaId, ViewNumber};
+use crate::types::{DiskId, Incarnation, Instant, ReplicaId, ReplicaSet, ViewNumber};
 use crate::wire::{Chunk, Header};
 
 /// This replica's disk, and what it knows about those of the others.
@@ -72,6 +71,11 @@ impl OwnDisk {
 
     pub(crate) fn set_full(&mut self, full: bool) {
         self.full = full;
+    }
+
+    /// The voters may have changed: the others are asked again what a lost disk held.
+    pub(crate) fn forget_answers(&mut self) {
+        self.recovering = Recovering::default();
     }
 
     /// When the others must be asked again what a lost disk held.

@@ -10,12 +10,12 @@ use crate::entry::DiskState;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::types::{Incarnation, Instant, MAX_REPLICAS, Member, ReplicaId, Seq, ViewNumber};
-use crate::wire::{Chunk, Header, Known, MAX_NUMBER};
+use crate::types::{Incarnation, Instant, MAX_PLACES, Member, ReplicaId, Seq, ViewNumber};
+use crate::wire::{Chunk, Header, Known};
 
 /// What each replica was heard to say in this incarnation of ours that it holds durably.
 #[derive(Debug)]
-pub(crate) struct Heard([Said; MAX_REPLICAS]);
+pub(crate) struct Heard([Said; MAX_PLACES]);
 
 /// What one said.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +30,7 @@ struct Said {
 impl Default for Heard {
     fn default() -> Self {
         let (life, view) = (Incarnation(0), ViewNumber::NONE);
-        Self([Said { acked: (view, Seq(0), life), promised: (life, view) }; MAX_REPLICAS])
+        Self([Said { acked: (view, Seq(0), life), promised: (life, view) }; MAX_PLACES])
     }
 }
 
@@ -117,9 +117,9 @@ impl Replica {
             // Else it may have been said to an earlier incarnation, and come late: before what this one must have.
             self.own_disk.checked_by.insert(from);
         }
-        if known.life.incarnation > self.me.incarnation && known.life.incarnation.0 < MAX_NUMBER / 2
-        {
-            // A number that leaves none for further incarnations is a lie.
+        let is_of_tenure = known.life.incarnation.tenure() == self.me.incarnation.tenure();
+        if known.life.incarnation > self.me.incarnation && is_of_tenure {
+            // Only a configuration leads to a later tenure: the disk must count as lost first.
             self.own_disk.outlived_by = self.own_disk.outlived_by.max(Some(known.life.incarnation));
         }
         let Some(Began { promised, end, .. }) = self.own_disk.began else {
@@ -154,9 +154,9 @@ impl Replica {
         self.own_disk.checked_by.contains(id) || planted!(self, TrustOldCopy)
     }
 
-    /// Whether all others have done so, or have had the time for it.
+    /// Whether all other voters have done so, or have had the time for it.
     pub(in crate::replica) fn disk_is_checked(&self, now: Instant) -> bool {
-        let all = self.replicas().all(|id| id == self.me.id || self.disk_checked_by(id));
+        let all = self.quorum().all().iter().all(|id| id == self.me.id || self.disk_checked_by(id));
         let waited = |began: &Began| now.since(began.at) > self.config.silence;
         all || self.own_disk.began.as_ref().is_some_and(waited)
     }

@@ -64,17 +64,21 @@ impl Replica {
         self.own_disk.outlived_by.filter(|_| !self.datagrams.id_is_taken())
     }
 
-    /// How many replicas the cluster was first started with; none where storage does not tell.
+    /// How many replicas the cluster was first started with; none where storage does not tell, or the list has changed.
     pub fn first_replicas(&self) -> Option<usize> {
         let count = self.own_disk.first_disks.len();
-        (count > 0).then_some(count)
+        (count > 0 && self.log.configuration().is_first()).then_some(count)
     }
 
-    /// Whether this replica may promise, number, ack and propose: its disk is surely sound, and no other replica holds its id.
+    /// Whether this replica may promise, number, ack and propose: its disk is surely sound, and no other replica has its place.
     pub(in crate::replica) fn takes_part(&self) -> bool {
         let sound = matches!(self.own_disk.state, DiskState::Sound | DiskState::Accepted)
             || planted!(self, LostDiskTakesPart) && self.own_disk.state == DiskState::Lost;
-        sound && self.own_disk_is_durable() && !self.datagrams.id_is_taken()
+        sound
+            && self.own_disk_is_durable()
+            && !self.datagrams.id_is_taken()
+            && !self.is_shut_out()
+            && !self.awaits_configuration()
     }
 
     /// Whether what the disk is good for is on it.
@@ -110,7 +114,18 @@ impl Replica {
             self.own_disk.began = Some(Began { at: now, stalls: 0, promised: self.promised, end });
         }
         match self.own_disk.state {
+            DiskState::Sound if self.new_tenure().is_some() => {
+                self.lose_disk(now, "another machine may have had its place meanwhile", effects);
+            }
             DiskState::Sound | DiskState::Accepted => {}
+            DiskState::Empty | DiskState::New if self.is_joining() => {
+                self.set_disk(Record::Lost, effects)
+            }
+            DiskState::Lost if self.is_mute() => {}
+            DiskState::Lost if planted!(self, JoinAsNew) && self.config.joins => {
+                self.set_disk(Record::Recovered, effects);
+                self.own_disk.settled = true;
+            }
             DiskState::Empty | DiskState::New => self.watch_new_disk(effects),
             DiskState::Lost => self.watch_recovery(now, effects),
         }

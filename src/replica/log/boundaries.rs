@@ -23,6 +23,11 @@ impl Boundaries {
         self.0.back().map_or(ViewNumber::NONE, |last| last.view)
     }
 
+    /// Where that view begins; none for an empty log.
+    pub(crate) fn last_start(&self) -> Option<Seq> {
+        self.0.back().map(|last| last.first)
+    }
+
     /// Entry `seq` of `view` follows.
     pub(crate) fn append(&mut self, seq: Seq, view: ViewNumber) {
         if self.last_view() != view {

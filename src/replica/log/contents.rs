@@ -6,7 +6,9 @@ use super::boundaries::Boundaries;
 use super::last_names::LastNames;
 use super::lives::Lives;
 use crate::codec::Writer;
-use crate::entry::{DiskState, Entry, Replacement, encode_disks, encode_entry, encode_view_number};
+use crate::entry::{
+    Configuration, DiskState, Entry, Replacement, encode_disks, encode_entry, encode_view_number,
+};
 use crate::queue::Queues;
 use crate::types::{Boundary, DiskId, Level, Seq, ViewNumber};
 
@@ -23,6 +25,7 @@ pub(super) struct Contents<'a> {
     pub(super) lives: &'a Lives,
     pub(super) disk: DiskState,
     pub(super) first_disks: &'a [DiskId],
+    pub(super) configuration: &'a Configuration,
     pub(super) boundaries: &'a Boundaries,
     pub(super) undelivered: Vec<&'a Entry>,
     pub(super) queues: &'a Queues,
@@ -47,6 +50,7 @@ impl Contents<'_> {
             boundaries: self.boundaries.last(usize::MAX),
             parts,
             is_wide: self.queues.level() >= Level::WIDE
+                || !self.configuration.is_first()
                 || self.undelivered.iter().any(|entry| entry.is_wide()),
         }
     }
@@ -75,6 +79,9 @@ impl Contents<'_> {
         self.lives.encode(&mut writer);
         self.disk.encode(&mut writer);
         encode_disks(self.first_disks, &mut writer);
+        if !self.configuration.is_first() {
+            self.configuration.encode(&mut writer);
+        }
         each(&part)?;
         part = vec![VIEWS];
         let mut writer = Writer::new(&mut part);

@@ -6,8 +6,9 @@ use super::last_names::LastNames;
 use super::lives::Lives;
 use super::weights::Weights;
 use crate::blocks::Blocks;
-use crate::entry::Entry;
-use crate::types::{Member, Seq, ViewNumber};
+use crate::entry::{Body, Configuration, Entry};
+use crate::operation::{Command, Configure, Objection};
+use crate::types::{Member, Quorum, Seq, ViewNumber};
 
 /// Entries `trimmed_through + 1 ..= ordered_through`.
 #[derive(Debug, Default)]
@@ -29,6 +30,8 @@ pub(crate) struct Log {
     last_names: LastNames,
     /// What is known of the replicas' incarnations: what its entries say, dropped ones too, and more.
     lives: Lives,
+    /// As of the delivered entries.
+    configuration: Configuration,
 }
 
 impl Log {
@@ -40,6 +43,7 @@ impl Log {
         names: &LastNames,
         entries: Blocks<Entry>,
         lives: Lives,
+        configuration: Configuration,
     ) -> Self {
         let mut last_names = names.clone();
         entries.iter().filter_map(Entry::name).for_each(|name| last_names.note(name));
@@ -56,6 +60,7 @@ impl Log {
             boundaries,
             last_names,
             lives,
+            configuration,
         }
     }
 
@@ -83,8 +88,43 @@ impl Log {
     pub(crate) fn delivered(&mut self, entry: &Entry) {
         assert_eq!(entry.seq, self.delivered_through.next(), "entries are delivered in order");
         self.delivered_through = entry.seq;
-        if let Some(name) = entry.name() {
-            self.delivered_names.note(name);
+        match entry.body {
+            Body::Message { name, .. } => self.delivered_names.note(name),
+            Body::View(_, quorum) => self.configuration.begin_view(entry.view, quorum),
+        }
+    }
+
+    /// The view of the last delivered entry.
+    pub(crate) fn delivered_view(&self) -> ViewNumber {
+        self.boundaries.view_at(self.delivered_through).unwrap_or(ViewNumber::NONE)
+    }
+
+    /// Executes a command of that entry which is about the list of replicas.
+    pub(crate) fn configure(&mut self, command: &Command) -> Option<Result<u64, Objection>> {
+        self.configuration.execute(self.delivered_view(), command)
+    }
+
+    /// The configuration as of the delivered entries.
+    pub(crate) fn configuration(&self) -> &Configuration {
+        &self.configuration
+    }
+
+    /// No configuration of the whole log has a higher number.
+    pub(crate) fn highest_configuration(&self) -> u64 {
+        let undelivered = self.delivered_through.0 + 1..=self.ordered_through().0;
+        let configures = undelivered.filter_map(|seq| self.get(Seq(seq))).filter(|entry| {
+            matches!(&entry.body, Body::Message { payload, .. } if payload.first() == Some(&Configure::TAG))
+        });
+        self.configuration.number + configures.count() as u64
+    }
+
+    /// Who votes in the last entry's view; none for the replicas of the first start. Once the view's first entry is delivered,
+    /// its change is over.
+    pub(crate) fn quorum(&self) -> Option<Quorum> {
+        let start = self.boundaries.last_start().filter(|start| *start > self.delivered_through);
+        match start.and_then(|start| self.get(start)) {
+            Some(Entry { body: Body::View(_, quorum), .. }) => *quorum,
+            _ => (!self.configuration.is_first()).then_some(Quorum::of(self.configuration.voters)),
         }
     }
 

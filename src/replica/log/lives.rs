@@ -9,7 +9,7 @@ use crate::entry::{
     Body, Entry, decode_member, decode_view_number, encode_member, encode_view_number,
 };
 use crate::replica::ids::by_id;
-use crate::types::{Incarnation, MAX_REPLICAS, Member, ReplicaId, ViewNumber};
+use crate::types::{Incarnation, MAX_PLACES, Member, ReplicaId, ReplicaSet, ViewNumber};
 use crate::wire::MAX_NUMBER;
 
 /// What is known of one replica.
@@ -24,12 +24,12 @@ pub(crate) struct Life {
 
 /// By replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Lives([Life; MAX_REPLICAS]);
+pub(crate) struct Lives([Life; MAX_PLACES]);
 
 impl Default for Lives {
     fn default() -> Self {
         let (none, view) = (Incarnation(0), ViewNumber::NONE);
-        Self([Life { fence: none, view, named: none }; MAX_REPLICAS])
+        Self([Life { fence: none, view, named: none }; MAX_PLACES])
     }
 }
 
@@ -49,7 +49,7 @@ impl Lives {
 
     /// Takes in whom an entry names, where it begins a view.
     pub(crate) fn note(&mut self, entry: &Entry) {
-        let Body::View(members) = &entry.body else {
+        let Body::View(members, _) = &entry.body else {
             return;
         };
         for member in members {
@@ -71,7 +71,7 @@ impl Lives {
         }
     }
 
-    /// Whether there is a number in it that no replica of so many can say.
+    /// Whether there is a number in it that no replica can say while ids are below `replicas`.
     pub(super) fn exceed(&self, replicas: usize) -> bool {
         self.each().any(|(id, life)| {
             let known = life.fence > Incarnation(0) || life.view != ViewNumber::NONE;
@@ -80,6 +80,11 @@ impl Lives {
                 || life.named.0 > MAX_NUMBER
                 || life.view.round > MAX_NUMBER
         })
+    }
+
+    /// The replicas of which anything is known.
+    pub(crate) fn ids(&self) -> ReplicaSet {
+        ReplicaSet::ANY.filter(|id| self.of(id).fence > Incarnation(0))
     }
 
     /// The fences that there are, in id order.
@@ -107,7 +112,7 @@ impl Lives {
     /// Reads its bytes.
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         let mut lives = Self::default();
-        for _ in 0..reader.count(MAX_REPLICAS)? {
+        for _ in 0..reader.count(MAX_PLACES)? {
             let Member { id, incarnation } = decode_member(reader)?;
             let view = decode_view_number(reader)?;
             let named = Incarnation(reader.varint()?);

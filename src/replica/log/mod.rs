@@ -5,6 +5,7 @@
 //! boundaries  where each view begins in it: enough to compare two logs
 //! last_names  each origin's last message in it
 //! lives       what it proves about the replicas' incarnations
+//! configure   what it says about the list of replicas
 //! weights     what entries count for in bounds
 //! writes      which records are durable                   Effect::Write, Event::Synced
 //! snapshot    the state that replaces old records
@@ -13,6 +14,7 @@
 //! ```
 
 pub(super) mod boundaries;
+mod configure;
 mod contents;
 pub(super) mod entries;
 mod last_names;

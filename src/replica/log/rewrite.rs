@@ -38,6 +38,7 @@ impl Replica {
             lives: self.log.lives(),
             disk: self.own_disk.state(),
             first_disks: self.own_disk.first_disks(),
+            configuration: self.log.configuration(),
             boundaries: self.log.boundaries(),
             undelivered,
             queues: &self.queues,

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! head     1 | promised | delivered | last delivered message of each origin | lives | disk | first disks      first
+//!              | the configuration, unless it is the first
 //! views    2 | boundaries
 //! entry    3 | an entry that is not delivered                                  in order
 //! state    4 | a part of the queues' state, then the loose bodies                in order
@@ -18,14 +19,16 @@ use super::lives::Lives;
 use crate::blocks::Blocks;
 use crate::codec::{Malformed, Reader};
 use crate::entry::{
-    Body, DiskState, Entry, Fold, MAX_MESSAGE, MAX_PART, Record, Replacement, Replay, Salvage,
-    decode_disks, decode_entry, decode_view_number,
+    Body, Configuration, DiskState, Entry, Fold, MAX_MESSAGE, MAX_PART, Record, Replacement,
+    Replay, Salvage, decode_disks, decode_entry, decode_view_number,
 };
 use crate::operation::decode_message;
 use crate::planted::PlantedBug;
 use crate::queue::{Limits, MAX_STATE_PART, Queues, Stored};
 use crate::replica::Replica;
-use crate::types::{Boundary, DiskId, Incarnation, LOST_ROUNDS, Seq, ViewNumber};
+use crate::types::{
+    Boundary, DiskId, Incarnation, LOST_ROUNDS, MAX_PLACES, ReplicaId, Seq, ViewNumber,
+};
 use crate::wire::MAX_NUMBER;
 
 const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_MESSAGE + 1_024 <= MAX_PART);
@@ -41,6 +44,7 @@ pub struct Snapshot {
     disk: DiskState,
     /// The disks of all replicas when the cluster was first started; none where that is not known.
     first_disks: Vec<DiskId>,
+    configuration: Configuration,
     queues: Queues,
     boundaries: Boundaries,
     /// The entries past the delivered ones.
@@ -75,6 +79,7 @@ impl Snapshot {
             lives: Lives::default(),
             disk: DiskState::Empty,
             first_disks: Vec::new(),
+            configuration: Configuration::default(),
             queues,
             boundaries: Boundaries::default(),
             undelivered: Blocks::default(),
@@ -123,6 +128,11 @@ impl Snapshot {
         &self.queues
     }
 
+    /// The tenure of a place as of that entry.
+    pub fn tenure_of(&self, id: ReplicaId) -> u16 {
+        self.configuration.tenure_of(id)
+    }
+
     /// Whether the files can forget a body, now that this state `is_written` as a snapshot or found no room. While a body's
     /// push is in the log, its file keeps it out of the memory of each start and fold.
     pub fn can_sweep(&self, number: u64, is_written: bool) -> bool {
@@ -150,8 +160,9 @@ impl Snapshot {
         while self.deliver() {}
     }
 
-    /// Whether it has numbers that no replica of so many can say.
+    /// Whether it has numbers that no replica can say. In the first configuration, ids are below `replicas`.
     pub(in crate::replica) fn exceeds(&self, replicas: usize) -> bool {
+        let replicas = if self.configuration.is_first() { replicas } else { MAX_PLACES };
         self.promised.round > MAX_NUMBER || self.lives.exceed(replicas)
     }
 
@@ -196,9 +207,10 @@ impl Snapshot {
     ) {
         let bodies = self.queues.bodies_mut();
         old.bodies_mut().hand_over(bodies);
+        let mut unused = Configuration::default();
         for entry in undelivered {
             // After each operation: the next one may be an ack that was never committed.
-            execute(old, entry, |old| old.bodies_mut().hand_over(bodies));
+            execute(old, &mut unused, entry, |old| old.bodies_mut().hand_over(bodies));
         }
     }
 
@@ -216,6 +228,7 @@ impl Snapshot {
             lives: &self.lives,
             disk: self.disk,
             first_disks: &self.first_disks,
+            configuration: &self.configuration,
             boundaries: &self.boundaries,
             undelivered: self.undelivered.iter().collect(),
             queues: &self.queues,
@@ -236,7 +249,8 @@ impl Snapshot {
     /// Delivers the first entry that is not delivered. False where there is none, or it cannot be read: then it stays, and a
     /// replica that gets to it ends.
     fn deliver(&mut self) -> bool {
-        if !self.undelivered.get(0).is_some_and(|entry| execute(&mut self.queues, entry, |_| {})) {
+        let Self { undelivered, queues, configuration, .. } = self;
+        if !undelivered.get(0).is_some_and(|entry| execute(queues, configuration, entry, |_| {})) {
             return false;
         }
         self.encoded.clear();
@@ -274,6 +288,9 @@ impl Snapshot {
                 self.lives = Lives::decode(reader)?;
                 self.disk = DiskState::decode(reader)?;
                 self.first_disks = decode_disks(reader)?;
+                if !reader.is_empty() {
+                    self.configuration = Configuration::decode(reader)?;
+                }
             }
             VIEWS => {
                 let mut before = Seq(0);
@@ -305,13 +322,22 @@ impl Snapshot {
 }
 
 /// Executes an entry, and calls `after` after each operation. False if it cannot be read: then nothing was executed.
-fn execute(queues: &mut Queues, entry: &Entry, mut after: impl FnMut(&mut Queues)) -> bool {
+fn execute(
+    queues: &mut Queues,
+    configuration: &mut Configuration,
+    entry: &Entry,
+    mut after: impl FnMut(&mut Queues),
+) -> bool {
     match &entry.body {
-        Body::View(members) => queues.begin_view(entry.view, members),
+        Body::View(members, quorum) => {
+            queues.begin_view(entry.view, members);
+            configuration.begin_view(entry.view, *quorum);
+        }
         Body::Message { name, payload } => {
             let Ok(operations) = decode_message(payload) else { return false };
             for operation in &operations {
                 queues.deliver(name.member(), operation);
+                configuration.execute(entry.view, &operation.command);
                 after(queues);
             }
         }
@@ -367,7 +393,12 @@ impl Salvage for Snapshot {
 
     fn promise_beyond_lost(&mut self, life: Incarnation) {
         // The incarnation's number is higher, as a rule: it is the time in milliseconds. But no clock need be right.
-        let round = self.promised.round.saturating_add(LOST_ROUNDS).max(life.0).min(MAX_NUMBER / 2);
+        let round = self
+            .promised
+            .round
+            .saturating_add(LOST_ROUNDS)
+            .max(life.within_tenure())
+            .min(MAX_NUMBER / 2);
         self.raise_promise(ViewNumber { round, ..self.promised });
     }
 
@@ -437,6 +468,7 @@ impl Replica {
             lives,
             disk,
             first_disks,
+            configuration,
             queues,
             boundaries,
             undelivered,
@@ -444,7 +476,14 @@ impl Replica {
         } = snapshot;
         self.promised = self.promised.max(promised);
         self.writes.knows_delivered(delivered_through);
-        self.log = Log::with(delivered_through, boundaries, &delivered_names, undelivered, lives);
+        self.log = Log::with(
+            delivered_through,
+            boundaries,
+            &delivered_names,
+            undelivered,
+            lives,
+            configuration,
+        );
         self.own_disk.begin_with(disk, first_disks);
         self.queues = queues;
         self.look_again();

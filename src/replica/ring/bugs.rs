@@ -5,7 +5,7 @@ use crate::operation::{Action, Answer, Command, Executed, Operation, Reply};
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::event::{CallId, Effect, Event};
-use crate::types::{Instant, LocalSeq, MessageName, Seq};
+use crate::types::{Instant, LocalSeq, MessageName, Quorum, ReplicaSet, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
@@ -59,10 +59,25 @@ impl Replica {
         }
     }
 
+    /// Whether it counts the acks of the wrong replicas. The simulator must find that, not an assertion of the replica.
+    pub(in crate::replica) fn plants_wrong_voters(&self) -> bool {
+        planted!(self, CommitWithoutBefore)
+            || planted!(self, CommitByBefore)
+            || planted!(self, CountAnyAck)
+    }
+
     fn early_commit(&self) -> Option<Seq> {
         let ring = self.status.ring();
+        let Quorum { voters, before } = ring.view().quorum;
+        let has_begun = self.log.delivered_through() >= ring.view().start;
         if planted!(self, MajorityOfMembers) {
-            Some(ring.acks.held_by(ring.view().members.len() / 2 + 1))
+            Some(ring.acks.held_by(ring.view().members.len() / 2 + 1, ReplicaSet::ANY))
+        } else if planted!(self, CommitWithoutBefore) {
+            Some(ring.acks.held_by(voters.majority(), voters))
+        } else if planted!(self, CommitByBefore) && has_begun {
+            Some(ring.acks.held_by(before.majority(), before))
+        } else if planted!(self, CountAnyAck) && has_begun {
+            Some(ring.acks.held_by(voters.majority(), ReplicaSet::ANY))
         } else {
             planted!(self, DeliverAtMinority).then(|| self.log.durable_through())
         }

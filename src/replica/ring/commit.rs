@@ -1,8 +1,7 @@
-//! Who holds what durably: acks, and the quorum rule as a value.
+//! Who holds what durably: acks, and which of them commit.
 
 use crate::replica::Replica;
-use crate::replica::ids::replica_ids;
-use crate::types::{MAX_REPLICAS, ReplicaId, Seq};
+use crate::types::{MAX_PLACES, Quorum, ReplicaId, ReplicaSet, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
@@ -11,52 +10,33 @@ impl Replica {
         let window = self.known_window();
         let ring = self.status.ring_mut();
         ring.order.note_highest(through, window);
-        ring.acks.owed[from.index()] |= reply;
+        if reply {
+            ring.acks.owed.insert(from);
+        }
     }
 
     /// Wants a member's ack; it is asked for with what is sent next.
     pub(in crate::replica) fn ask_for_ack(&mut self, of: ReplicaId) {
-        self.status.ring_mut().acks.asked[of.index()] = true;
+        self.status.ring_mut().acks.asked.insert(of);
     }
 
     /// Repeats this replica's ack to each member that asked for it (`owed`), or whose ack it wants in return (`asked`).
     pub(in crate::replica) fn repeat_acks(&mut self) {
         let acks = &mut self.status.ring_mut().acks;
         let through = acks.of(self.me.id);
-        for to in replica_ids(self.config.replicas) {
-            let reply = std::mem::take(&mut acks.asked[to.index()]);
-            if std::mem::take(&mut acks.owed[to.index()]) | reply {
-                self.outbox.for_one(to, Chunk::Ack { through, reply });
-            }
+        let (owed, asked) = (std::mem::take(&mut acks.owed), std::mem::take(&mut acks.asked));
+        for to in (owed | asked).iter() {
+            self.outbox.for_one(to, Chunk::Ack { through, reply: asked.contains(to) });
         }
     }
 }
 
-/// The rule by which a number is committed: a majority of the N configured replicas, not of the view's members.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Quorum {
-    replicas: usize,
-}
-
-impl Quorum {
-    /// The majority of `replicas`.
-    pub(crate) fn majority_of(replicas: usize) -> Self {
-        Self { replicas }
-    }
-
-    /// How many replicas it takes.
-    pub(crate) fn size(self) -> usize {
-        self.replicas / 2 + 1
-    }
-}
-
-/// What every configured replica has acked in this view.
+/// What every replica has acked in this view.
 #[derive(Debug)]
 pub(crate) struct Acks {
     quorum: Quorum,
-    through: Vec<Seq>,
-    /// Who is a member.
-    members: Vec<bool>,
+    through: [Seq; MAX_PLACES],
+    members: ReplicaSet,
     /// The last number before the view: all members hold it, or are about to.
     before: Seq,
     /// What was known to be committed when this replica became a member: one that copied may have delivered some of the view.
@@ -64,36 +44,28 @@ pub(crate) struct Acks {
     /// The highest ack that was sent to all.
     announced_through: Seq,
     /// Who asked for this replica's ack, and whose ack this replica asks for.
-    owed: Vec<bool>,
-    asked: Vec<bool>,
+    owed: ReplicaSet,
+    asked: ReplicaSet,
 }
 
 impl Acks {
     /// None yet, in a view of `members` that starts after `before`, where all through `committed` is known to be committed.
-    pub(crate) fn new(
-        quorum: Quorum,
-        members: impl Iterator<Item = ReplicaId>,
-        before: Seq,
-        committed: Seq,
-    ) -> Self {
-        let none = vec![false; quorum.replicas];
-        let mut is_member = none.clone();
-        members.for_each(|id| is_member[id.index()] = true);
+    pub(crate) fn new(quorum: Quorum, members: ReplicaSet, before: Seq, committed: Seq) -> Self {
         Self {
             quorum,
-            through: vec![Seq(0); quorum.replicas],
-            members: is_member,
+            through: [Seq(0); MAX_PLACES],
+            members,
             before,
             committed,
             announced_through: Seq(0),
-            owed: none.clone(),
-            asked: none,
+            owed: ReplicaSet::EMPTY,
+            asked: ReplicaSet::EMPTY,
         }
     }
 
     /// Takes over what others acked in an earlier view, which is a bug to plant.
     pub(super) fn keep_earlier(&mut self, earlier: &Self, me: ReplicaId) {
-        self.through.clone_from(&earlier.through);
+        self.through = earlier.through;
         self.through[me.index()] = Seq(0);
     }
 
@@ -110,7 +82,7 @@ impl Acks {
     pub(super) fn announce(&mut self, through: Seq) -> Option<Seq> {
         (self.announced_through < through).then(|| {
             self.announced_through = through;
-            self.owed.fill(false);
+            self.owed = ReplicaSet::EMPTY;
             through
         })
     }
@@ -125,29 +97,33 @@ impl Acks {
         self.before
     }
 
-    /// The highest number that a quorum is known to hold durably.
+    /// The highest number that a majority of the voters is known to hold durably. If the view changes them, nothing counts
+    /// until a majority of those before has its first entry too (docs/internals/members.md, A5).
     pub(crate) fn committed_through(&self) -> Seq {
-        self.held_by(self.quorum.size()).max(self.committed)
+        let Quorum { voters, before } = self.quorum;
+        let has_begun = before.is_empty()
+            || self.committed > self.before
+            || self.held_by(before.majority(), before) > self.before;
+        let held = if has_begun { self.held_by(voters.majority(), voters) } else { Seq(0) };
+        held.max(self.committed)
     }
 
-    /// The highest number that so many replicas have acked, 1 of them or more.
-    pub(super) fn held_by(&self, replicas: usize) -> Seq {
-        let mut sorted = [Seq(0); MAX_REPLICAS];
-        let sorted = &mut sorted[..self.through.len()];
-        sorted.copy_from_slice(&self.through);
-        sorted.sort_unstable_by(|one, other| other.cmp(one));
-        sorted[replicas - 1]
+    /// The highest number that `count` of these replicas have acked, 1 of them or more.
+    pub(super) fn held_by(&self, count: usize, among: ReplicaSet) -> Seq {
+        let mut sorted = [Seq(0); MAX_PLACES];
+        sorted.iter_mut().zip(among.iter()).for_each(|(place, id)| *place = self.of(id));
+        sorted[..among.len()].sort_unstable_by(|one, other| other.cmp(one));
+        sorted[count - 1]
     }
 
-    /// The highest number that all N have acked.
-    pub(super) fn stable_through(&self) -> Seq {
-        self.through.iter().copied().min().expect("at least one replica")
+    /// The highest number that all of these replicas have acked.
+    pub(super) fn held_by_all(&self, replicas: ReplicaSet) -> Seq {
+        replicas.iter().map(|id| self.of(id)).min().unwrap_or_default()
     }
 
     /// The highest number that all members have acked, or will have once they are in the view.
     pub(crate) fn held_by_members(&self) -> Seq {
-        let members = self.through.iter().zip(&self.members).filter(|(_, member)| **member);
-        members.map(|(through, _)| *through).min().unwrap_or_default().max(self.before)
+        self.held_by_all(self.members).max(self.before)
     }
 }
 
@@ -157,13 +133,26 @@ mod tests {
 
     #[test]
     fn a_majority_of_the_configured_commits_and_all_make_stable() {
-        let mut acks = Acks::new(Quorum::majority_of(5), (0..4).map(ReplicaId), Seq(1), Seq(0));
+        let mut acks =
+            Acks::new(Quorum::of(ReplicaSet::below(5)), ReplicaSet::below(4), Seq(1), Seq(0));
         for (replica, through) in [(0, 9), (1, 7), (2, 5), (3, 2), (2, 4)] {
             acks.note(ReplicaId(replica), Seq(through));
         }
         assert_eq!(acks.committed_through(), Seq(5));
-        assert_eq!(acks.stable_through(), Seq(0));
+        assert_eq!(acks.held_by_all(ReplicaSet::below(5)), Seq(0));
         assert_eq!(acks.held_by_members(), Seq(2));
         assert_eq!(acks.of(ReplicaId(2)), Seq(5));
+    }
+
+    #[test]
+    fn the_voters_before_must_ack_the_beginning_and_no_more() {
+        let set = |ids: &[u8]| ids.iter().copied().map(ReplicaId).collect();
+        let quorum = Quorum { voters: set(&[2, 3, 4]), before: set(&[0, 1, 2]) };
+        let mut acks = Acks::new(quorum, set(&[1, 2, 3, 4]), Seq(1), Seq(1));
+        for (replica, through, committed) in [(2, 5, 1), (3, 4, 1), (1, 2, 4), (1, 9, 4), (4, 7, 5)]
+        {
+            acks.note(ReplicaId(replica), Seq(through));
+            assert_eq!(acks.committed_through(), Seq(committed), "after r{replica} acks {through}");
+        }
     }
 }

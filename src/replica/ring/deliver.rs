@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::codec::Malformed;
 use crate::entry::{Body, Entry};
-use crate::operation::{Command, Operation, Upkeep, decode_message};
+use crate::operation::{Command, Executed, Operation, Upkeep, decode_message};
 use crate::replica::Replica;
 use crate::replica::event::CallId;
 use crate::replica::status::Status;
@@ -53,7 +53,7 @@ impl Replica {
             let seq = self.log.delivered_through().next();
             let entry = self.log.get(seq).expect("what is not delivered is not trimmed").clone();
             match &entry.body {
-                Body::View(members) => {
+                Body::View(members, _) => {
                     self.log.delivered(&entry);
                     self.queues.begin_view(entry.view, members);
                 }
@@ -80,6 +80,16 @@ impl Replica {
             return Err(Malformed("an operation's tag is unknown"));
         }
         Ok(operations)
+    }
+
+    /// Executes an operation of the last delivered entry. Gives its caller's answer, if it has one.
+    pub(super) fn execute(&mut self, name: MessageName, operation: &Operation) -> Option<Executed> {
+        match &operation.command {
+            command @ (Command::Configure(_) | Command::InForce(_)) => {
+                self.log.configure(command).map(|outcome| self.configured(outcome))
+            }
+            _ => self.queues.deliver(name.member(), operation),
+        }
     }
 
     /// For each operation of an own message, its call, if it has one. Empty for the messages of others.
@@ -115,11 +125,11 @@ impl Replica {
         }
     }
 
-    /// Discards what nobody needs any more: messages that all members hold as entries, and entries that all N hold,
+    /// Discards what nobody needs any more: messages that all members hold as entries, and entries that all replicas hold,
     /// or that take more memory than past ones may.
     pub(in crate::replica) fn trim(&mut self) {
         let mut past = self.log.delivered_through().min(self.log.durable_through());
-        let mut in_all = Seq(0);
+        let (mut in_all, all) = (Seq(0), self.known());
         if let Status::Member(ring) = &mut self.status {
             let held = ring.acks.held_by_members().min(self.log.delivered_through());
             while ring.messages_trimmed_through < held {
@@ -129,7 +139,7 @@ impl Replica {
                     self.messages.trim(name.origin, name.local);
                 }
             }
-            in_all = ring.acks.stable_through();
+            in_all = ring.acks.held_by_all(all);
             // Members may still ask for the messages of entries past those that all of them hold.
             past = past.min(held);
         }
@@ -162,7 +172,7 @@ mod tests {
         let view = ViewNumber { round: 1, proposer: ReplicaId(0) };
         let last = 2 * TRIMMED_AT_ONCE as u64 + 1;
         for seq in (1..=last).map(Seq) {
-            replica.replay(Record::Append(Entry { seq, view, body: Body::View(Vec::new()) }));
+            replica.replay(Record::Append(Entry { seq, view, body: Body::View(Vec::new(), None) }));
         }
         replica.replay(Record::Delivered(Seq(last)));
         let mut trimmed = vec![replica.log.trimmed_through().0];

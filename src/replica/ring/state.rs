@@ -7,7 +7,7 @@ use crate::replica::Replica;
 use crate::replica::repair::handover::Handover;
 use crate::replica::repair::nack::Gaps;
 use crate::replica::view::{NewView, View};
-use crate::types::{LocalSeq, ReplicaId, Seq};
+use crate::types::{LocalSeq, MAX_PLACES, ReplicaId, Seq};
 
 /// A member's state in its view.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Replica {
     /// Makes the state for a view whose first entry is in the log.
     pub(in crate::replica) fn begin_ring(&mut self, new_view: NewView) -> Box<Ring> {
         let view = &new_view.view;
-        let mut last_in_log = vec![LocalSeq(0); self.config.replicas];
+        let mut last_in_log = vec![LocalSeq(0); MAX_PLACES];
         for member in &view.members {
             let (id, incarnation) = (member.id, member.incarnation);
             let last = self.log.last_names().of(id, incarnation);
@@ -53,9 +53,8 @@ impl Replica {
         // Nothing of this incarnation is in a log that was not sent, unless a member lies: then its numbers are not used again.
         self.last_local =
             self.last_local.max(last_in_log[self.me.id.index()]).max(self.own_delivered());
-        let members = view.members.iter().map(|member| member.id);
         let before = Seq(view.start.0 - 1);
-        let mut acks = Acks::new(self.quorum, members, before, self.log.delivered_through());
+        let mut acks = Acks::new(view.quorum, view.set(), before, self.log.delivered_through());
         if let Some(earlier) = self.past_ring.take()
             && planted!(self, CountEarlierAcks)
         {

@@ -103,7 +103,7 @@ impl Replica {
         self.note_ack_for_repair(from, through, reply);
     }
 
-    /// Step 6: an entry is committed once a majority of all N has acked it in this view. Each member counts for itself.
+    /// Step 6: an entry is committed once a majority of the voters has acked it in this view. Each member counts for itself.
     fn deliver(&mut self, effects: &mut Vec<Effect>) -> bool {
         let before = self.log.delivered_through();
         let committed = self.status.ring().acks.committed_through();
@@ -118,7 +118,7 @@ impl Replica {
             // Only the origin has calls for it. Some go on, such as a `Receive` that waits for items.
             let mut calls = self.take_calls_of(name, &operations).into_iter();
             for operation in &operations {
-                let executed = self.queues.deliver(name.member(), operation);
+                let executed = self.execute(name, operation);
                 if let Some(call) = calls.next().flatten()
                     && let Some(executed) = self.unless_call_goes_on(call, executed, effects)
                 {

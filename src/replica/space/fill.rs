@@ -8,8 +8,7 @@ use crate::planted::planted;
 use crate::queue::Queues;
 use crate::replica::Replica;
 use crate::replica::event::{Effect, Reason, Refusal, Space};
-use crate::replica::ids::ReplicaSet;
-use crate::types::{Instant, Level, ReplicaId};
+use crate::types::{Instant, Level, ReplicaId, ReplicaSet};
 use crate::wire::Fill;
 
 /// How soon a limit is sent again: it can get lost with a view.
@@ -106,8 +105,10 @@ impl Replica {
         acks: bool,
     ) -> Option<Refusal> {
         let is_full = |fill: Fill| if acks { fill.is_tight } else { fill.is_short };
-        let short = self.connected(now).filter(|id| self.fill_of(id).is_some_and(is_full));
-        (!short.is_empty() && (self.able(now) - short).len() < self.quorum.size())
+        let voters = self.quorum().voters;
+        let short =
+            (self.connected(now) & voters).filter(|id| self.fill_of(id).is_some_and(is_full));
+        (!short.is_empty() && !voters.has_majority_in(self.able(now) - short))
             .then(|| Refusal::DisksShort { replicas: short.iter().collect() })
     }
 
@@ -141,7 +142,7 @@ impl Replica {
         // Even if it is needed, it cannot help by dying of a state that is far larger than its own.
         let is_outgrown =
             lack == Some(Reason::MemoryFull) && cluster.state > own.state + own.memory / 16;
-        let is_spare = others.len() >= self.quorum.size() && !planted!(self, NeverStepAside);
+        let is_spare = self.quorum().is_met_by(others) && !planted!(self, NeverStepAside);
         let aside = lack.filter(|_| is_spare || is_outgrown);
         let held = |fill: Fill| fill.state + fill.bodies;
         self.fills.learns_to_free =
@@ -149,7 +150,7 @@ impl Replica {
         self.view_attention |= std::mem::replace(&mut self.fills.aside, aside) != aside;
     }
 
-    /// The first member keeps the state's limit at the memory that a majority of the connected replicas has.
+    /// The first member keeps the state's limit at the memory that a majority of the voters has.
     fn send_limit(&mut self, now: Instant) {
         let first = self.status.view().and_then(|view| view.members.first());
         if first != Some(&self.me)
@@ -158,10 +159,13 @@ impl Replica {
         {
             return;
         }
-        let mut memories: Vec<u64> =
-            self.connected(now).iter().filter_map(|id| Some(self.fill_of(id)?.memory)).collect();
+        let voters = self.quorum().voters;
+        let mut memories: Vec<u64> = (self.connected(now) & voters)
+            .iter()
+            .filter_map(|id| Some(self.fill_of(id)?.memory))
+            .collect();
         memories.sort_unstable_by(|one, other| other.cmp(one));
-        if let Some(&memory) = memories.get(self.quorum.size() - 1).filter(|memory| **memory > 0)
+        if let Some(&memory) = memories.get(voters.majority() - 1).filter(|memory| **memory > 0)
             && self.queues.memory_limit() != Some(memory)
         {
             self.calls.unsent.add_upkeep(Upkeep::Limit { memory });

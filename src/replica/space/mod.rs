@@ -12,14 +12,14 @@ pub(super) mod usage;
 
 use self::snapshots::Snapshots;
 use super::event::{Reason, Space};
-use crate::types::{Instant, MAX_REPLICAS};
+use crate::types::{Instant, MAX_PLACES, ReplicaId};
 use crate::wire::Fill;
 
 /// What this replica knows about its room, and that of the others.
 #[derive(Debug, Default)]
 pub(crate) struct Fills {
     /// What each of the others told last.
-    told: [Option<Fill>; MAX_REPLICAS],
+    told: [Option<Fill>; MAX_PLACES],
     /// What storage told last.
     space: Option<Space>,
     is_short: bool,
@@ -30,4 +30,11 @@ pub(crate) struct Fills {
     /// When it can send a limit next.
     next_limit: Instant,
     snapshots: Snapshots,
+}
+
+impl Fills {
+    /// A place has another machine, or none.
+    pub(crate) fn forget(&mut self, id: ReplicaId) {
+        self.told[id.index()] = None;
+    }
 }

@@ -39,11 +39,17 @@ pub struct Usage {
 }
 
 impl Replica {
+    /// How far its copy is, or else the fetching of missing bodies.
+    pub(in crate::replica) fn copy_percent(&self) -> Option<u8> {
+        let can_fetch = |_: &u8| self.lost_bodies() < self.queues.bodies().missing().len();
+        let copied = self.copies.in_progress().map(Copying::percent);
+        copied.or_else(|| self.percent_of_bodies().filter(can_fetch))
+    }
+
     pub(in crate::replica) fn usage(&self) -> Usage {
         let (bodies, space) = (self.queues.bodies(), self.fills.space.unwrap_or_default());
         let (items_memory, items_memory_limit) = self.queues.fill();
         let lost = self.lost_bodies();
-        let fetching = self.percent_of_bodies().filter(|_| lost < bodies.missing().len());
         Usage {
             memory: self.config.memory,
             items_memory,
@@ -57,7 +63,7 @@ impl Replica {
             missing_bodies: bodies.missing().len() as u64,
             missing_bytes: bodies.missing_bytes(),
             lost_bodies: lost as u64,
-            copy_percent: self.copies.in_progress().map(Copying::percent).or(fetching),
+            copy_percent: self.copy_percent(),
             snapshot_percent: None,
             backup_percent: None,
         }

@@ -1,8 +1,7 @@
 //! The transfers of missing bodies. They have windows of their own, and the healer chooses their holders.
 
 use crate::replica::Replica;
-use crate::replica::ids::ReplicaSet;
-use crate::types::{Instant, ReplicaId, Stub};
+use crate::types::{Instant, ReplicaId, ReplicaSet, Stub};
 use crate::wire::{Chunk, Subject, Transfer, block_of, fragment_size};
 
 impl Replica {

@@ -4,12 +4,12 @@
 use super::window;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Instant, Level, MAX_REPLICAS, Member, ReplicaId};
+use crate::types::{Instant, Level, MAX_PLACES, Member, ReplicaId};
 use crate::wire::{Capacity, Chunk, MAX_ASKED, fragment_size, max_payload};
 
 /// What each replica told last.
 #[derive(Debug, Default)]
-pub(crate) struct Capacities([Told; MAX_REPLICAS]);
+pub(crate) struct Capacities([Told; MAX_PLACES]);
 
 /// In fragments.
 #[derive(Clone, Copy, Debug)]
@@ -36,8 +36,8 @@ impl Replica {
         let small = |count: usize| u32::try_from(count).expect("a window is small");
         let capacity = Capacity {
             level: self.config.level,
-            windows: self.incoming.windows().map(small).collect(),
-            unasked: small(self.incoming.share()),
+            windows: self.incoming.windows().take(self.known().end()).map(small).collect(),
+            unasked: small(self.incoming.share(self.known().len() - 1)),
             brake: self.wanted_brake(now),
             fill: self.fill(),
             clock: self.own_clock(now),

@@ -12,9 +12,8 @@ use super::window::{self, Window};
 use crate::config::Config;
 use crate::planted::{PlantedBug, planted};
 use crate::replica::backoff::Jitter;
-use crate::replica::ids::ReplicaSet;
 use crate::replica::round_trip::RoundTrip;
-use crate::types::{Instant, ReplicaId};
+use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet};
 use crate::wire::{Cause, Fragment, FragmentNack, Subject, Transfer};
 
 /// How many transfers can be in progress: 32 MiB at most.
@@ -60,7 +59,7 @@ impl Incoming {
         if planted!(in planted, IgnoreReceiveBuffer) {
             budget = window::MOST;
         }
-        let flows = (0..config.replicas).map(|_| Flow::new(Window::new(budget, planted))).collect();
+        let flows = (0..MAX_PLACES).map(|_| Flow::new(Window::new(budget, planted))).collect();
         Self {
             assemblies: BTreeMap::new(),
             flows,
@@ -90,9 +89,9 @@ impl Incoming {
         self.flows.iter().map(|flow| flow.window.size())
     }
 
-    /// The part of the budget that each peer has if all send.
-    pub(super) fn share(&self) -> usize {
-        self.budget / (self.flows.len() - 1).max(1)
+    /// The part of the budget that each of so many peers has if all send.
+    pub(super) fn share(&self, peers: usize) -> usize {
+        self.budget / peers.max(1)
     }
 
     /// Takes in what heartbeats have measured.

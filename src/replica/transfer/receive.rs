@@ -6,9 +6,8 @@ use super::incoming::Taken;
 use crate::entry::{Body, Entry};
 use crate::replica::Replica;
 use crate::replica::event::Effect;
-use crate::replica::ids::ReplicaSet;
 use crate::replica::view::View;
-use crate::types::{Instant, MessageName, ReplicaId, Seq};
+use crate::types::{Instant, MessageName, ReplicaId, ReplicaSet, Seq};
 use crate::wire::{Cause, Chunk, Fragment, Subject, Transfer};
 
 /// How many messages of an origin are assembled past the log's end: more than a whole ring can be ahead.

@@ -98,7 +98,7 @@ impl Replica {
                     |entry: &&Entry| entry.view == view || planted!(self, MixEntriesOfViews);
                 match &self.log.get(seq).filter(is_it)?.body {
                     Body::Message { payload, .. } => Some(payload),
-                    Body::View(_) => None,
+                    Body::View(..) => None,
                 }
             }
             Subject::File(_) | Subject::Body { .. } => None,

@@ -6,8 +6,8 @@ use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::replica::view::{NewView, View, new_view_chunk};
-use crate::types::{Instant, Member, ViewNumber};
-use crate::wire::Chunk;
+use crate::types::{Instant, Member, Quorum, ReplicaSet, ViewNumber};
+use crate::wire::{Chunk, LogEnd};
 
 impl Replica {
     /// Does not wait for the disk, or for a majority.
@@ -26,11 +26,43 @@ impl Replica {
             && let Some((number, _)) = self.status.proposal()
         {
             let log = self.log_end();
-            let view = View { number, members: vec![self.me], start: log.last.next() };
-            let new_view = NewView { view, source: self.me.id, boundaries: log.boundaries };
+            let view = View {
+                number,
+                members: vec![self.me],
+                start: log.last.next(),
+                quorum: self.quorum(),
+            };
+            let names_voters = log.quorum.is_some();
+            let new_view =
+                NewView { view, source: self.me.id, boundaries: log.boundaries, names_voters };
             let chunk = new_view_chunk(&new_view);
             self.install(now, new_view, effects);
             self.outbox.for_all(chunk);
+        }
+    }
+
+    /// Takes too few replicas for enough.
+    pub(super) fn plant_in_count(
+        &self,
+        set: ReplicaSet,
+        Quorum { voters, before }: Quorum,
+    ) -> bool {
+        planted!(self, CountAnyPromise) && set.len() >= voters.majority().max(before.majority())
+            || planted!(self, PromisesByOwnLog) && self.or_first(self.log.quorum()).is_met_by(set)
+            || planted!(self, PromisesByCommandLine) && self.listed().has_majority_in(set)
+            || planted!(self, PromisesOfNewOnly) && voters.has_majority_in(set)
+            || planted!(self, PromisesOfOldOnly) && before.has_majority_in(set)
+    }
+
+    /// Treats a change as over that is not.
+    pub(super) fn plant_in_voters(&self, quorum: Quorum, log: &LogEnd) -> Quorum {
+        let is_inherited = log.quorum == Some(quorum) && !quorum.before.is_empty();
+        if is_inherited && planted!(self, ForgetBefore) {
+            Quorum::of(quorum.voters)
+        } else if is_inherited && planted!(self, SecondChangeEarly) {
+            Quorum { voters: self.configuration().wanted, before: quorum.voters }
+        } else {
+            quorum
         }
     }
 

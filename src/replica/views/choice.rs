@@ -3,37 +3,30 @@
 use std::cmp::Reverse;
 
 use super::proposal::{Promised, Proposal};
+use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::ids::{ReplicaSet, by_id};
+use crate::replica::ids::by_id;
 use crate::replica::log::boundaries::Boundaries;
-use crate::types::{Instant, Member, ReplicaId};
+use crate::types::{Instant, Member, Quorum, ReplicaId, ReplicaSet};
 use crate::wire::{LogEnd, MAX_BOUNDARIES};
 
-impl Replica {
-    /// The logs to choose from: normally all. Any majority's will do, so those of replicas that withhold are left out as
-    /// long as a majority remains, the worst first.
-    pub(super) fn logs_of_majority<'a>(
-        &self,
-        now: Instant,
-        promises: &[(ReplicaId, &'a Promised)],
-    ) -> impl Iterator<Item = (ReplicaId, &'a LogEnd)> {
-        let mut logs: Vec<_> = promises.iter().map(|(id, promise)| (*id, &promise.log)).collect();
-        logs.sort_by_key(|(id, _)| self.times_withheld(*id, now));
-        let sound = logs.iter().filter(|(id, _)| self.times_withheld(*id, now) == 0).count();
-        logs.into_iter().take(sound.max(self.quorum.size()))
-    }
+/// The replicas that promised, by how well they would do as members. Each set includes the one before.
+pub(super) struct Candidates {
+    /// They lack little of the chosen log.
+    pub(super) near: ReplicaSet,
+    /// They can fetch what they lack.
+    able: ReplicaSet,
+    /// They have not restarted since they promised.
+    living: ReplicaSet,
+}
 
-    /// The members of a view with this log: the fit replicas that are near it, and others only if those are too few.
-    /// None without a majority.
-    pub(super) fn members_for(
+impl Replica {
+    /// Judges the replicas that promised by the chosen log.
+    pub(super) fn candidates(
         &self,
-        now: Instant,
         log: &LogEnd,
         promises: &[(ReplicaId, &Promised)],
-        excluded: ReplicaSet,
-    ) -> Option<Vec<Member>> {
-        let fit = self.judge(now).fit - excluded;
-        let promises = || promises.iter().copied();
+    ) -> Candidates {
         let boundaries = Boundaries::of(&log.boundaries);
         // How much of the chosen log a replica has, where the boundaries tell.
         let has = |Promised { log: its, .. }: &Promised| {
@@ -57,26 +50,42 @@ impl Replica {
             let present = self.peers.incarnation_of(id).filter(|_| id != self.me.id);
             present.is_none_or(|present| present <= promise.incarnation)
         };
-        let able = |id: ReplicaId, promise: &Promised| served(promise) && lives(id, promise);
-        let welcome = |id: ReplicaId| match id == self.me.id {
-            true => !self.leaving,
-            false => fit.contains(id),
+        let those = |test: &dyn Fn(ReplicaId, &Promised) -> bool| -> ReplicaSet {
+            promises.iter().filter(|(id, promise)| test(*id, promise)).map(|(id, _)| *id).collect()
         };
-        let member =
-            |(id, promise): (ReplicaId, &Promised)| Member { id, incarnation: promise.incarnation };
-        let mut members: Vec<Member> = promises()
-            .filter(|(id, promise)| able(*id, promise) && near(promise) && welcome(*id))
-            .map(member)
-            .collect();
-        // Too few: try with the suspected ones, unless several views have failed, perhaps because of them.
-        if members.len() < self.quorum.size() && !self.wish.keeps_failing() {
-            members = promises().filter(|(id, promise)| able(*id, promise)).map(member).collect();
-        }
-        if members.len() < self.quorum.size() {
+        let living = those(&lives);
+        let able = living & those(&|_, promise| served(promise));
+        Candidates { near: able & those(&|_, promise| near(promise)), able, living }
+    }
+
+    /// The members of a view that keeps its voters: the fit ones that are near, and others only if those are too few. None
+    /// without a majority.
+    pub(super) fn members_for(
+        &self,
+        now: Instant,
+        quorum: Quorum,
+        candidates: &Candidates,
+        excluded: ReplicaSet,
+    ) -> Option<ReplicaSet> {
+        let fit = self.judge(now).fit - excluded;
+        let welcome = |id| if id == self.me.id { !self.leaving } else { fit.contains(id) };
+        let choices = [
+            Some(candidates.near.filter(welcome)),
+            // Too few: try with the suspected ones, unless several views have failed, perhaps because of them.
+            Some(candidates.able).filter(|_| !self.wish.keeps_failing()),
             // Some must copy what the source holds, and all wait for that: else there is no view at all.
-            members = promises().filter(|(id, promise)| lives(*id, promise)).map(member).collect();
+            Some(candidates.living),
+        ];
+        choices.into_iter().flatten().find(|members| self.suffices(*members, quorum))
+    }
+
+    /// The incarnations below which promises do not count.
+    pub(in crate::replica) fn fences(&self) -> Vec<Member> {
+        let mut fences = self.log.lives().fences();
+        if planted!(self, NoFenceByView) {
+            fences.retain(|fence| fence.incarnation > self.log.lives().of(fence.id).named);
         }
-        (members.len() >= self.quorum.size()).then_some(members)
+        fences
     }
 
     /// The log's end as a promise tells it.
@@ -85,8 +94,9 @@ impl Replica {
         let last_view = self.log.last_view();
         let boundaries = self.log.boundaries().last(MAX_BOUNDARIES);
         let held_from = self.log.trimmed_through().next();
-        let fences = self.log.lives().fences();
-        LogEnd { last_view, last, delivered, held_from, boundaries, fences }
+        let (fences, quorum) = (self.fences(), self.log.quorum());
+        let configuration = self.log.highest_configuration();
+        LogEnd { last_view, last, delivered, held_from, boundaries, fences, quorum, configuration }
     }
 }
 
@@ -123,7 +133,7 @@ mod tests {
         let config = Config::new(me, 3).unwrap();
         let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
         let chosen_with = |fence: u64| {
-            let mut proposal = Proposal::new(3, ReplicaSet::EMPTY, ReplicaSet::EMPTY);
+            let mut proposal = Proposal::new(ReplicaSet::EMPTY, ReplicaSet::EMPTY);
             let mut log = replica.log_end();
             proposal.promises[lost.index()] =
                 Some(Promised { incarnation: Incarnation(5), log: log.clone() });
@@ -144,9 +154,9 @@ mod tests {
         for replicas in (1..=MAX_REPLICAS).step_by(2) {
             let config = Config::new(ReplicaId(0), replicas).unwrap();
             let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-            let mut proposal = Proposal::new(replicas, ReplicaSet::EMPTY, ReplicaSet::EMPTY);
+            let mut proposal = Proposal::new(ReplicaSet::EMPTY, ReplicaSet::EMPTY);
             let promised = Promised { incarnation: Incarnation(7), log: replica.log_end() };
-            proposal.promises.fill(Some(promised));
+            proposal.promises[..replicas].fill(Some(promised));
             let number = ViewNumber { round: 1, proposer: ReplicaId(0) };
             let new_view = replica.choose(Instant(2), number, &proposal).unwrap();
             let members: Vec<_> =
@@ -164,12 +174,14 @@ mod tests {
             held_from: Seq(held_from),
             boundaries: Vec::new(),
             fences: Vec::new(),
+            quorum: None,
+            configuration: 1,
         };
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
         let config = Config::new(ReplicaId(0), 3).unwrap();
         let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
         let chosen = |logs: &[LogEnd]| {
-            let mut proposal = Proposal::new(3, ReplicaSet::EMPTY, ReplicaSet::EMPTY);
+            let mut proposal = Proposal::new(ReplicaSet::EMPTY, ReplicaSet::EMPTY);
             for (id, log) in by_id(logs) {
                 proposal.add_promise(Member { id, incarnation: Incarnation(7) }, log.clone());
             }

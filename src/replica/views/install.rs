@@ -26,7 +26,7 @@ impl Replica {
         if self.status.new_view().is_some_and(|known| known.view.number >= view.number) {
             return true;
         }
-        let impossible = view.members.len() < self.quorum.size()
+        let impossible = !self.suffices(view.set(), view.quorum)
             || boundaries.last().is_some_and(|last| last.view >= view.number);
         self.counters.impossible_views += u64::from(impossible);
         impossible

@@ -7,6 +7,7 @@
 //! proposal      the promises so far
 //! propose       the proposer's checks and timers
 //! promise       which proposals are ignored; the write of a promise
+//! voters        which promises suffice, and who votes in the next view
 //! choice        which replicas become members
 //! install       compares a log with the chosen one
 //! ready         one more wait, after many failed views
@@ -26,4 +27,5 @@ mod ready;
 mod reasons;
 mod steps;
 mod transitions;
+mod voters;
 pub(super) mod wish;

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use crate::replica::backoff::Backoff;
-use crate::replica::ids::ReplicaSet;
-use crate::types::{Incarnation, Instant, Member};
+use crate::types::{Incarnation, Instant, MAX_PLACES, Member, ReplicaSet};
 use crate::wire::LogEnd;
 
 /// No time.
@@ -39,9 +38,9 @@ pub(crate) struct Promised {
 
 impl Proposal {
     /// Of a view that nobody has promised yet.
-    pub(crate) fn new(replicas: usize, excluded: ReplicaSet, unable: ReplicaSet) -> Self {
+    pub(crate) fn new(excluded: ReplicaSet, unable: ReplicaSet) -> Self {
         Self {
-            promises: vec![None; replicas],
+            promises: vec![None; MAX_PLACES],
             excluded,
             unable,
             waited: false,
@@ -66,9 +65,9 @@ impl Proposal {
         self.repeat.due().into_iter().chain([self.grace]).min()
     }
 
-    /// How many promises there are.
-    pub(crate) fn count(&self) -> usize {
-        self.promises.iter().flatten().count()
+    /// The replicas that have promised.
+    pub(super) fn promised(&self) -> ReplicaSet {
+        ReplicaSet::ANY.filter(|id| self.promises[id.index()].is_some())
     }
 
     /// Whether promises beyond a majority's are waited for, for a while.

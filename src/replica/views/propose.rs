@@ -7,7 +7,6 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::detector::standing::Standing;
 use crate::replica::event::Effect;
-use crate::replica::ids::{ReplicaSet, by_id};
 use crate::replica::status::{Change, Status};
 use crate::replica::view::{NewView, View};
 use crate::types::{Instant, Member, ReplicaId, Seq, ViewNumber};
@@ -42,7 +41,7 @@ impl Replica {
         tracing::debug!(replica = %self.me.id, view = %number, reason, "proposing a view");
         self.counters.views_proposed += 1;
         self.wish.proposed(now, connected, self.config.view_timeout, &mut self.jitter);
-        Proposal::new(self.config.replicas, excluded, unable)
+        Proposal::new(excluded, unable)
     }
 
     /// This replica's proposal, if the promise is for it and can count.
@@ -71,12 +70,13 @@ impl Replica {
     /// This replica's proposal, if a majority has promised and nobody else is worth waiting for.
     pub(super) fn proposal_done_waiting(&self, now: Instant) -> Option<(ViewNumber, &Proposal)> {
         let (number, proposal) = self.status.proposal()?;
-        if proposal.count() < self.quorum.size() {
+        if !self.has_enough_promises(now, proposal) {
             return None;
         }
         let standing = self.judge(now);
-        let wanted = standing.connected - standing.leaving - proposal.excluded;
-        let has_all = wanted.iter().all(|id| proposal.promises[id.index()].is_some());
+        let of_use = self.quorum().all() | self.holders_of_all(now);
+        let wanted = (standing.connected & of_use) - standing.leaving - proposal.excluded;
+        let has_all = proposal.promised().includes(wanted);
         (has_all || proposal.waited).then_some((number, proposal))
     }
 
@@ -95,12 +95,10 @@ impl Replica {
         let Status::Changing(Change { proposal: Some(proposal), .. }) = &self.status else {
             return;
         };
-        if proposal.count() < self.quorum.size() {
+        if !self.has_enough_promises(now, proposal) {
             return;
         }
-        let ids = self.replicas();
-        let promised = ids.filter(|id| proposal.promises[id.index()].is_some());
-        let promised: ReplicaSet = promised.collect();
+        let promised = proposal.promised();
         let able = promised - proposal.unable;
         let Standing { links, failed_joins, .. } = self.judge(now);
         let heard = self.peers.promised_since(from).unwrap_or(now).max(proposal.prepared);
@@ -124,7 +122,9 @@ impl Replica {
 
     /// Repeats PREPARE, or goes on with the promises that there are.
     pub(in crate::replica) fn watch_proposal(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let bounds = self.backoff_bounds(self.peers.round_trip());
+        let (bounds, known) = (self.backoff_bounds(self.peers.round_trip()), self.known());
+        let is_answered =
+            self.status.proposal().is_some_and(|(_, own)| self.has_enough_promises(now, own));
         let Status::Changing(change) = &mut self.status else {
             return;
         };
@@ -133,15 +133,11 @@ impl Replica {
         };
         let number = change.number;
         if proposal.repeat.take_due(now, bounds, &mut self.jitter) {
-            for (id, promise) in by_id(&proposal.promises) {
-                if promise.is_none() {
-                    self.outbox.for_one(id, Chunk::Prepare { number });
-                }
+            for id in (known - proposal.promised()).iter() {
+                self.outbox.for_one(id, Chunk::Prepare { number });
             }
         }
-        if proposal.count() < self.quorum.size()
-            && now.since(proposal.prepared) > self.config.ack_timeout / 2
-        {
+        if !is_answered && now.since(proposal.prepared) > self.config.ack_timeout / 2 {
             // As is known of no disk that works: promises do not get here.
             self.wish.answered(false);
         }

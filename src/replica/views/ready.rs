@@ -1,5 +1,5 @@
-//! After many failed views, a replica appends a view's first entry only once a majority is ready: it has the chosen log
-//! (docs/internals/protocol.md, V5).
+//! After many failed views, and while the voters change, a replica appends a view's first entry only once a majority is ready:
+//! it has the chosen log (docs/internals/protocol.md, V5; members.md, A6).
 
 use crate::replica::Replica;
 use crate::replica::event::Effect;
@@ -13,10 +13,12 @@ const FAILED_VIEWS: usize = MAX_BOUNDARIES / 4;
 
 impl Replica {
     /// Whether a view's entry is appended only once a majority is ready to: so many views failed that their
-    /// entries would else pile up, one for each attempt, until promises can tell of no older boundary.
+    /// entries would else pile up, one for each attempt, until promises can tell of no older boundary. Or the
+    /// voters change: once that entry is in the logs, no view can be formed without the new ones.
     pub(super) fn waits_for_majority(&self, new_view: &NewView) -> bool {
         let undelivered = |boundary: &&Boundary| boundary.first > self.log.delivered_through();
         new_view.boundaries.iter().filter(undelivered).count() >= FAILED_VIEWS
+            || !new_view.view.quorum.before.is_empty()
     }
 
     /// Says that this replica has all of the chosen log: by its promise again, which now tells of that log.
@@ -75,12 +77,13 @@ impl Replica {
 
     /// Counts this replica as ready. Says whether it must wait for more.
     pub(super) fn awaits_ready_majority(&mut self) -> bool {
-        let Status::Installing(Install { ready: Some(ready), .. }) = &mut self.status else {
+        let Status::Installing(Install { new_view, ready: Some(ready), .. }) = &mut self.status
+        else {
             return false;
         };
         let first = !ready.contains(self.me.id);
         ready.insert(self.me.id);
-        let waits = ready.len() < self.quorum.size();
+        let waits = !new_view.view.quorum.is_met_by(*ready);
         if waits && first {
             self.tell_ready();
         }

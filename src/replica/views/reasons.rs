@@ -26,7 +26,7 @@ impl Replica {
         Some((reason?, standing))
     }
 
-    /// A member wants a view without a suspect, or with more replicas.
+    /// A member wants a view without a suspect, with other voters, or with more replicas.
     fn reason_of_member(&mut self, now: Instant, standing: &Standing) -> Option<String> {
         if let Some(&(id, suspicion)) = standing.suspects.first() {
             if suspicion == Suspicion::Withholds {
@@ -34,7 +34,11 @@ impl Replica {
             }
             return Some(format!("{id} is suspected: {suspicion}"));
         }
-        if !self.may_grow(self.status.ring().view(), now) {
+        let view = self.status.ring().view();
+        if let Some(reason) = self.reason_of_configuration(now, view) {
+            return Some(reason);
+        }
+        if !self.may_grow(view, now) {
             return None;
         }
         if let Some(joins) = standing.joins {
@@ -98,7 +102,7 @@ impl Replica {
         };
         let lasts = now.since(self.status_since);
         // At a start the others may be a moment late.
-        let all = standing.connected.len() == self.config.replicas;
+        let all = standing.connected.includes(self.quorum().all());
         if !all && lasts < self.config.view_timeout / 5 {
             return None;
         }
@@ -133,7 +137,7 @@ impl Replica {
     /// Whether a promised view only needs more time: its proposer still runs, a majority has promised it, and their syncs
     /// are not overdue.
     fn is_in_progress(&self, change: &Change, now: Instant, standing: &Standing) -> bool {
-        if let Some(own) = change.proposal.as_ref().filter(|own| own.count() >= self.quorum.size())
+        if let Some(own) = change.proposal.as_ref().filter(|own| self.has_enough_promises(now, own))
         {
             return own.is_in_grace();
         }
@@ -152,7 +156,7 @@ impl Replica {
                 && said(proposer)
                 && self.peers.incarnation_of(proposer) == change.proposer_incarnation;
         proposes
-            && standing.connected.iter().filter(promised).count() >= self.quorum.size()
+            && self.quorum().is_met_by(standing.connected.iter().filter(promised).collect())
             && now.since(self.status_since) <= self.config.ack_timeout
     }
 }

@@ -11,10 +11,11 @@
 
 use std::cmp::Ordering;
 
-use super::choice::{tie_break, valid_promises};
+use super::choice::valid_promises;
 use super::install::Shared;
 use super::proposal::Proposal;
-use crate::entry::{Body, Entry, Record};
+use super::voters::Chosen;
+use crate::entry::Record;
 use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::status::Status;
@@ -69,7 +70,8 @@ impl Replica {
         self.outbox.for_all(Chunk::Prepare { number: change.number });
         proposal.start_timers(now, self.peers.round_trip());
         proposal.add_promise(self.me, log);
-        self.try_to_announce(now, effects); // A cluster of one has its majority already.
+        self.limit_wait_for_rest(now, self.me.id); // A single voter has its majority already.
+        self.try_to_announce(now, effects);
     }
 
     /// Step 4: the others promise a number that is higher than any they promised before.
@@ -141,17 +143,16 @@ impl Replica {
         proposal: &Proposal,
     ) -> Option<NewView> {
         let promises = valid_promises(proposal); // Without those of disks that were lost since.
-        if promises.len() < self.quorum.size() {
-            return None;
-        }
-        let (source, log) = self
-            .logs_of_majority(now, &promises)
-            .max_by_key(|(id, log)| (log.last_view, log.last, tie_break(*id, log)))?;
-        // Normally all that promised, and always a majority.
-        let members = self.members_for(now, log, &promises, proposal.excluded)?;
-        let view = View { number, members, start: log.last.next() };
+        // The promises must have a majority of that log's voters.
+        let chosen = self.greatest_log(now, &promises)?;
+        // Normally the same voters, and all of them that promised. Only here can the list of replicas change.
+        let (quorum, members) =
+            self.voters_and_members(now, &chosen, &promises, proposal.excluded)?;
+        let Chosen { source, log, .. } = chosen;
+        let view = View { number, members, start: log.last.next(), quorum };
+        let names_voters = log.quorum.is_some() || !quorum.before.is_empty();
         // The boundaries say where each view begins in the log: enough to compare it with another.
-        Some(NewView { view, source, boundaries: log.boundaries.clone() })
+        Some(NewView { view, source, boundaries: log.boundaries.clone(), names_voters })
     }
 
     /// Step 7: the other members install the view that they promised.
@@ -199,10 +200,9 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         let Some(new_view) = self.finish_installing() else { return };
-        let View { number, members, start } = new_view.view.clone();
         // A log that was copied from a member can have the entry already.
-        if self.log.ordered_through() < start {
-            let entry = Entry { seq: start, view: number, body: Body::View(members) };
+        if self.log.ordered_through() < new_view.view.start {
+            let entry = new_view.entry();
             self.log.append(entry.clone());
             self.write(Record::Append(entry), effects);
         }

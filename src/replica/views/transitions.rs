@@ -4,12 +4,11 @@ use super::proposal::Proposal;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::catch_up::learner::{Fetch, Learner};
-use crate::replica::ids::ReplicaSet;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::ring::state::Ring;
 use crate::replica::status::{Change, Install, Status};
 use crate::replica::view::NewView;
-use crate::types::{Instant, Seq, ViewNumber};
+use crate::types::{Instant, ReplicaSet, Seq, ViewNumber};
 
 impl Replica {
     /// Takes no part in any view from now on, until one is formed that names this replica.
@@ -68,6 +67,7 @@ impl Replica {
         self.detector.forget_stall();
         self.counters.views_installed += 1;
         self.note_absent(now, ring.view());
+        self.note_attempt_to_change(now);
         self.enter(now, Status::Member(ring), "the chosen log is complete");
         self.detector.hurry_heartbeat(now);
     }

@@ -5,9 +5,8 @@ use std::time::Duration;
 use crate::replica::Replica;
 use crate::replica::backoff::Jitter;
 use crate::replica::detector::standing::Standing;
-use crate::replica::ids::ReplicaSet;
 use crate::replica::view::View;
-use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
+use crate::types::{Instant, ReplicaId, ReplicaSet, Seq, ViewNumber};
 
 /// The longest wait between two own proposals that fail.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
@@ -93,7 +92,7 @@ impl Replica {
     /// When this replica proposes the view that it wants; none if it leaves that to others.
     pub(super) fn time_to_propose(&mut self, now: Instant, standing: &Standing) -> Option<Instant> {
         let willing = !self.leaving && self.lacks_room().is_none() && !self.disk_hangs();
-        if !willing || !standing.can_form_view {
+        if !willing || !self.quorum().all().contains(self.me.id) || !standing.can_form_view {
             return None;
         }
         let newer = self.peers.highest_view() > self.promised;
@@ -121,7 +120,7 @@ impl Replica {
     /// outside would begin it again.
     pub(super) fn others_agree(&self, now: Instant) -> bool {
         let patience = self.config.view_timeout * 2 + self.promise_time.last() * 2;
-        let among = (ReplicaSet::ANY - self.withholding(now), self.quorum.size());
+        let among = (ReplicaSet::ANY - self.withholding(now), self.quorum());
         self.peers.hears_change(now, self.config.silence, now - patience, among)
     }
 
@@ -129,7 +128,7 @@ impl Replica {
     /// only its members count. A replica whose proposals failed goes last, since promises may not reach it.
     fn rank(&self, standing: &Standing) -> u32 {
         let among = self.status.view().map_or(ReplicaSet::ANY, View::set);
-        let order = standing.links.best_set(among) - standing.leaving;
+        let order = (standing.links.best_set(among) & self.quorum().all()) - standing.leaving;
         let place = order.iter().position(|id| id == self.me.id);
         let rank = place.unwrap_or_else(|| order.len() + self.me.id.index());
         let last = self.wish.failures > 0 || self.wish.unanswered;

@@ -46,7 +46,7 @@ use window::{Seen, Window};
 
 use super::dropped::{Dropped, Rival};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::types::{Incarnation, Level, ReplicaId};
+use crate::types::{Incarnation, Level, MAX_PLACES, ReplicaId};
 
 /// The versions of the datagram format that are opened. Version 7 can carry operations of `Queues`, and version 8 has the
 /// chunks of transfers. A replica of the release before opens all but the last.
@@ -301,10 +301,12 @@ pub struct Opened {
     pub body: Bytes,
 }
 
-/// Opens the datagrams of all other replicas. Its size is fixed by their number.
+/// Opens the datagrams of all other replicas. Its size is fixed.
 pub struct Opener {
     cluster_key: ClusterKey,
     own: ReplicaId,
+    /// Ids are below this, except in notices.
+    replicas: usize,
     /// By replica; none before its first authentic datagram.
     peers: Vec<Option<Peer>>,
     /// The memory of the last body, which is used again once that is dropped.
@@ -344,10 +346,11 @@ struct KeptKey {
 impl Opener {
     /// The opener of replica `own` among `replicas`.
     pub fn new(cluster_key: &ClusterKey, own: ReplicaId, replicas: usize) -> Self {
-        let peers = std::iter::repeat_with(|| None).take(replicas).collect();
+        let peers = std::iter::repeat_with(|| None).take(MAX_PLACES).collect();
         Self {
             cluster_key: cluster_key.clone(),
             own,
+            replicas,
             peers,
             buffer: BytesMut::new(),
             #[cfg(feature = "planted-bugs")]
@@ -361,9 +364,14 @@ impl Opener {
         self.peers.iter_mut().flatten().for_each(|peer| peer.keys = [None, None]);
     }
 
-    /// How many replicas there are.
+    /// Datagrams that have this id or a higher one are dropped.
     pub fn replicas(&self) -> usize {
-        self.peers.len()
+        self.replicas
+    }
+
+    /// Changes that, to at most [`MAX_PLACES`].
+    pub(crate) fn set_replicas(&mut self, replicas: usize) {
+        self.replicas = replicas;
     }
 
     /// The present incarnation of a sender and where it is; none before its first authentic datagram.
@@ -385,7 +393,7 @@ impl Opener {
     ) -> Result<Opened, Dropped> {
         let (prefix, sealed) = split(datagram).map_err(Dropped::Malformed)?;
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
-        self.check_address(&fields, &VERSIONS)?;
+        self.check_address(&fields, &VERSIONS, self.replicas)?;
         let peer = self.peers.get_mut(fields.sender.index()).ok_or(Dropped::UnknownSender)?;
         if let Some(peer) = peer {
             match peer.check_unseen(&fields) {
@@ -410,7 +418,9 @@ impl Opener {
         // The tag verified: from here on the datagram is its sender's, and may change what is known of it.
         let Prefix { sender, incarnation, counter, .. } = fields;
         if let Some(present) = peer.as_ref().filter(|peer| peer.incarnation < incarnation) {
-            if present.address != from && is_there(sender) {
+            // A later tenure is no rival: the cluster gave it the place.
+            let is_same_tenure = present.incarnation.tenure() == incarnation.tenure();
+            if is_same_tenure && present.address != from && is_there(sender) {
                 return Err(Dropped::IdInUse(Rival { id: sender, incarnation, number: counter }));
             }
             *peer = None;
@@ -429,21 +439,26 @@ impl Opener {
     pub(super) fn open_notice(&self, datagram: &[u8]) -> Result<OpenedNotice, Dropped> {
         let (prefix, sealed) = split(datagram).map_err(Dropped::Malformed)?;
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
-        self.check_address(&fields, &[NOTICE])?;
+        self.check_address(&fields, &[NOTICE], MAX_PLACES)?;
         let Prefix { sender, incarnation, counter: number, .. } = fields;
         let (body, _) = self.cluster_key.decrypt(&fields, prefix, sealed)?;
         Ok(OpenedNotice { sender, incarnation, number, body })
     }
 
     /// Whether it may be for this replica from another one of its cluster, if it says the truth.
-    fn check_address(&self, prefix: &Prefix, versions: &[u8]) -> Result<(), Dropped> {
+    fn check_address(
+        &self,
+        prefix: &Prefix,
+        versions: &[u8],
+        replicas: usize,
+    ) -> Result<(), Dropped> {
         if !versions.contains(&prefix.version) {
             Err(Dropped::UnknownVersion)
         } else if prefix.cluster != self.cluster_key.cluster {
             Err(Dropped::ForeignCluster)
         } else if prefix.key_id != self.cluster_key.key_id {
             Err(Dropped::UnknownKey)
-        } else if prefix.sender.index() >= self.peers.len() {
+        } else if prefix.sender.index() >= replicas {
             Err(Dropped::UnknownSender)
         } else if prefix.sender == self.own {
             Err(Dropped::OwnSender)

@@ -112,6 +112,7 @@ fn new_view() {
             start: Seq(129),
             source: ReplicaId(4),
             boundaries: vec![boundary(1, 0, 1), boundary(300, 2, 128)],
+            quorum: None,
         },
         "06  02 01  03  00 05  01 ac02  04 07  8101  04  02  01 00 01  ac02 02 8001",
     );
@@ -135,6 +136,8 @@ fn prepare_and_promise() {
         held_from: Seq(127),
         boundaries: vec![boundary(1, 0, 1), boundary(2, 1, 7)],
         fences: vec![member(1, 300), member(4, 5)],
+        quorum: None,
+        configuration: 1,
     };
     assert_chunk(
         Chunk::Promise { number, log: Box::new(log) },
@@ -147,6 +150,8 @@ fn prepare_and_promise() {
         held_from: Seq(1),
         boundaries: Vec::new(),
         fences: Vec::new(),
+        quorum: None,
+        configuration: 1,
     };
     assert_chunk(
         Chunk::Promise { number, log: Box::new(empty) },
@@ -165,7 +170,7 @@ fn fetch_and_entry() {
     );
     let member =
         |id, incarnation| Member { id: ReplicaId(id), incarnation: Incarnation(incarnation) };
-    let body = Body::View(vec![member(0, 5), member(4, 300)]);
+    let body = Body::View(vec![member(0, 5), member(4, 300)], None);
     assert_chunk(
         Chunk::Entry(Entry { seq: Seq(1), view, body }),
         "0a  01  02 01  02  02  00 05  04 ac02",
@@ -226,6 +231,44 @@ fn new_disks_and_formatted() {
 }
 
 #[test]
+fn chunks_about_the_list_of_replicas() {
+    let (number, last_view) = (ViewNumber { round: 2, proposer: ReplicaId(1) }, ViewNumber::NONE);
+    let voters = ReplicaSet::below(2) | ReplicaSet::of(ReplicaId(8));
+    let quorum = Some(Quorum { voters, before: ReplicaSet::below(3) });
+    let members = vec![Member { id: ReplicaId(0), incarnation: Incarnation(5) }];
+    let (start, last, source) = (Seq(1), Seq(0), ReplicaId(4));
+    let entry = Entry { seq: start, view: number, body: Body::View(members.clone(), quorum) };
+    assert_chunk(Chunk::Entry(entry), "0a  01  02 01  03  01  00 05  8302 07");
+    assert_chunk(
+        Chunk::NewView { number, members, start, source, boundaries: Vec::new(), quorum },
+        "22  02 01  01  00 05  01  04  00  8302 07",
+    );
+    let (boundaries, fences) = (Vec::new(), Vec::new());
+    let log = LogEnd {
+        last_view,
+        last,
+        delivered: last,
+        held_from: start,
+        boundaries,
+        fences,
+        quorum,
+        configuration: 9,
+    };
+    assert_chunk(
+        Chunk::Promise { number, log: Box::new(log) },
+        "23  02 01  00 00  00 00 00 00 00  09 01 8302 07",
+    );
+    assert_chunk(
+        Chunk::Recovery { last_view, last, fences: Vec::new(), voters: Some(voters) },
+        "24  00 00  00  00  8302",
+    );
+    let attained =
+        Attained { known: 7, durable: 6, has_bodies: true, recovers: false, percent: None };
+    assert_chunk(Chunk::Attained(attained), "20  07 06 01 00 ff");
+    assert_chunk(Chunk::Endpoint("a:1".to_owned()), "21  03 613a31");
+}
+
+#[test]
 fn recover_and_recovery() {
     assert_chunk(Chunk::Recover, "12");
     assert_chunk(
@@ -233,6 +276,7 @@ fn recover_and_recovery() {
             last_view: ViewNumber { round: 2, proposer: ReplicaId(1) },
             last: Seq(129),
             fences: vec![Member { id: ReplicaId(3), incarnation: Incarnation(300) }],
+            voters: None,
         },
         "13  02 01  8101  01  03 ac02",
     );

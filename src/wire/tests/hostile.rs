@@ -119,6 +119,7 @@ fn a_chunk_that_breaks_a_limit_is_not_written() {
         start: Seq(start),
         source: ReplicaId(0),
         boundaries: Vec::new(),
+        quorum: None,
     };
     let heartbeat =
         |heard| Chunk::Heartbeat { sent_at: 0, delivered: Seq(0), leaving: false, heard };

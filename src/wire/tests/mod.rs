@@ -13,7 +13,8 @@ use crate::codec::Malformed;
 use crate::entry::{Body, Entry};
 use crate::test_tools::Random;
 use crate::types::{
-    Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, Quorum, ReplicaId, ReplicaSet,
+    Seq, ViewNumber,
 };
 
 const REPLICAS: u8 = 5;
@@ -146,6 +147,7 @@ fn random_chunk(random: &mut Random) -> Chunk {
                 start: Seq(last + 1 + random.below(1_000)),
                 source: replica(random),
                 boundaries,
+                quorum: random_quorum(random),
             }
         }
         6 => Chunk::Prepare { number: view_number(random) },
@@ -167,8 +169,8 @@ fn random_chunk(random: &mut Random) -> Chunk {
         15 => Chunk::Formatted { disks: random_disks(random, 0) },
         16 => Chunk::Recover,
         17 => {
-            let LogEnd { last_view, last, fences, .. } = random_log_end(random);
-            Chunk::Recovery { last_view, last, fences }
+            let LogEnd { last_view, last, fences, quorum, .. } = random_log_end(random);
+            Chunk::Recovery { last_view, last, fences, voters: quorum.map(|it| it.voters) }
         }
         _ => {
             let length = random.index(300);
@@ -233,15 +235,33 @@ fn random_log_end(random: &mut Random) -> LogEnd {
             held_from: Seq(1),
             boundaries,
             fences: Vec::new(),
+            quorum: None,
+            configuration: 1,
         },
         Some(Boundary { view, first }) => {
             let last = first.0 + random.below(1_000);
             let delivered = Seq(random.below(last + 1));
             let held_from = Seq(1 + random.below(delivered.0 + 1));
             let fences = random_members(random);
-            LogEnd { last_view: view, last: Seq(last), delivered, held_from, boundaries, fences }
+            let (quorum, configuration) = (random_quorum(random), 1 + random.below(3));
+            LogEnd {
+                last_view: view,
+                last: Seq(last),
+                delivered,
+                held_from,
+                boundaries,
+                fences,
+                quorum,
+                configuration,
+            }
         }
     }
+}
+
+fn random_quorum(random: &mut Random) -> Option<Quorum> {
+    let voters = replicas(random, 1).into_iter().collect();
+    let before = replicas(random, 0).into_iter().collect();
+    (random.below(2) == 0).then_some(Quorum { voters, before })
 }
 
 fn random_entry(random: &mut Random) -> Entry {
@@ -249,7 +269,7 @@ fn random_entry(random: &mut Random) -> Entry {
         let length = 1 + random.index(max_payload(MIN_MAX_DATAGRAM));
         Body::Message { name: random_name(random), payload: random.bytes(length).into() }
     } else {
-        Body::View(random_members(random))
+        Body::View(random_members(random), random_quorum(random))
     };
     Entry { seq: Seq(positive(random)), view: view_number(random), body }
 }

@@ -1,8 +1,9 @@
 //! As few datagrams as the order allows, none too large, and room for what must travel together.
 
 use super::*;
-use crate::types::MAX_REPLICAS;
+use crate::types::MAX_PLACES;
 
+const ALL: Quorum = Quorum { voters: ReplicaSet::ANY, before: ReplicaSet::ANY };
 const GREATEST: ViewNumber = ViewNumber { round: MAX_NUMBER, proposer: ReplicaId(4) };
 
 /// The header whose every field is as long as it can be.
@@ -60,7 +61,7 @@ fn any_chunk_but_a_message_fits_in_the_smallest_datagram() {
         };
         MAX_RANGES
     ];
-    let ids = || (0..u8::try_from(MAX_REPLICAS).unwrap()).map(ReplicaId);
+    let ids = || (0..u8::try_from(MAX_PLACES).unwrap()).map(ReplicaId);
     let incarnation = Incarnation(MAX_NUMBER);
     let first = MAX_NUMBER - MAX_BOUNDARIES as u64;
     let boundaries: Vec<_> = (first..MAX_NUMBER)
@@ -86,6 +87,7 @@ fn any_chunk_but_a_message_fits_in_the_smallest_datagram() {
             start: Seq(MAX_NUMBER),
             source: ReplicaId(4),
             boundaries: boundaries.clone(),
+            quorum: Some(ALL),
         },
         Chunk::Promise {
             number: GREATEST,
@@ -96,6 +98,8 @@ fn any_chunk_but_a_message_fits_in_the_smallest_datagram() {
                 held_from: Seq(1),
                 boundaries: boundaries.clone(),
                 fences: ids().map(|id| Member { id, incarnation }).collect(),
+                quorum: Some(ALL),
+                configuration: MAX_NUMBER,
             }),
         },
         Chunk::Known {

@@ -7,8 +7,8 @@ use ftqueue::testing::{
     Action, Body, Boundary, Capacity, Cause, Chunk, CopyPlace, DiskId, Entry, Fill, Fragment,
     FragmentNack, Header, Heard, Incarnation, Known, Level, LocalSeq, LogEnd, MAX_ASKED,
     MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_RANGES, MAX_TRANSFER, MIN_FRAGMENT, Member,
-    MessageName, MessageRange, Operation, ReplicaId, Seq, SeqRange, Stub, Subject, Transfer,
-    Upkeep, ViewNumber, block_of,
+    MessageName, MessageRange, Operation, Quorum, ReplicaId, ReplicaSet, Seq, SeqRange, Stub,
+    Subject, Transfer, Upkeep, ViewNumber, block_of,
 };
 
 /// The largest payload that is made up: some of a datagram's length, most short.
@@ -113,8 +113,8 @@ impl Plausible {
             19 if kind < 112 => Chunk::Recover,
             19 => Chunk::NoBody { stub: self.stub(input), is_sure: !byte(input).is_multiple_of(4) },
             20 => {
-                let LogEnd { last_view, last, fences, .. } = self.log_end(input);
-                Chunk::Recovery { last_view, last, fences }
+                let LogEnd { last_view, last, fences, quorum, .. } = self.log_end(input);
+                Chunk::Recovery { last_view, last, fences, voters: quorum.map(|it| it.voters) }
             }
             21 => Chunk::Announce(Box::new(self.transfer(input))),
             22..=24 => self.fragment(input).into(),
@@ -239,13 +239,25 @@ impl Plausible {
                 held_from,
                 boundaries,
                 fences: self.members(input),
+                quorum: None,
+                configuration: 1,
             };
         };
         let last = Seq(self.number(input).max(end.first.0));
         let delivered = Seq(self.number(input).min(last.0));
         let held_from = Seq(self.number(input).clamp(1, delivered.0 + 1));
         let fences = self.members(input);
-        LogEnd { last_view: end.view, last, delivered, held_from, boundaries, fences }
+        let quorum = quorum_by(last.0);
+        LogEnd {
+            last_view: end.view,
+            last,
+            delivered,
+            held_from,
+            boundaries,
+            fences,
+            quorum,
+            configuration: 1,
+        }
     }
 
     fn known(&self, input: &mut Unstructured<'_>) -> Vec<Known> {
@@ -268,7 +280,9 @@ impl Plausible {
 
     fn entry(&self, input: &mut Unstructured<'_>) -> Entry {
         let body = if byte(input).is_multiple_of(4) {
-            Body::View(self.members(input))
+            let members = self.members(input);
+            let quorum = quorum_by(members.iter().map(|member| member.incarnation.0).sum());
+            Body::View(members, quorum)
         } else {
             Body::Message { name: self.name(input), payload: payload(input).into() }
         };
@@ -312,6 +326,7 @@ impl Plausible {
             start: Seq(self.positive(input).clamp(least.min(MAX_NUMBER), MAX_NUMBER)),
             source: ReplicaId(byte(input) % u8::try_from(self.lives.len()).expect("few")),
             boundaries: if least > MAX_NUMBER { Vec::new() } else { boundaries },
+            quorum: quorum_by(least),
         }
     }
 
@@ -428,4 +443,12 @@ fn payload(input: &mut Unstructured<'_>) -> Vec<u8> {
         _ => operation(input).encode(&mut payload),
     }
     payload
+}
+
+/// Now and then any voters, also ones that nobody knows. It takes no input, so that the corpus keeps its meaning.
+fn quorum_by(number: u64) -> Option<Quorum> {
+    let bits = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+    let set = |from: u8| ReplicaSet::ANY.filter(|id| bits >> (from + id.0) & 1 == 1);
+    let quorum = Quorum { voters: set(0), before: set(12) };
+    (bits >> 29 == 7 && !quorum.voters.is_empty()).then_some(quorum)
 }

@@ -320,7 +320,7 @@ fn carry_out(
         match effect {
             Effect::Send { to, datagram } => sent.push((to, datagram)),
             // The liar knows.
-            Effect::Tell { .. } => {}
+            Effect::Tell { .. } | Effect::Addresses(_) => {}
             Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
                 node.writes += 1;
                 synced = Some(Event::Synced { writes: node.writes });

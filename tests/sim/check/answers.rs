@@ -37,7 +37,7 @@ fn operations(entries: &[Entry]) -> impl Iterator<Item = Operation> {
     let of_entry = move |entry: &Entry| {
         let (name, payload) = match &entry.body {
             Body::Message { name, payload } => (name, payload),
-            Body::View(members) => {
+            Body::View(members, _) => {
                 uploads.retain(|(origin, _), _| members.contains(origin));
                 return Vec::new();
             }
@@ -78,6 +78,7 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
                 model.upkeep(upkeep);
                 continue;
             }
+            Command::Configure(_) | Command::InForce(_) => continue,
             Command::Work(work) => match name.as_ref().and_then(|name| named.get(name)) {
                 Some(first) => (places[*first as usize - 1].result.clone(), Some(*first)),
                 None => {

@@ -90,7 +90,7 @@ impl Ledger {
         left.into_iter().for_each(|entry| self.extend(entry));
         let payloads = self.entries.iter().filter_map(|entry| match &entry.body {
             Body::Message { payload, .. } => Some(payload),
-            Body::View(_) => None,
+            Body::View(..) => None,
         });
         let operations = |payload| {
             let all = decode_operations(payload).expect("what was written").into_iter();

@@ -185,7 +185,7 @@ impl DiskLog {
     /// Whether a view above this one names a replica.
     pub(crate) fn names_above(&self, view: ViewNumber, replica: usize) -> bool {
         self.entries.iter().rev().take_while(|(entry, _)| entry.view > view).any(|(entry, _)| {
-            matches!(&entry.body, Body::View(members) if members.iter().any(|one| one.id.index() == replica))
+            matches!(&entry.body, Body::View(members, _) if members.iter().any(|one| one.id.index() == replica))
         })
     }
 
@@ -206,7 +206,7 @@ impl DiskLog {
     pub(crate) fn is_fenced(&self, life: Member) -> bool {
         let named = |written: &Written| match written {
             Written::Record(Record::Append(entry)) => match &entry.body {
-                Body::View(members) => members.contains(&life),
+                Body::View(members, _) => members.contains(&life),
                 Body::Message { .. } => false,
             },
             _ => false,

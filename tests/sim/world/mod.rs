@@ -279,6 +279,7 @@ impl World {
                     && worked
                     && self.is_level()
                     && self.has_raised()
+                    && self.has_no_open_calls()
                     && self.bodies_are_settled()
                 {
                     self.level_at = Some(self.now);
@@ -512,6 +513,13 @@ impl World {
             let node = &self.nodes[node];
             node.delivered == self.ledger.last()
                 && node.replica.as_ref().is_some_and(|replica| replica.view().is_some())
+        })
+    }
+
+    /// Whether no replica still works on a call, even one whose caller has gone.
+    fn has_no_open_calls(&self) -> bool {
+        self.whole().into_iter().map(|index| &self.nodes[index]).all(|node| {
+            node.replica.as_ref().is_none_or(|it| it.report(node.local(self.now)).open_calls == 0)
         })
     }
 

@@ -220,7 +220,7 @@ impl World {
                 self.nodes[index].snapshot_asked = true;
             }
             Effect::ReadCopy(copied) => self.read_copy(index, &copied),
-            Effect::Waits { .. } => {}
+            Effect::Waits { .. } | Effect::Addresses(_) => {}
             Effect::Answer { call, result, sent } => {
                 let ago = sent.map_or(0, |sent| {
                     self.nodes[index].local(self.now).since(sent).as_nanos() as u64

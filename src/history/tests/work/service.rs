@@ -256,7 +256,7 @@ impl Service {
         let result = self.queues.apply(&Operation::new(action, None)).result;
         let result = result.map(|reply| match reply {
             Reply::Answer(answer) => answer,
-            Reply::Done(done) => panic!("{done:?}"),
+            done => panic!("{done:?}"),
         });
         let outcome = Outcome::Executed { sequence: self.sequence, result };
         self.calls.push(Call { action, invoked, returned, outcome, tries });

@@ -29,7 +29,7 @@ fn call(queues: &mut Queues, work: Work) -> Result<Done, Rejection> {
     let executed = queues.deliver(ORIGIN, &Operation::new(work, None)).unwrap();
     executed.result.map(|reply| match reply {
         Reply::Done(done) => done,
-        Reply::Answer(answer) => panic!("{answer:?}"),
+        answer => panic!("{answer:?}"),
     })
 }
 
@@ -37,7 +37,7 @@ fn act(queues: &mut Queues, action: Action) -> Result<Answer, Rejection> {
     let executed = queues.deliver(ORIGIN, &Operation::new(action, None)).unwrap();
     executed.result.map(|reply| match reply {
         Reply::Answer(answer) => answer,
-        Reply::Done(done) => panic!("{done:?}"),
+        done => panic!("{done:?}"),
     })
 }
 

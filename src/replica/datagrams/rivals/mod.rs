@@ -8,13 +8,11 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::status::Status;
-use crate::types::{Incarnation, Instant, ReplicaId};
-use crate::wire::{self, NOTICE_LEN, Notice, NoticeFrom, Rival};
+use crate::types::{Incarnation, Instant, ReplicaId, ReplicaSet};
+use crate::wire::{NOTICE_LEN, Notice, Rival};
 
 /// How many rivals are remembered. If there are more, all are refused, but not all are told why.
 const MOST_RIVALS: usize = 8;
@@ -115,42 +113,29 @@ impl Replica {
         (refused.told, refused.bytes) = (Some(now), 0);
         let (incarnation, number) = (rival.incarnation, rival.number);
         let taken = Notice::Taken { incarnation, number, holder };
-        let datagram = wire::seal_notice(&mut self.datagrams.sealer, &taken);
-        self.counters.datagrams_sent += 1;
-        effects.push(Effect::Tell { id: rival.id, address: from, datagram });
+        let datagram = self.seal_notice(&taken);
+        effects.push(Effect::Tell { id: rival.id, address: from, port: None, datagram });
     }
 
-    /// A notice came.
-    pub(super) fn on_notice(
+    /// A replica asks whether its id is still in use.
+    pub(super) fn on_knock(
         &mut self,
         now: Instant,
-        from: IpAddr,
-        bytes: &Bytes,
+        (rival, from): (&Rival, IpAddr),
         effects: &mut Vec<Effect>,
     ) {
-        let notice = match wire::open_notice(&self.datagrams.opener, bytes) {
-            Ok(notice) => notice,
-            Err(dropped) => return self.count_dropped(now, dropped),
-        };
-        let NoticeFrom { sender: id, incarnation, number, notice } = notice;
-        match notice {
-            Notice::Knock => {
-                let present = self.datagrams.opener.present(id);
-                let others = present.is_some_and(|(life, at)| life != incarnation && at != from);
-                if others && self.peers.is_connected(id, now, self.config.silence) {
-                    let rival = Rival { id, incarnation, number };
-                    self.refuse_rival(now, (&rival, from), bytes.len(), effects);
-                }
-            }
-            Notice::Taken { incarnation, number, holder } => {
-                // Each answer counts once, so that nobody can keep this replica out by repeating one.
-                let fresh = self.datagrams.rivals.answered < number
-                    && number <= self.datagrams.sealer.sealed();
-                if incarnation == self.me.incarnation && fresh {
-                    self.datagrams.rivals.answered = number;
-                    self.on_id_in_use(now, holder);
-                }
-            }
+        let present = self.datagrams.opener.present(rival.id);
+        let others = present.is_some_and(|(life, at)| life != rival.incarnation && at != from);
+        if others && self.peers.is_connected(rival.id, now, self.config.silence) {
+            self.refuse_rival(now, (rival, from), NOTICE_LEN, effects);
+        }
+    }
+
+    /// Each answer counts once, so that nobody can keep this replica out by repeating one.
+    pub(super) fn on_taken(&mut self, now: Instant, number: u64, holder: IpAddr) {
+        if self.datagrams.rivals.answered < number && number <= self.datagrams.sealer.sealed() {
+            self.datagrams.rivals.answered = number;
+            self.on_id_in_use(now, holder);
         }
     }
 
@@ -179,11 +164,7 @@ impl Replica {
             self.view_attention = true;
         } else if holder.knocks <= now {
             holder.knocks = now + KNOCK_EACH;
-            let datagram = wire::seal_notice(&mut self.datagrams.sealer, &Notice::Knock);
-            for to in self.replicas().filter(|id| *id != self.me.id) {
-                effects.push(Effect::Send { to, datagram: datagram.clone() });
-                self.counters.datagrams_sent += 1;
-            }
+            self.send_notice(&Notice::Knock, self.known() - ReplicaSet::of(self.me.id), effects);
         }
     }
 

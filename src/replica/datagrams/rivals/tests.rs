@@ -237,7 +237,7 @@ fn an_answer_counts_once_and_for_one_life() {
     let taken = |town: &mut Town, life, number| {
         let (incarnation, holder) = (Incarnation(life), IpAddr::from([192, 0, 2, 0]));
         let notice = Notice::Taken { incarnation, number, holder };
-        let bytes = wire::seal_notice(&mut town.nodes[1].replica.datagrams.sealer, &notice);
+        let bytes = crate::wire::seal_notice(&mut town.nodes[1].replica.datagrams.sealer, &notice);
         let (now, replica) = (town.now, &mut town.nodes[second].replica);
         replica.on_notice(now, holder, &bytes, &mut Vec::new());
         replica.datagrams.rivals.holder.take().is_some()

@@ -1,0 +1,188 @@
+//! A replica that has lost its place, or got one (docs/internals/members.md, A7 and A10). The others do not accept its datagrams.
+//! Its own log cannot tell it why, since the list may have changed again. So it asks by notice, and a member answers.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use crate::entry::DiskState;
+use crate::replica::Replica;
+use crate::replica::event::{Effect, Readiness};
+use crate::replica::status::Status;
+use crate::types::{Instant, Level, MAX_PLACES, Member, ReplicaSet, address_in};
+use crate::wire::Notice;
+
+/// How often a replica asks whether it is still in the list. Answers about one place are at most twice as frequent.
+const ASK_EACH: Duration = Duration::from_millis(400);
+
+/// Why this incarnation of a replica cannot go on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fate {
+    /// Its address was given this tenure of its place. It must begin an incarnation in that. Its disk says already that it is lost.
+    NewTenure(u16),
+    /// It is not in the list, and nobody needs it.
+    Removed {
+        /// The configuration that lacks it.
+        configuration: u64,
+    },
+    /// Its place has another address than the one that it was started with.
+    Replaced {
+        /// The configuration that says so.
+        configuration: u64,
+    },
+    /// It made a first start, although the cluster that has it in its list exists already.
+    OtherCluster,
+}
+
+impl fmt::Display for Fate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NewTenure(_) => {
+                write!(f, "it was added to the cluster, and begins to recover from the others")
+            }
+            Self::Removed { configuration } => {
+                write!(f, "it is not in the list of replicas of configuration {configuration}")
+            }
+            Self::Replaced { configuration } => {
+                write!(
+                    f,
+                    "configuration {configuration} has another address for its id than its --cluster list"
+                )
+            }
+            Self::OtherCluster => write!(
+                f,
+                "its disk belongs to another cluster of the same name: start it with an empty data directory and --join"
+            ),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Ends {
+    /// What another replica has said, and by which configuration.
+    told: Option<(Fate, u64)>,
+    next_question: Instant,
+    next_answer: [Instant; MAX_PLACES],
+}
+
+impl Replica {
+    /// Why this incarnation cannot go on, if that is so. A later configuration can change it.
+    pub fn fate(&self) -> Option<Fate> {
+        let is_marked = matches!(self.own_disk.state(), DiskState::Lost | DiskState::Accepted)
+            && self.own_disk_is_durable();
+        let told = self.listing.ends.told.filter(|(_, by)| *by >= self.configuration().number);
+        let new = self.new_tenure().filter(|_| is_marked).map(Fate::NewTenure);
+        told.map(|(fate, _)| fate).or(new)
+    }
+
+    /// The tenure that this machine was given, if it is not in that yet.
+    pub(in crate::replica) fn new_tenure(&self) -> Option<u16> {
+        let (configuration, id) = (self.configuration(), self.me.id);
+        let is_meant =
+            || address_in(&configuration.places, id) == address_in(&self.config.list, id);
+        (self.is_of_earlier_tenure(self.me) && is_meant()).then(|| configuration.tenure_of(id))
+    }
+
+    /// Whether this incarnation must never take part again.
+    pub(in crate::replica) fn is_shut_out(&self) -> bool {
+        self.is_of_earlier_tenure(self.me)
+            || matches!(self.listing.ends.told, Some((Fate::OtherCluster, _)))
+    }
+
+    /// Whether it sends no ordinary datagrams.
+    pub(in crate::replica) fn is_mute(&self) -> bool {
+        self.is_shut_out() || self.awaits_place()
+    }
+
+    pub(super) fn note_other_cluster(&mut self, now: Instant) {
+        if self.listing.ends.told.replace((Fate::OtherCluster, u64::MAX)).is_none() {
+            self.enter_outside(now, "its disk belongs to another cluster");
+        }
+    }
+
+    /// Why callers must go to other replicas for good, if they must.
+    pub(in crate::replica) fn describe_removal(&self) -> Option<String> {
+        if let Some(fate) = self.fate().filter(|fate| !matches!(fate, Fate::NewTenure(_))) {
+            return Some(fate.to_string());
+        }
+        let configuration = self.configuration();
+        let is_listed = (configuration.wanted | self.quorum().voters).contains(self.me.id);
+        // A replica that recovers passes through the configurations from before it was added.
+        (!is_listed && self.own_disk.state() != DiskState::Lost)
+            .then(|| format!("configuration {} removes it from the cluster", configuration.number))
+    }
+
+    /// With each heartbeat: asks whether it is still in the list, if there is a doubt.
+    pub(in crate::replica) fn ask_if_listed(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        if self.readiness == Readiness::Ready
+            || now < self.listing.ends.next_question
+            || self.config.level < Level::WIDE
+            || self.awaits_place()
+        {
+            return;
+        }
+        let configuration = self.configuration();
+        let is_unwanted = !configuration.is_first() && !configuration.wanted.contains(self.me.id);
+        let is_alone = now.since(self.readiness_since) > self.config.view_timeout
+            && !self.hears_working_view(now);
+        let address = address_in(&self.config.list, self.me.id).unwrap_or_default();
+        let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+        if let Some(port) = port.filter(|_| is_unwanted || is_alone || self.is_shut_out()) {
+            let notice = Notice::Listed { address: hash_of(address), port };
+            self.listing.ends.next_question = now + ASK_EACH;
+            self.give_addresses(effects);
+            self.send_notice(&notice, self.known() - ReplicaSet::of(self.me.id), effects);
+        }
+    }
+
+    /// Another replica asks that. If it is in the list, it hears from this one anyway.
+    pub(in crate::replica) fn on_listed(
+        &mut self,
+        now: Instant,
+        asker: Member,
+        (hash, from, port): (u64, IpAddr, u16),
+        effects: &mut Vec<Effect>,
+    ) {
+        let configuration = self.configuration();
+        let address = address_in(&configuration.places, asker.id);
+        let is_out = address
+            .is_none_or(|address| self.is_of_earlier_tenure(asker) && hash_of(address) != hash);
+        let is_due = self.listing.ends.next_answer[asker.id.index()] <= now;
+        if is_out && is_due && !configuration.is_first() && self.status.is_member() {
+            let notice = Notice::Dismissed {
+                incarnation: asker.incarnation,
+                configuration: configuration.number,
+                is_replaced: address.is_some(),
+            };
+            self.listing.ends.next_answer[asker.id.index()] = now + ASK_EACH / 2;
+            let datagram = self.seal_notice(&notice);
+            effects.push(Effect::Tell { id: asker.id, address: from, port: Some(port), datagram });
+        }
+    }
+
+    /// The answer: by that configuration it is not.
+    pub(in crate::replica) fn on_dismissed(
+        &mut self,
+        now: Instant,
+        configuration: u64,
+        is_replaced: bool,
+    ) {
+        let is_news = self.listing.ends.told.is_none_or(|(_, by)| by < configuration);
+        if is_news && configuration >= self.configuration().number {
+            let fate = if is_replaced {
+                Fate::Replaced { configuration }
+            } else {
+                Fate::Removed { configuration }
+            };
+            self.listing.ends.told = Some((fate, configuration));
+            if !matches!(self.status, Status::Outside(_)) {
+                self.enter_outside(now, "it is not in the list");
+            }
+            self.assess_readiness(now);
+        }
+    }
+}
+
+fn hash_of(address: &str) -> u64 {
+    twox_hash::XxHash3_64::oneshot(address.as_bytes())
+}

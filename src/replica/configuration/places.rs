@@ -1,0 +1,207 @@
+//! Whom this replica talks to, and whose votes count (docs/internals/members.md, A11 and A12).
+
+use crate::config::Config;
+use crate::entry::{Configuration, DiskState};
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::replica::status::Status;
+use crate::types::{
+    Instant, List, MAX_PLACES, Member, Quorum, ReplicaId, ReplicaSet, address_in, ids_of,
+};
+
+#[derive(Debug)]
+pub(super) struct Places {
+    /// A configuration that another replica has delivered, and this one has not.
+    pub(super) told: Option<Configuration>,
+    /// The ids of the command line.
+    listed: ReplicaSet,
+    /// The replicas that it talks to, and itself; and of which version of the configuration that is.
+    known: ReplicaSet,
+    version: u64,
+    /// Whether the runtime has yet to get their addresses.
+    are_addresses_new: bool,
+    /// Whether another replica has spoken to this incarnation.
+    pub(super) is_spoken_to: bool,
+}
+
+impl Places {
+    pub(super) fn new(config: &Config) -> Self {
+        let (listed, version) = (ids_of(&config.list), Configuration::default().version());
+        Self {
+            told: None,
+            listed,
+            known: listed,
+            version,
+            are_addresses_new: false,
+            is_spoken_to: false,
+        }
+    }
+}
+
+impl Replica {
+    /// The latest configuration that is known to be delivered, here or elsewhere.
+    pub(in crate::replica) fn configuration(&self) -> &Configuration {
+        let own = self.log.configuration();
+        self.listing.places.told.as_ref().filter(|told| self.is_news(told)).unwrap_or(own)
+    }
+
+    /// Whether a configuration follows this replica's own. One from before its last delivered view does not: it was lost, or is
+    /// of the cluster from whose backup this one was restored.
+    pub(super) fn is_news(&self, other: &Configuration) -> bool {
+        other.version() > self.log.configuration().version()
+            && other.view >= self.log.delivered_view()
+    }
+
+    /// The replicas that this one talks to, and itself: the voters, the wanted ones, and removed ones until that is in force.
+    pub(in crate::replica) fn known(&self) -> ReplicaSet {
+        self.listing.places.known
+    }
+
+    /// The same in id order.
+    pub(in crate::replica) fn replicas(&self) -> impl Iterator<Item = ReplicaId> + use<> {
+        self.known().iter()
+    }
+
+    /// The ids of the command line.
+    pub(in crate::replica) fn listed(&self) -> ReplicaSet {
+        self.listing.places.listed
+    }
+
+    /// The replicas of the first start. The command line tells them only if nothing else does. It is then guarded: datagrams that
+    /// have a higher id are dropped.
+    pub(in crate::replica) fn first_voters(&self) -> ReplicaSet {
+        let configuration = self.configuration();
+        match self.own_disk.first_disks().len() {
+            _ if !configuration.is_first() => configuration.first,
+            count if count > self.me.id.index() => ReplicaSet::below(count),
+            _ => self.listed(),
+        }
+    }
+
+    /// The quorum that an entry or a chunk names, or else that of the first start.
+    pub(in crate::replica) fn or_first(&self, quorum: Option<Quorum>) -> Quorum {
+        quorum.unwrap_or_else(|| Quorum::of(self.first_voters()))
+    }
+
+    /// Whose votes count at present, as far as this replica knows. It serves to judge what is worth trying. Nothing is committed
+    /// or chosen by it.
+    pub(in crate::replica) fn quorum(&self) -> Quorum {
+        match (&self.status, &self.listing.places.told) {
+            (Status::Member(ring), _) if self.log.delivered_through() < ring.view().start => {
+                ring.view().quorum
+            }
+            (Status::Member(ring), _) => Quorum::of(ring.view().quorum.voters),
+            // A change has not begun until its entry is appended. If the new voters die before that, the old ones go on.
+            (Status::Installing(it), _) if it.new_view.view.quorum.before.is_empty() => {
+                it.new_view.view.quorum
+            }
+            (_, Some(told)) => Quorum::of(told.voters),
+            (_, None) => self.or_first(self.log.quorum()),
+        }
+    }
+
+    /// The addresses of the known replicas; empty where the command line lacks one of the first start.
+    pub(super) fn addresses(&self) -> List {
+        if !self.configuration().is_first() {
+            return self.configuration().places.clone();
+        }
+        let address = |id| address_in(&self.config.list, id).unwrap_or_default().to_owned();
+        self.first_voters().iter().map(|id| (id, address(id))).collect()
+    }
+
+    /// Whether an incarnation is of a machine whose place has gone to another (A10).
+    pub(in crate::replica) fn is_of_earlier_tenure(&self, life: Member) -> bool {
+        life.incarnation.tenure() < self.configuration().tenure_of(life.id)
+            && !planted!(self, NoTenure)
+    }
+
+    /// Whether an empty disk counts as lost, not as new: the cluster exists already (A8).
+    pub(in crate::replica) fn is_joining(&self) -> bool {
+        self.config.joins
+            || self.has_gaps_in_list()
+            || self.me.incarnation.tenure() > 0
+            || !self.configuration().is_first()
+    }
+
+    fn has_gaps_in_list(&self) -> bool {
+        self.listed().end() > self.listed().len()
+    }
+
+    /// Whether nothing says who the voters are: its disk does not, and its command line cannot be that of the first start.
+    pub(in crate::replica) fn awaits_configuration(&self) -> bool {
+        let was_added =
+            self.own_disk.state() == DiskState::Lost && self.me.incarnation.tenure() > 0;
+        let is_wrong =
+            || self.has_gaps_in_list() || !self.listed().includes(self.log.lives().ids());
+        self.configuration().is_first()
+            && (was_added || self.own_disk.first_disks().is_empty() && is_wrong())
+    }
+
+    /// Whether it joins, and waits until it is spoken to. Until then its place may belong to another machine.
+    pub(in crate::replica) fn awaits_place(&self) -> bool {
+        let is_blank = self.config.joins && self.log.ordered_through().0 == 0 && !self.takes_part();
+        is_blank && !self.listing.places.is_spoken_to || self.awaits_configuration()
+    }
+
+    /// Whether an ordinary datagram of this sender counts.
+    pub(in crate::replica) fn admits(&mut self, sender: Member) -> bool {
+        self.listing.places.is_spoken_to = true;
+        self.known().contains(sender.id)
+            && !self.is_of_earlier_tenure(sender)
+            && !self.awaits_configuration()
+            && !self.is_shut_out()
+    }
+
+    /// Follows the latest configuration.
+    pub(in crate::replica) fn follow_configuration(&mut self, now: Instant) {
+        if self.listing.places.told.as_ref().is_some_and(|told| !self.is_news(told)) {
+            self.listing.places.told = None;
+        }
+        let (is_first, version) = (self.configuration().is_first(), self.configuration().version());
+        let before = self.known();
+        if version == self.listing.places.version && (!is_first || self.first_voters() == before) {
+            return;
+        }
+        let known = ids_of(&self.addresses()) | ReplicaSet::of(self.me.id);
+        let places = &mut self.listing.places;
+        places.are_addresses_new |= std::mem::replace(&mut places.version, version) != version;
+        places.known = known;
+        self.peers.set_known(known);
+        self.datagrams.set_replicas(if is_first { known.end() } else { MAX_PLACES });
+        for id in (known | before).iter() {
+            let life = self.peers.incarnation_of(id).map(|incarnation| Member { id, incarnation });
+            if !(known & before).contains(id)
+                || life.is_some_and(|life| self.is_of_earlier_tenure(life))
+            {
+                self.forget_machine(now, id);
+            }
+        }
+        self.own_disk.forget_answers();
+        self.listing.telling.hurry();
+        self.listing.change = Default::default();
+        self.detector.hurry_heartbeat(now);
+        self.view_attention = true;
+        if self.is_shut_out() && !matches!(self.status, Status::Outside(_)) {
+            self.enter_outside(now, "its place has gone to another machine");
+        }
+    }
+
+    /// What was known of a place says nothing about its next machine.
+    fn forget_machine(&mut self, now: Instant, id: ReplicaId) {
+        self.peers.forget(now, id);
+        self.detector.forget(id);
+        self.fills.forget(id);
+        self.forget_clock(id);
+        self.listing.telling.forget(id);
+    }
+
+    /// Gives the runtime the addresses of the others, if they may have changed.
+    pub(in crate::replica) fn give_addresses(&mut self, effects: &mut Vec<Effect>) {
+        if std::mem::take(&mut self.listing.places.are_addresses_new) {
+            let mut list = self.addresses();
+            list.retain(|(id, address)| *id != self.me.id && !address.is_empty());
+            effects.push(Effect::Addresses(list));
+        }
+    }
+}

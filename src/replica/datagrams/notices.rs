@@ -1,0 +1,61 @@
+//! Notices in and out. Unlike ordinary datagrams, they are taken from any id and any incarnation.
+
+use std::net::IpAddr;
+
+use bytes::Bytes;
+
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::types::{Instant, Member, ReplicaSet};
+use crate::wire::{self, Notice, NoticeFrom, Rival};
+
+impl Replica {
+    /// A notice came.
+    pub(super) fn on_notice(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        bytes: &Bytes,
+        effects: &mut Vec<Effect>,
+    ) {
+        let notice = match wire::open_notice(&self.datagrams.opener, bytes) {
+            Ok(notice) => notice,
+            Err(dropped) => return self.count_dropped(now, dropped),
+        };
+        let NoticeFrom { sender: id, incarnation, number, notice } = notice;
+        match notice {
+            Notice::Knock => {
+                self.on_knock(now, (&Rival { id, incarnation, number }, from), effects)
+            }
+            Notice::Configuration(told) => self.on_configuration(now, *told),
+            Notice::Listed { address, port } => {
+                self.on_listed(now, Member { id, incarnation }, (address, from, port), effects);
+            }
+            // An answer to another incarnation says nothing about this one.
+            Notice::Taken { incarnation, .. } | Notice::Dismissed { incarnation, .. }
+                if incarnation != self.me.incarnation => {}
+            Notice::Taken { number, holder, .. } => self.on_taken(now, number, holder),
+            Notice::Dismissed { configuration, is_replaced, .. } => {
+                self.on_dismissed(now, configuration, is_replaced)
+            }
+        }
+    }
+
+    /// Seals a notice for one receiver.
+    pub(in crate::replica) fn seal_notice(&mut self, notice: &Notice) -> Bytes {
+        self.counters.datagrams_sent += 1;
+        wire::seal_notice(&mut self.datagrams.sealer, notice)
+    }
+
+    /// Sends a notice to these replicas.
+    pub(in crate::replica) fn send_notice(
+        &mut self,
+        notice: &Notice,
+        receivers: ReplicaSet,
+        effects: &mut Vec<Effect>,
+    ) {
+        let datagram = wire::seal_notice(&mut self.datagrams.sealer, notice);
+        self.counters.datagrams_sent += receivers.len() as u64;
+        effects.extend(receivers.iter().map(|to| Effect::Send { to, datagram: datagram.clone() }));
+    }
+}

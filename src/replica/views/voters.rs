@@ -1,0 +1,119 @@
+//! Which promises suffice, and who votes in the next view (docs/internals/members.md, A3 and A4).
+
+use super::choice::tie_break;
+use super::proposal::{Promised, Proposal};
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::ids::by_id;
+use crate::types::{Instant, Member, Quorum, ReplicaId, ReplicaSet};
+use crate::wire::LogEnd;
+
+/// Promises, each with its replica.
+pub(super) type Promises<'a> = [(ReplicaId, &'a Promised)];
+
+/// The greatest log of some promises that suffice.
+pub(super) struct Chosen<'a> {
+    pub(super) source: ReplicaId,
+    pub(super) log: &'a LogEnd,
+    /// That of the log's last view.
+    pub(super) quorum: Quorum,
+}
+
+impl Replica {
+    /// The log to go on with: normally the greatest of all. Any promises that suffice will do, so those of replicas that withhold
+    /// are left out as long as the rest does, the worst first.
+    pub(super) fn greatest_log<'a>(
+        &self,
+        now: Instant,
+        promises: &Promises<'a>,
+    ) -> Option<Chosen<'a>> {
+        let mut promises = promises.to_vec();
+        promises.sort_by_key(|(id, _)| self.times_withheld(*id, now));
+        loop {
+            let sound =
+                promises.iter().filter(|(id, _)| self.times_withheld(*id, now) == 0).count();
+            let chosen =
+                (sound..=promises.len()).find_map(|count| self.if_enough(&promises[..count]));
+            if chosen.is_some() {
+                return chosen;
+            }
+            // The last view may have begun a change whose new voters are gone. The replicas that lack it may suffice.
+            let last = promises.iter().map(|(_, promise)| promise.log.last_view).max()?;
+            promises.retain(|(_, promise)| promise.log.last_view < last);
+        }
+    }
+
+    /// The greatest of these logs, if the promises have a majority of its voters, and of those before (A3). Neither the
+    /// proposer's own log nor its command line can say who those are.
+    fn if_enough<'a>(&self, promises: &Promises<'a>) -> Option<Chosen<'a>> {
+        let logs = || promises.iter().map(|&(id, promise)| (id, &promise.log));
+        let (source, log) =
+            logs().max_by_key(|(id, log)| (log.last_view, log.last, tie_break(*id, log)))?;
+        // A replica that has delivered the view's first entry knows that the change is over.
+        let of_view = logs().filter(|(_, other)| other.last_view == log.last_view);
+        let quorum = of_view
+            .map(|(_, other)| self.or_first(other.quorum))
+            .min_by_key(|it| it.before.len())?;
+        self.suffices(logs().map(|(id, _)| id).collect(), quorum).then_some(Chosen {
+            source,
+            log,
+            quorum,
+        })
+    }
+
+    /// Whether so many have promised that a view could be formed, unless some turn out to be fenced.
+    pub(super) fn has_enough_promises(&self, now: Instant, proposal: &Proposal) -> bool {
+        let promises =
+            by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
+        self.greatest_log(now, &promises.collect::<Vec<_>>()).is_some()
+    }
+
+    /// Who votes in the next view, and its members. They are those of the chosen log, unless other voters are wanted and ready,
+    /// and the last change is known to be over (A4).
+    pub(super) fn voters_and_members(
+        &self,
+        now: Instant,
+        chosen: &Chosen<'_>,
+        promises: &Promises<'_>,
+        excluded: ReplicaSet,
+    ) -> Option<(Quorum, Vec<Member>)> {
+        let Chosen { log, quorum, .. } = *chosen;
+        let candidates = self.candidates(log, promises);
+        let own = self.log.configuration();
+        // The proposer goes by its own configuration. So the chosen log must have no later one, which could take the change back.
+        let can_change = quorum == Quorum::of(own.voters) && log.configuration == own.number;
+        let near = candidates.near - excluded - self.kept_out(now);
+        let (quorum, members) = match can_change.then(|| self.possible_change(now, near)).flatten()
+        {
+            Some(change) => (change.quorum, change.fit),
+            None => (quorum, self.members_for(now, quorum, &candidates, excluded)?),
+        };
+        let members = self.without_needless(members, quorum, candidates.near);
+        let promises = promises.iter().filter(|(id, _)| members.contains(*id));
+        let members =
+            promises.map(|&(id, promise)| Member { id, incarnation: promise.incarnation });
+        Some((self.plant_in_voters(quorum, log), members.collect()))
+    }
+
+    /// A replica that no longer votes is a member only if the voters before have no majority without it (A7).
+    fn without_needless(
+        &self,
+        mut members: ReplicaSet,
+        quorum: Quorum,
+        near: ReplicaSet,
+    ) -> ReplicaSet {
+        let mut removed: Vec<_> = (members - quorum.voters).iter().collect();
+        removed.sort_by_key(|id| (near.contains(*id), *id == self.me.id));
+        for id in removed {
+            if self.suffices(members - ReplicaSet::of(id), quorum) {
+                members = members - ReplicaSet::of(id);
+            }
+        }
+        members
+    }
+
+    /// Whether these replicas are enough to form a view.
+    pub(super) fn suffices(&self, set: ReplicaSet, quorum: Quorum) -> bool {
+        quorum.is_met_by(set) || planted!(any in self) && self.plant_in_count(set, quorum)
+    }
+}
