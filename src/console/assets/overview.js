@@ -38,12 +38,8 @@ export function openOverview(route) {
           ? historyChart(kind, [" in ", line(troubled.queue.name)], troubled, troubled.queue)
           : status.totals.queues > 0 && historyChart(kind, undefined, status, status.totals),
         queueSection(listed, route),
-        h(
-          "div.columns",
-          {},
-          h("div", {}, replicaSection(status), roomSection(status)),
-          section("events", "What happened", undefined, eventList(status.events.slice(0, EVENTS), status.time_ms, true)),
-        ),
+        h("div.columns", {}, replicaSection(status), roomSection(status)),
+        section("events", "What happened", undefined, eventList(status.events.slice(0, EVENTS), status.time_ms, true)),
       ];
     },
   };

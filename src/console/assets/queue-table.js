@@ -55,7 +55,7 @@ export function queueSection(status, route) {
   );
   const items = totals.ready + totals.leased + totals.delayed + totals.dead;
   const about =
-    totals.queues > 0 && note(totals.partial && "at least ", `${counted(totals.queues, "queue")}, ${counted(items, "item")}`);
+    totals.queues > 0 && note(totals.partial && "at least ", `${count(totals.queues)} in all, with ${counted(items, "item")}`);
   const nothing = query.prefix
     ? ["No queue's name begins with ", line(query.prefix), "."]
     : "A queue appears here with its first item.";
