@@ -1,0 +1,36 @@
+"""The system's chromium."""
+
+import contextlib
+import shutil
+
+from playwright.sync_api import sync_playwright
+
+DESKTOP = {"width": 1152, "height": 800}
+PHONE = {"width": 375, "height": 740}
+# A name of another site whose owner has pointed it at this machine. No other name resolves.
+REBOUND = "rebound.test"
+
+
+@contextlib.contextmanager
+def chromium():
+    rules = f"--host-resolver-rules=MAP {REBOUND} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=[rules, "--no-proxy-server"])
+        with contextlib.closing(browser):
+            yield browser
+
+
+def cells(page, section, text):
+    """The cells of the row that has this text."""
+    return page.locator(f"#{section} tbody tr", has_text=text).locator("td")
+
+
+def press(place, name):
+    place.get_by_role("button", name=name, exact=True).click()
+
+
+def two_polls(page):
+    """Returns when a whole poll has begun and was drawn."""
+    for _ in range(2):
+        with page.expect_response(lambda response: "status.json" in response.url and "prefix" not in response.url):
+            pass

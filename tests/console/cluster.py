@@ -1,0 +1,163 @@
+"""Real replicas on loopback, which a test calls by JSON over HTTP."""
+
+import base64
+import contextlib
+import functools
+import http.client
+import json
+import os
+import random
+import socket
+import ssl
+import subprocess
+import threading
+import time
+
+PATIENCE = 60
+
+
+class Refused(Exception):
+    def __init__(self, answer):
+        super().__init__(answer)
+        self.reason = answer.get("reason")
+
+
+def until(what, holds):
+    deadline = time.monotonic() + PATIENCE
+    while not (result := holds()):
+        assert time.monotonic() < deadline, f"timed out waiting until {what}"
+        time.sleep(0.05)
+    return result
+
+
+def free_ports(count):
+    """Ports for TCP and UDP, below those that the system hands out by itself."""
+    ports = set()
+    while len(ports) < count:
+        port = random.randrange(10_000, 20_000)
+        with contextlib.suppress(OSError), socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
+            tcp.bind(("127.0.0.1", port))
+            udp.bind(("127.0.0.1", port))
+            ports.add(port)
+    return list(ports)
+
+
+def item(body, **options):
+    return {"body": base64.b64encode(body.encode() if isinstance(body, str) else body).decode(), **options}
+
+
+class Cluster:
+    def __init__(self, binary, folder, replicas=3, flags=(), token=None, ca=None, history_step="1s"):
+        self.binary, self.folder, self.flags, self.token = binary, folder, flags, token
+        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("FTQUEUE_")}
+        if history_step:
+            self.environment["FTQUEUE_HISTORY_STEP"] = history_step
+        ports = free_ports(3 * replicas)
+        self.http, self.grpc, self.ring = ports[0::3], ports[1::3], ports[2::3]
+        self.tls = ca and ssl.create_default_context(cafile=ca)
+        self.processes = {}
+        self.threads = []
+        self.ending = threading.Event()
+
+    def __enter__(self):
+        try:
+            for replica in range(len(self.http)):
+                self.start(replica)
+            until("all replicas serve", self.all_serve)
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        self.ending.set()
+        for replica in list(self.processes):
+            self.kill(replica)
+        for thread in self.threads:
+            thread.join()
+
+    def start(self, replica):
+        members = ",".join(f"{id}=127.0.0.1:{port}" for id, port in enumerate(self.ring))
+        command = [self.binary, "serve", "--id", str(replica), "--cluster", members, "--stop-with-stdin"]
+        command += ["--listen", f"127.0.0.1:{self.grpc[replica]}", "--http", f"127.0.0.1:{self.http[replica]}"]
+        command += ["--data", self.folder / str(replica), *self.flags]
+        with (self.folder / f"{replica}.log").open("a") as log:
+            self.processes[replica] = subprocess.Popen(command, stdin=subprocess.PIPE, stderr=log, env=self.environment)
+
+    def kill(self, replica):
+        process = self.processes.pop(replica)
+        process.kill()
+        process.communicate()
+
+    def all_serve(self):
+        for replica, process in self.processes.items():
+            assert process.poll() is None, (self.folder / f"{replica}.log").read_text()
+        with contextlib.suppress(OSError):
+            views = [self.request("/status.json", replica=replica) for replica in self.processes]
+            return all(view["serving"] and all(one["state"] == "serving" for one in view["replicas"]) for view in views)
+
+    def url(self, fragment="", replica=0):
+        return f"{'https' if self.tls else 'http'}://127.0.0.1:{self.http[replica]}/{fragment}"
+
+    def request(self, path, message=None, replica=0):
+        headers = {"Content-Type": "application/json", "Connect-Timeout-Ms": "50000"}
+        if self.token:
+            headers["Authorization"] = f"Bearer {self.token}"
+        connect = functools.partial(http.client.HTTPSConnection, context=self.tls) if self.tls else http.client.HTTPConnection
+        with contextlib.closing(connect("127.0.0.1", self.http[replica], timeout=PATIENCE)) as connection:
+            if message is None:
+                connection.request("GET", path, headers=headers)
+            else:
+                connection.request("POST", path, json.dumps(message), headers)
+            response = connection.getresponse()
+            answer = json.load(response)
+        if response.status != 200:
+            raise Refused(answer)
+        return answer
+
+    def call(self, method, **message):
+        return self.request(f"/ftqueue.v1.Queues/{method}", message)
+
+    def push(self, queue, *bodies, **options):
+        items = [item(body, **options) for body in bodies]
+        batches = [items[at : at + 100] for at in range(0, len(items), 100)]
+        return [id for batch in batches for id in self.call("Push", queue=queue, items=batch)["ids"]]
+
+    def receive(self, queue, most=1, worker="", wait="0s"):
+        answer = self.call("Receive", queues=[queue], maxItems=most, worker=worker, wait=wait, leaseDuration="600s")
+        return [item["lease"] for item in answer.get("items", [])]
+
+    def bury(self, queue, count, error):
+        """Makes the next ready items dead."""
+        while count > 0:
+            leases = self.receive(queue, min(count, 100), "mailer-1")
+            self.call("Release", leases=leases, error=error, dead=True)
+            count -= len(leases)
+
+    def counts(self, queue):
+        """The counts that are not zero, by a call that the page does not use for them."""
+        found = self.call("ListQueues", prefix=queue)["queues"][0]
+        return {state: int(found[state]) for state in ("ready", "leased", "delayed", "dead") if state in found}
+
+    def keep(self, step, pause=0.1):
+        """Repeats a step in the background, until the cluster ends."""
+
+        def repeat():
+            while not self.ending.wait(pause):
+                # Tests kill replicas under it.
+                with contextlib.suppress(OSError, Refused, http.client.HTTPException):
+                    step()
+
+        self.threads.append(threading.Thread(target=repeat))
+        self.threads[-1].start()
+
+    def flow(self, queue, batch, worker):
+        """Keeps items going through a queue."""
+
+        def step():
+            self.push(queue, *["{}"] * random.randint(1, 2 * batch))
+            if leases := self.receive(queue, 100, worker):
+                self.call("Ack", leases=leases)
+
+        step()
+        self.keep(step, 0.25)

@@ -1,0 +1,135 @@
+"""Actions do what they say, and nothing before the user has agreed."""
+
+import base64
+
+import pytest
+from browser import cells, press
+from playwright.sync_api import expect
+
+
+@pytest.mark.provokes("ERR_FAILED")
+def test_a_send_counts_once_though_its_answer_is_lost(alone, page, look):
+    page.goto(alone.url())
+    press(page, "Send an item")
+    page.get_by_label("Queue", exact=True).fill("mail")
+    page.get_by_label("Body").fill("grüße\n🙂")
+    page.get_by_text("Headers and options").click()
+    page.get_by_label("Headers").fill("trace: a:b")
+    page.get_by_label("Group").fill("tenant-7")
+    page.get_by_label("Priority").fill("-3")
+    page.get_by_label("Delay").fill("3600")
+    look("send")
+    page.route("**/Push", lambda route: (route.fetch(), route.abort()), times=1)
+    press(page, "Send")
+    expect(page.locator("dialog .error")).to_contain_text("does not answer")
+    press(page, "Send")
+    expect(page.locator("#notice")).to_have_text("Sent item 1 to mail.")
+    [item] = alone.call("ListItems", queue="mail")["items"]
+    assert base64.b64decode(item["body"]).decode() == "grüße\n🙂"
+    assert [item[name] for name in ("headers", "group", "priority", "state")] == [
+        {"trace": "a:b"},
+        "tenant-7",
+        -3,
+        "STATE_DELAYED",
+    ]
+
+
+def test_pause_and_purge(alone, page, look):
+    alone.push("mail", *["x"] * 2105)
+    alone.bury("mail", 3, "no")
+    alone.receive("mail", 2)
+    page.goto(alone.url("#/queues/mail?state=dead"))
+    press(page, "Pause")
+    expect(page.locator("h1")).to_have_text("mail is paused: 2,100 items wait")
+    assert alone.receive("mail") == []
+    expect(page.get_by_role("button", name="Resume")).to_be_focused()
+    page.keyboard.press("Enter")
+    expect(page.locator("#notice")).to_have_text("Resumed mail.")
+    assert len(alone.receive("mail")) == 1
+
+    for key in ("Enter", "Escape"):
+        press(page, "Purge…")
+        page.keyboard.press(key)
+        expect(page.locator("dialog")).to_have_count(0)
+        expect(page.get_by_role("button", name="Purge…")).to_be_focused()
+    assert alone.counts("mail") == {"ready": 2099, "leased": 3, "dead": 3}
+
+    press(page, "Purge…")
+    look("purge")
+    press(page, "Purge")
+    expect(page.locator("#notice")).to_have_text("Removed 3 items.")
+    assert alone.counts("mail") == {"ready": 2099, "leased": 3}
+    expect(page.locator("#items")).to_contain_text("No dead items.")
+    press(page, "Purge…")
+    page.locator("dialog select").select_option("")
+    press(page, "Purge")
+    expect(page.locator("#notice")).to_have_text("Removed 2,102 items.")
+    assert alone.counts("mail") == {}
+
+
+def test_retry_and_remove_by_error(alone, page):
+    alone.push("mail", *["x"] * 400)
+    for count, error in [(130, "timeout"), (150, "bad address"), (100, "timeout"), (20, "other")]:
+        alone.bury("mail", count, error)
+    page.goto(alone.url("#/queues/mail"))
+    press(cells(page, "errors", "timeout"), "Retry…")
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#notice")).to_have_text("Retried 230 items.")
+    assert alone.counts("mail") == {"ready": 230, "dead": 170}
+
+    press(cells(page, "errors", "bad address"), "Remove…")
+    expect(page.locator("dialog h2")).to_have_text("Remove 150 dead items of mail with this error?")
+    # Somebody else is faster with one of them. It is no longer dead, and must stay.
+    alone.call("RetryItems", queue="mail", ids=["131"])
+    press(page.locator("dialog"), "Remove")
+    expect(page.locator("#notice")).to_have_text("Removed 149 of 150 items.")
+    assert alone.counts("mail") == {"ready": 231, "dead": 20}
+
+    expect(page.locator("#errors tbody tr")).to_have_count(1)
+    press(page, "Retry all…")
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#errors")).to_have_count(0)
+    assert alone.counts("mail") == {"ready": 251}
+
+
+@pytest.mark.provokes("status of 404")
+def test_find_retry_and_remove_one_item(alone, page):
+    alone.push("mail", "first", key="invoice-7")
+    alone.push("mail", "second", key="4711")
+    alone.bury("mail", 1, "no")
+    for text, body in [("2", "second"), ("4711", "second"), ("invoice-7", "first")]:
+        page.goto(alone.url("#/queues/mail"))
+        page.get_by_label("Id or key").fill(text)
+        page.keyboard.press("Enter")
+        expect(page.locator("#body pre")).to_have_text(body)
+    press(page, "Retry")
+    expect(page.locator("h1")).to_have_text("Item 1 is ready")
+    press(page, "Remove…")
+    assert alone.counts("mail") == {"ready": 2}
+    press(page, "Remove")
+    expect(page.locator("h1")).to_have_text("mail has no item invoice-7")
+    assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == ["2"]
+
+
+@pytest.mark.provokes("status of 404")
+def test_an_id_keeps_all_its_64_bits(alone, page):
+    """No test can push that many items, so this changes the replica's answer."""
+    id = str(2**64 - 3)
+    alone.push("mail", "x")
+
+    def found(route):
+        if route.request.post_data_json.get("id") == id:
+            route.fulfill(json={"item": {"id": id, "state": "STATE_READY"}})
+        else:
+            route.fallback()
+
+    page.route("**/GetItem", found)
+    page.goto(alone.url(f"#/queues/mail?id={id}"))
+    expect(page.locator("h1")).to_have_text(f"Item {id} is ready")
+    press(page, "Remove…")
+    with page.expect_request("**/RemoveItems") as sent:
+        press(page, "Remove")
+    assert sent.value.post_data_json["ids"] == [id]
+    expect(page.locator("#notice")).to_have_text(f"Item {id} was gone already.")
+    page.goto(alone.url(f"#/queues/mail?id={2**64}"))
+    expect(page.locator("h1")).to_have_text(f"mail has no item {2**64}")

@@ -1,0 +1,180 @@
+"""What the page says of a cluster in each state."""
+
+import re
+
+import pytest
+from browser import cells, press
+from cluster import Refused
+from playwright.sync_api import expect
+
+
+def test_empty(cluster, page, look):
+    page.goto(cluster.url())
+    expect(page.locator("h1")).to_have_text("Ready for the first item")
+    expect(page.locator(".verdict")).to_contain_text("All 3 replicas serve. Calls go on if one of them fails.")
+    look("empty")
+    page.get_by_role("link", name="Workers").click()
+    expect(page.locator("h1")).to_have_text("No worker is there")
+
+
+def test_well_as_each_replica_sees_it(cluster, page, look):
+    cluster.flow("emails", 10, "mailer-1")
+    cluster.flow("thumbnails", 2, "resizer-1")
+    cluster.push("reports", "monthly")
+    cluster.receive("reports", worker="reporter-1")
+    for replica in (2, 1, 0):
+        page.goto(cluster.url(replica=replica))
+        expect(page.locator("header")).to_contain_text(f"seen by replica {replica}")
+        expect(page.locator("h1")).to_have_text("All is well")
+        expect(page.locator("#queues .name")).to_have_text(["emails", "reports", "thumbnails"])
+        expect(page.locator("#replicas .ok")).to_have_text(["serves"] * 3)
+    expect(page.locator("figure .legend")).to_contain_text(re.compile(r"in [1-9].*out [1-9]"))
+    expect(page.locator("figure path").first).to_have_attribute("d", re.compile("L.*L.*L"))
+    look("well")
+
+    page.get_by_role("link", name="Workers", exact=True).click()
+    expect(page.locator("#workers td:first-child")).to_have_text(["mailer-1", "reporter-1", "resizer-1"])
+    expect(cells(page, "workers", "reporter-1")).to_contain_text(["reporter-1", "reports", re.compile(r"1 for \d+ s")])
+    look("workers")
+    cells(page, "workers", "reporter-1").get_by_role("link", name="1", exact=True).click()
+    expect(page.locator("h1")).to_have_text("Item 1 is leased to reporter-1")
+
+
+def test_piling_up(cluster, page, look):
+    cluster.flow("thumbnails", 2, "resizer-1")
+    cluster.push("emails", *[f'{{"to": "user{n}@example.com"}}' for n in range(1200)])
+    page.goto(cluster.url())
+    expect(page.locator("h1")).to_have_text("No worker takes from emails: 1,200 items wait")
+    expect(page).to_have_title(re.compile("^No worker takes from emails"))
+    expect(page.locator(".verdict code")).to_have_text("ftqueue work emails -- COMMAND")
+    expect(page.locator("figure h2")).to_have_text("Ready items in emails")
+    expect(cells(page, "queues", "emails")).to_contain_text(["no worker", "1,200"])
+    cluster.push("emails", *["more"] * 300)
+    expect(page.locator("figure .legend")).to_have_text("ready 1,500")
+    look("piling")
+
+    page.locator("#queues").get_by_role("link", name="emails").click()
+    expect(page.locator("#items tbody tr").first).to_contain_text("user0@example.com")
+    look("queue")
+    page.get_by_role("link", name="Next page").click()
+    expect(page.locator("#items tbody tr").first).to_contain_text("user20@example.com")
+    page.reload()
+    expect(page.locator("#items tbody tr").first).to_contain_text("user20@example.com")
+
+
+def test_failing_jobs(cluster, page, look):
+    cluster.push("emails", *[f'{{"to": "user{n}@example.com"}}' for n in range(7)], headers={"content-type": "text/json"})
+    cluster.bury("emails", 5, "exit status 1: SMTP 550 no such mailbox")
+    cluster.bury("emails", 2, "exit status 1: connection refused")
+    cluster.call("SetQueue", queue="emails", maxAttempts=0)
+    cluster.push("emails", "fails for ever")
+    cluster.keep(lambda: cluster.call("Release", leases=cluster.receive("emails", worker="mailer-1"), delay="0s"), 0.3)
+    page.goto(cluster.url())
+    expect(page.locator("h1")).to_have_text("Jobs fail in emails: 100 % of recent attempts")
+    look("failing")
+    page.get_by_role("link", name="dead items").click()
+    expect(page.locator("#errors td:nth-child(2)")).to_have_text(["5", "2"])
+    expect(page.locator("#errors td:nth-child(1)")).to_contain_text(["no such mailbox", "connection refused"])
+    expect(page.locator("#items tbody tr")).to_have_count(7)
+    look("dead")
+    cells(page, "errors", "refused").get_by_role("link").click()
+    expect(page.locator("h1")).to_have_text("Item 6 is dead after 1 attempt")
+    expect(page.locator("#error pre")).to_have_text("exit status 1: connection refused")
+    expect(page.locator("#headers dl")).to_have_text("content-typetext/json")
+    expect(page.locator("#details")).to_contain_text("mailer-1")
+    look("item")
+
+
+@pytest.mark.provokes("ERR_CONNECTION", "ERR_EMPTY_RESPONSE")
+def test_one_down_then_no_majority_then_none(cluster, page, look):
+    cluster.flow("emails", 5, "mailer-1")
+    cluster.push("reports", "monthly")
+    cluster.receive("reports")
+    page.goto(cluster.url())
+    expect(page.locator("h1")).to_have_text("All is well")
+
+    cluster.kill(1)
+    expect(page.locator("h1")).to_have_text("Replica 1 is down; calls go on")
+    expect(page.locator(".verdict")).to_contain_text("Start replica 1 before another one fails.")
+    expect(page.locator("#replicas .critical")).to_have_text(["down"])
+    expect(page.locator("#events")).to_contain_text("replica 1 is down")
+    look("down")
+
+    cluster.kill(2)
+    expect(page.locator("h1")).to_have_text("Replicas 1 and 2 are down; no call is answered here")
+    expect(page.locator(".verdict")).to_contain_text("one is enough")
+    look("no-majority")
+    page.locator("#queues").get_by_role("link", name="reports").click()
+    expect(page.locator("#figures")).to_contain_text("leased1")
+    expect(page.locator("#items")).to_contain_text("this replica does not serve")
+
+    cluster.kill(0)
+    expect(page.get_by_role("alert")).to_contain_text("Replica 0 does not answer.")
+    expect(page).to_have_title(re.compile("^No answer"))
+    look("no-answer")
+
+    cluster.start(0)
+    cluster.start(2)
+    expect(page.locator("#items tbody")).to_contain_text("monthly")
+    expect(page.get_by_role("alert")).to_be_empty()
+
+
+@pytest.mark.provokes("status of 429")
+def test_full(start, page, look):
+    cluster = start(replicas=1, flags=["--memory", "64MiB"])
+    # Bodies this short stay in memory.
+    for batch in (100, 1):
+        with pytest.raises(Refused, match="ITEMS_FULL"):
+            for _ in range(10_000):
+                cluster.push("imports", *["x" * 250] * batch, group="tenant")
+    page.goto(cluster.url())
+    expect(page.locator("h1")).to_have_text("The queues are full; pushes are refused")
+    expect(page.locator("#room")).to_contain_text(re.compile(r"\((99|100) %\)"))
+    look("full")
+
+    press(page, "Send an item")
+    page.get_by_label("Queue", exact=True).fill("imports")
+    page.get_by_label("Body").fill("y" * 250)
+    page.get_by_text("Headers and options").click()
+    page.get_by_label("Group").fill("tenant")
+    press(page, "Send")
+    expect(page.locator("dialog .error")).to_contain_text("memory")
+    expect(page.get_by_label("Queue", exact=True)).to_have_value("imports")
+
+
+def test_why_a_queue_does_not_move(alone, page, look):
+    alone.call("SetQueue", queue="leases", policy={"maxLeased": 1})
+    alone.call("SetQueue", queue="rate", policy={"maxPerHour": 1})
+    alone.call("SetQueue", queue="small", policy={"maxItems": "3"})
+    alone.call("SetSchedule", schedule={"queue": "groups", "name": "nightly", "cron": "30 2 29 2 *", "timeZone": "Europe/Berlin"})
+    for queue in ("leases", "rate", "small", "groups"):
+        alone.push(queue, "a", "b", "c", **({"group": "tenant-7"} if queue == "groups" else {}))
+        alone.receive(queue, 3, "worker-1")
+    for queue, headline, setting in [
+        ("leases", "leases is at its limit of leases: 2 items wait", "Most leases1"),
+        ("rate", "rate is at its rate limit: 2 items wait", "Rate1 an hour"),
+        ("small", "small is at its limit; pushes are refused", "Most items3"),
+        ("groups", "The groups of groups are blocked: 2 items wait", "Most leases of a group1"),
+    ]:
+        page.goto(alone.url(f"#/queues/{queue}"))
+        expect(page.locator("h1")).to_have_text(headline)
+        expect(page.locator("#settings")).to_contain_text(setting)
+    expect(cells(page, "schedules", "nightly")).to_contain_text(["30 2 29 2 * Europe/Berlin", re.compile(r"^in \d")])
+    expect(cells(page, "items", "leased")).to_contain_text(["tenant-7", "worker-1"])
+    look("groups")
+
+
+def test_the_progress_of_a_copy(cluster, page, look):
+    """A real copy is over too soon to be seen, so this changes the replica's answer."""
+
+    def copying(route):
+        status = route.fetch().json()
+        status["replicas"][2] |= {"state": "catching_up", "copy_percent": 40, "behind": 335_000}
+        route.fulfill(json=status)
+
+    page.route("**/status.json*", copying)
+    page.goto(cluster.url())
+    expect(page.locator("h1")).to_have_text("Replica 2 is catching up; calls go on")
+    expect(cells(page, "replicas", "catches up")).to_contain_text(["40 % copied", "335,000"])
+    look("copy")
+    page.unroute_all(behavior="ignoreErrors")
