@@ -293,6 +293,19 @@ async fn a_verdict_ends_the_call() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_method_that_one_replica_lacks_is_tried_at_the_others() {
+    let lacks = Try::Refuse(Code::Unimplemented, "METHOD_UNKNOWN", Outcome::NotExecuted);
+    let waits = Try::Refuse(Code::Unavailable, "UPGRADE_UNDER_WAY", Outcome::NotExecuted);
+    assert!(Script::new(&[&[lacks], &[waits, Try::Answer]]).call().await.result.is_ok());
+    let tried = Script::new(&[&[lacks], &[waits]]).call().await;
+    assert_eq!(reason(&tried), ("UPGRADE_UNDER_WAY", Outcome::NotExecuted));
+
+    let nobody_knows = Script::new(&[&[lacks], &[lacks]]);
+    assert_eq!(reason(&nobody_knows.call().await), ("METHOD_UNKNOWN", Outcome::NotExecuted));
+    assert_eq!(nobody_knows.tries().len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_time_is_no_try() {
     let script = Script::new(&[&[Try::Answer]]);
     let bounds = Bounds { deadline: script.started, maybe_executed: false };
