@@ -143,7 +143,7 @@ async fn bad_values_are_refused_by_field_name_and_change_nothing() {
     let named = ReceiveOptions::default().acks([lease]).worker(&long);
     refused(client.receive_jobs(&["q"], named).await.unwrap_err(), "worker");
     refused(client.get_job_by_key("q", &long).await.unwrap_err(), "key");
-    refused(client.remove_by_key("q", "").await.unwrap_err(), "key");
+    refused(client.remove_by_key("q", &long).await.unwrap_err(), "key");
     assert_eq!(json(&cluster, &["queues"]), before);
 }
 
