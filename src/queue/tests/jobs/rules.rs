@@ -58,6 +58,18 @@ fn a_group_runs_in_order_however_its_jobs_fail() {
 }
 
 #[test]
+fn a_late_renewal_needs_room_and_the_first_place_in_its_group() {
+    let mut queues = Queues::new(Limits::DEFAULT);
+    set(&mut queues, SettingChanges { max_leased_per_group: Some(2), ..Default::default() });
+    (0..2).for_each(|_| drop(send(&mut queues, in_group("a", ""))));
+    let items = receive(&mut queues, "q", 2, Some(1));
+    (0..2).for_each(|_| tick(&mut queues));
+    set(&mut queues, SettingChanges { max_leased_per_group: Some(1), ..Default::default() });
+    let leases = [1, 0, 1].map(|place| items[place].lease).into();
+    assert_eq!(call(&mut queues, Work::Renew { leases, lease: None }), Ok(Done::Lost(0b101)));
+}
+
+#[test]
 fn a_tenant_with_many_slow_jobs_takes_only_its_share_of_the_workers() {
     let mut queues = Queues::new(Limits::DEFAULT);
     set(&mut queues, SettingChanges { max_leased_per_group: Some(0), ..Default::default() });
