@@ -710,6 +710,11 @@ mod tests {
             let keys = pairs.map(|(key, _)| key.to_owned()).filter(|key| key != "duplicate");
             keys_of.entry((format!("{code:?}").to_uppercase(), reason)).or_default().extend(keys);
         }
+        // The service adds what these are about.
+        for (reason, subject) in [("LEASE_LOST", "lease"), ("QUEUE_AT_LIMIT", "queue")] {
+            let (_, keys) = keys_of.iter_mut().find(|((_, its), _)| its == reason).unwrap();
+            keys.insert(subject.to_owned());
+        }
         let row = |((code, reason), keys)| format!("{code} {reason} {keys:?}");
         let expected: BTreeSet<String> = keys_of.into_iter().map(row).collect();
 

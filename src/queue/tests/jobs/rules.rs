@@ -90,7 +90,9 @@ fn a_tenant_with_many_slow_jobs_takes_only_its_share_of_the_workers() {
 fn a_rate_is_kept_and_reached_in_every_span_of_ticks() {
     for rate in [60, 1_000, 3_600, 9_000, 36_000] {
         let mut queues = Queues::new(Limits::DEFAULT);
-        (0..13).for_each(|_| drop(push(&mut queues, "q", &["a"; 100])));
+        for _ in 0..13 {
+            push(&mut queues, "q", &["a"; 100]);
+        }
         let mut counts = Vec::new();
         for _ in 0..120 {
             // Setting the same rate again forgives no debt.
