@@ -13,9 +13,15 @@ import ftqueue
 from ftqueue._plain import failure, pb
 
 
-def test_a_paused_replica_costs_under_three_seconds_once(cluster):
+# After recent traffic, gRPC's pings for flow control would find a paused replica too.
+QUIET = 2
+
+
+@pytest.mark.parametrize("quiet", [0, QUIET])
+def test_a_paused_replica_costs_under_three_seconds_once(cluster, quiet):
     client = cluster.client(timeout=60)
     client.send("q", "x")
+    time.sleep(quiet)
     cluster.pause(0)
     began = time.monotonic()
     client.send("q", bytes(600_000))
@@ -33,9 +39,10 @@ def test_a_paused_replica_costs_under_three_seconds_once(cluster):
 def test_a_waiting_receive_leaves_a_paused_replica(cluster):
     async def main():
         client = cluster.async_client()
-        waiting = asyncio.create_task(client.receive("q", wait=600))
+        waiting = asyncio.create_task(client.receive("q", wait=30))
         while not (await client.status()).get("open_calls"):
             pass
+        await asyncio.sleep(QUIET)
         cluster.pause(0)
         began = time.monotonic()
         await ftqueue.AsyncClient(cluster.endpoints[1:], timeout=30).send("q", "x")
@@ -142,6 +149,19 @@ def test_a_new_replica_steps_in_for_an_old_one(cluster):
         endpoints = [old.endpoint, cluster.endpoints[0]]
         assert ftqueue.Client(endpoints, timeout=30).send("q", "x", key="k") == 1
         assert ftqueue.Client(endpoints, timeout=30).set_queue("q", max_items=5).policy.max_items == 5
+
+
+@pytest.mark.parametrize("is_same_cluster", [True, False])
+def test_a_client_follows_the_cluster_to_a_new_replica(cluster, is_same_cluster):
+    incarnation = int(cluster.client().status()["incarnation"]) + (not is_same_cluster)
+    place = {"replica": 0, "incarnation": incarnation, "endpoint": cluster.endpoints[0]}
+    status = pb.StatusResponse(configuration={"number": 2, "places": [place]})
+    with Fake(Push=refuse("UNAVAILABLE", "REMOVED", outcome="not_executed"), Status=lambda _: status) as removed:
+        if is_same_cluster:
+            assert ftqueue.Client(removed.endpoint, timeout=30).send("q", "x") == 1
+        else:
+            with pytest.raises(ftqueue.Unavailable, match="REMOVED"):
+                ftqueue.Client(removed.endpoint, timeout=2).send("q", "x")
 
 
 def test_any_bytes_are_safe_as_the_details_of_an_error():

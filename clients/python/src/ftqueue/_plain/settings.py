@@ -21,7 +21,7 @@ class ClientOptions(TypedDict, total=False):
     timeout: Seconds
     """How long a request may take, all its tries together; 10 s by default."""
     failover_after: Seconds
-    """How long a replica may be silent before the client leaves it; 2 s by default. Raise it on slow links."""
+    """How long a replica may be silent before the client leaves it; 1.5 s by default. Raise it on slow links."""
     tls_ca: File | None
     """Speak TLS, and trust only the authorities in this PEM file. Default: FTQUEUE_TLS_CA."""
     tls_name: str | None
@@ -60,7 +60,7 @@ class Settings:
         settings = cls(
             endpoints=_parse((_variable("ENDPOINTS") or _LOCAL_CLUSTER) if endpoints is None else endpoints),
             timeout=seconds(options.get("timeout", 10)),
-            failover_after=seconds(options.get("failover_after", 2)),
+            failover_after=seconds(options.get("failover_after", 1.5)),
             tls_ca=_path(options.get("tls_ca", _variable("TLS_CA"))),
             tls_name=options.get("tls_name", _variable("TLS_NAME")),
             tls_cert=_path(options.get("tls_cert", _variable("CLIENT_CERT"))),
