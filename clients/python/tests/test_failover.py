@@ -12,7 +12,6 @@ from support import Fake, Refusal, counts, forward, refuse, status_bytes, until
 import ftqueue
 from ftqueue._plain import failure, pb
 
-
 # After recent traffic, gRPC's pings for flow control would find a paused replica too.
 QUIET = 2
 

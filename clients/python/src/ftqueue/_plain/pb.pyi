@@ -136,7 +136,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("replica", "incarnation", "status", "status_ms", "view", "promised", "serving", "why_not", "serving_ms", "delivered", "committed", "durable", "ordered", "sequence", "open_calls", "durability", "peers", "reason", "rejects", "security", "usage")
+    __slots__ = ("replica", "incarnation", "status", "status_ms", "view", "promised", "serving", "why_not", "serving_ms", "delivered", "committed", "durable", "ordered", "sequence", "open_calls", "durability", "peers", "reason", "rejects", "security", "usage", "configuration")
     REPLICA_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -158,6 +158,7 @@ class StatusResponse(_message.Message):
     REJECTS_FIELD_NUMBER: _ClassVar[int]
     SECURITY_FIELD_NUMBER: _ClassVar[int]
     USAGE_FIELD_NUMBER: _ClassVar[int]
+    CONFIGURATION_FIELD_NUMBER: _ClassVar[int]
     replica: int
     incarnation: int
     status: str
@@ -179,7 +180,58 @@ class StatusResponse(_message.Message):
     rejects: str
     security: Security
     usage: Usage
-    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., status: _Optional[str] = ..., status_ms: _Optional[int] = ..., view: _Optional[_Union[View, _Mapping]] = ..., promised: _Optional[str] = ..., serving: _Optional[bool] = ..., why_not: _Optional[str] = ..., serving_ms: _Optional[int] = ..., delivered: _Optional[int] = ..., committed: _Optional[int] = ..., durable: _Optional[int] = ..., ordered: _Optional[int] = ..., sequence: _Optional[int] = ..., open_calls: _Optional[int] = ..., durability: _Optional[str] = ..., peers: _Optional[_Iterable[_Union[Peer, _Mapping]]] = ..., reason: _Optional[str] = ..., rejects: _Optional[str] = ..., security: _Optional[_Union[Security, _Mapping]] = ..., usage: _Optional[_Union[Usage, _Mapping]] = ...) -> None: ...
+    configuration: Configuration
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., status: _Optional[str] = ..., status_ms: _Optional[int] = ..., view: _Optional[_Union[View, _Mapping]] = ..., promised: _Optional[str] = ..., serving: _Optional[bool] = ..., why_not: _Optional[str] = ..., serving_ms: _Optional[int] = ..., delivered: _Optional[int] = ..., committed: _Optional[int] = ..., durable: _Optional[int] = ..., ordered: _Optional[int] = ..., sequence: _Optional[int] = ..., open_calls: _Optional[int] = ..., durability: _Optional[str] = ..., peers: _Optional[_Iterable[_Union[Peer, _Mapping]]] = ..., reason: _Optional[str] = ..., rejects: _Optional[str] = ..., security: _Optional[_Union[Security, _Mapping]] = ..., usage: _Optional[_Union[Usage, _Mapping]] = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ...) -> None: ...
+
+class Configuration(_message.Message):
+    __slots__ = ("number", "in_force", "places")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    IN_FORCE_FIELD_NUMBER: _ClassVar[int]
+    PLACES_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    in_force: bool
+    places: _containers.RepeatedCompositeFieldContainer[Place]
+    def __init__(self, number: _Optional[int] = ..., in_force: _Optional[bool] = ..., places: _Optional[_Iterable[_Union[Place, _Mapping]]] = ...) -> None: ...
+
+class Place(_message.Message):
+    __slots__ = ("replica", "address", "endpoint", "role", "incarnation", "state", "percent")
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    ENDPOINT_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    PERCENT_FIELD_NUMBER: _ClassVar[int]
+    replica: int
+    address: str
+    endpoint: str
+    role: str
+    incarnation: int
+    state: str
+    percent: int
+    def __init__(self, replica: _Optional[int] = ..., address: _Optional[str] = ..., endpoint: _Optional[str] = ..., role: _Optional[str] = ..., incarnation: _Optional[int] = ..., state: _Optional[str] = ..., percent: _Optional[int] = ...) -> None: ...
+
+class SetReplicasRequest(_message.Message):
+    __slots__ = ("number", "replicas")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    replicas: _containers.RepeatedCompositeFieldContainer[ReplicaAddress]
+    def __init__(self, number: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ReplicaAddress, _Mapping]]] = ...) -> None: ...
+
+class ReplicaAddress(_message.Message):
+    __slots__ = ("replica", "address")
+    REPLICA_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    replica: int
+    address: str
+    def __init__(self, replica: _Optional[int] = ..., address: _Optional[str] = ...) -> None: ...
+
+class SetReplicasResponse(_message.Message):
+    __slots__ = ("number",)
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class Usage(_message.Message):
     __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent")
