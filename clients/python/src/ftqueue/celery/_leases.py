@@ -61,6 +61,8 @@ class Leases:
         # Leases whose fate the replicas have not confirmed yet.
         self._ended: dict[int, tuple[Fate, str]] = {}
         self._sending: set[int] = set()
+        # The calls of Receive in flight that carry acks. They do not wait, and another Receive follows each.
+        self._rides = 0
         self._warned = -math.inf
         for loop in (self._renew_forever, self._report_forever):
             threading.Thread(target=loop, daemon=True).start()
@@ -125,6 +127,7 @@ class Leases:
                 room = min(self._room(), _MAX_ITEMS)
                 acks = [lease for lease, (fate, _) in self._unsent().items() if fate == "done"]
                 self._sending.update(acks)
+                self._rides += bool(acks)
             try:
                 # With acks it does not wait, so that they are confirmed at once.
                 items = self._broker.client.receive(
@@ -137,11 +140,14 @@ class Leases:
                 )
             except Error as error:
                 with self._lock:
+                    self._rides -= bool(acks)
                     self._sending.difference_update(acks)
                     self._has_ended.notify()
                 self._failed(f"cannot receive from {', '.join(queues)}", error)
             else:
-                self._forget(acks)
+                with self._lock:
+                    self._rides -= bool(acks)
+                    self._forget(acks)
                 self._deliver(self._hold(items))
 
     def _hold(self, items: list[Item]) -> list[Delivery]:
@@ -180,8 +186,10 @@ class Leases:
             time.sleep(_LINGER)
             with self._lock:
                 ended = self._unsent()
-                # Otherwise a Receive has taken those, and the newer ones have not waited yet.
+                # A Receive has taken those, and the newer ones have not waited yet.
                 if ended.keys().isdisjoint(waiting):
+                    continue
+                if self._rides and all(fate == "done" for fate, _ in ended.values()):
                     continue
                 self._sending.update(ended)
             try:
