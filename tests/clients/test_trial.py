@@ -110,7 +110,11 @@ class Trial:
         return proxies.busiest(since)
 
     def pause_the_replica_of(self, proxies):
-        replica = self.replica_of(proxies)
+        # On a busy machine, a program can leave its replica just before the pause.
+        assert any(self.pause(self.replica_of(proxies), proxies) for _ in range(5)), "no pause hit the program"
+
+    def pause(self, replica, proxies):
+        """Returns whether the program of these proxies has called the paused replica."""
         with self.replicas.paused(replica):
             start = time.monotonic()
             time.sleep(PAUSE)
@@ -122,6 +126,7 @@ class Trial:
             assert longest < 3, f"a paused replica cost the {role} {longest:.1f} s"
             assert max(others) < 1.5, f"a paused replica held up the {role} again, for {max(others):.1f} s"
         self.replicas.wait_for(replica)
+        return any(start < at < end for at in proxies[replica].requests_at)
 
     def kill_a_replica_before_it_answers(self):
         """The replica executes a send, and the producer never learns that."""
