@@ -59,7 +59,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "callers",
         ],
     ),
-    ("monitor", &["runtime", "queue", "operation", "callers", "proto", "types"]),
+    ("monitor", &["runtime", "replica", "queue", "operation", "callers", "proto", "types"]),
     ("metrics", &["runtime", "api", "monitor", "operation", "callers", "tls"]),
     (
         "api",

@@ -45,7 +45,7 @@ impl Watch {
             let tracks = self.tracks.all().filter(|(name, _)| sees(name));
             self.history.with_sums(tracks.map(|(_, track)| &track.history)).message(self.step())
         };
-        let replicas = self.replicas.statuses(&report);
+        let voters = report.configuration.places.iter().filter(|place| place.votes).count();
         Ok(GetOverviewResponse {
             time_ms: wall_clock(),
             cluster: self.cluster.clone(),
@@ -55,11 +55,11 @@ impl Watch {
             reason: reason.to_owned(),
             why_not: why_not.to_owned(),
             serving_ms: milliseconds(report.readiness_for),
-            majority: replicas.len() as u32 / 2 + 1,
+            majority: voters as u32 / 2 + 1,
             caller: Some(viewer.info()),
             warnings: Vec::new(),
             fullness: Some(self.replicas.fullness(&report)),
-            replicas,
+            replicas: self.replicas.statuses(&report),
             totals: Some(totals),
             history: Some(history),
             queues,

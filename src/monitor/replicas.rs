@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::events::Events;
 use super::history::milliseconds;
 use crate::proto::{Fullness, ReplicaStatus};
+use crate::replica::Progress;
 use crate::runtime::{PeerReport, Readiness, Reason, Report};
 use crate::types::{ReplicaId, ViewNumber};
 
@@ -13,8 +14,6 @@ use crate::types::{ReplicaId, ViewNumber};
 const SILENCE: Duration = Duration::from_millis(500);
 /// A state gets an event once it has lasted this long. A change of view passes through others on its way.
 const SETTLED: Duration = Duration::from_millis(900);
-/// A replica outside the view that lacks more entries than this is catching up.
-const BEHIND: u64 = 100;
 /// How many values of the memory say how fast it grows.
 const MEMORY_VALUES: usize = 7;
 
@@ -170,6 +169,13 @@ fn statuses(report: &Report) -> Vec<ReplicaStatus> {
     all
 }
 
+fn is_catching_up(progress: Progress) -> bool {
+    matches!(
+        progress,
+        Progress::Recovering { .. } | Progress::CatchingUp { .. } | Progress::FetchingBodies { .. }
+    )
+}
+
 fn of_peer(report: &Report, peer: &PeerReport, furthest: u64) -> ReplicaStatus {
     let has = |id: ReplicaId| report.view.iter().flat_map(|it| &it.members).any(|it| it.id == id);
     let serves = match &report.readiness {
@@ -178,10 +184,11 @@ fn of_peer(report: &Report, peer: &PeerReport, furthest: u64) -> ReplicaStatus {
         Readiness::NotReady(..) => peer.view != ViewNumber::NONE,
     };
     let behind = furthest - peer.delivered.0;
+    let place = report.configuration.places.iter().find(|place| place.id == peer.id);
     let state = match peer.unheard_for.filter(|time| *time < SILENCE) {
         None => DOWN,
         Some(_) if serves => SERVING,
-        Some(_) if behind > BEHIND => CATCHING_UP,
+        Some(_) if place.is_some_and(|place| is_catching_up(place.progress)) => CATCHING_UP,
         Some(_) => WAITING,
     };
     ReplicaStatus {
@@ -191,7 +198,7 @@ fn of_peer(report: &Report, peer: &PeerReport, furthest: u64) -> ReplicaStatus {
         detail: peer.suspected.clone().filter(|_| state != SERVING).unwrap_or_default(),
         // A member's number is as old as its last heartbeat, which is no lag.
         behind: if state == SERVING { 0 } else { behind },
-        copy_percent: None,
+        copy_percent: peer.copy_percent.map(u32::from),
         disk_free_bytes: None,
         disk_is_short: peer.disk_is_short,
     }
