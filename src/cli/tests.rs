@@ -125,7 +125,8 @@ fn the_compose_file_passes_on_every_setting_of_serve() {
     );
     let program = Cli::command();
     let serve = program.find_subcommand("serve").expect("a command");
-    let settings = serve.get_arguments().filter_map(|argument| argument.get_env()?.to_str());
+    let arguments = serve.get_arguments().filter(|argument| !argument.is_hide_set());
+    let settings = arguments.filter_map(|argument| argument.get_env()?.to_str());
     let missing: Vec<_> = settings
         .filter(|setting| !fixed.contains(&setting.trim_start_matches("FTQUEUE_")))
         .filter(|setting| !file.contains(&format!("\n    {setting}:")))

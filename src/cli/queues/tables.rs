@@ -171,11 +171,11 @@ mod tests {
             dead: items,
         };
         let long = "n".repeat(100);
-        let shown =
-            queues_table(&[queue(&long, 100_000_000), queue("\x1b[2J\n日本", 0)], &BTreeMap::new());
+        let shown = queues_table(&[queue(&long, 100_000_000)], &BTreeMap::new());
         assert!(shown.lines().all(|line| line.chars().count() <= usize::from(WIDTH)), "{shown}");
-        assert_eq!(shown.matches('n').count(), 101 + 3, "{shown}");
+        assert_eq!(shown.matches('n').count(), 100 + 3, "{shown}");
         assert_eq!(shown.matches("100000000").count(), 4, "{shown}");
+        let shown = queues_table(&[queue("\x1b[2J\n日本", 0)], &BTreeMap::new());
         assert!(shown.contains("\\u{1b}[2J\\n日本") && !shown.contains('\x1b'), "{shown}");
     }
 }
