@@ -96,7 +96,7 @@ impl LogEnd {
 pub struct Attained {
     /// The [version](crate::entry::Configuration::version) of the latest configuration that it knows of.
     pub known: u64,
-    /// The version of one whose delivery is on its disk.
+    /// The version of one whose delivery is on its disk; 0 until it can promise.
     pub durable: u64,
     /// Whether it misses no body that another replica can have.
     pub has_bodies: bool,

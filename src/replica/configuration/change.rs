@@ -98,6 +98,11 @@ impl Replica {
         }
     }
 
+    /// How many views kept their voters although the wanted ones seemed ready. Their promises may have come too late.
+    pub(in crate::replica) fn failed_changes(&self) -> u32 {
+        self.listing.change.failures
+    }
+
     /// With each heartbeat: the first member declares the configuration in force once no other machine is needed.
     pub(in crate::replica) fn declare_in_force(&mut self, now: Instant) {
         let (Some(view), configuration) = (self.status.view(), self.log.configuration()) else {

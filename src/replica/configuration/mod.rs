@@ -16,6 +16,8 @@ pub(super) mod fate;
 mod places;
 pub(super) mod progress;
 mod telling;
+#[cfg(test)]
+mod tests;
 
 use self::change::Change;
 use self::fate::Ends;

@@ -120,7 +120,8 @@ impl Replica {
     pub(super) fn own_attained(&self, now: Instant) -> Attained {
         Attained {
             known: self.configuration().version(),
-            durable: self.listing.telling.durable,
+            // It would not answer PREPARE yet, and all calls would wait for it.
+            durable: if self.disk_is_checked(now) { self.listing.telling.durable } else { 0 },
             has_bodies: self.has_bodies_that_others_have(now),
             recovers: self.own_disk.state() == DiskState::Lost,
             percent: self.copy_percent(),

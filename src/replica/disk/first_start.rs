@@ -128,8 +128,8 @@ impl Replica {
 
     /// For people.
     pub(super) fn describe_new_disk(&self) -> String {
-        let disks = self.new_disks();
-        let missing: Vec<_> = self.replicas().filter(|id| disks[id.index()] == DiskId(0)).collect();
+        let unknown = self.replicas().zip(self.new_disks()).filter(|(_, disk)| *disk == DiskId(0));
+        let missing: Vec<_> = unknown.map(|(id, _)| id).collect();
         match missing.is_empty() {
             true => "first start: all replicas are here, and begin".to_owned(),
             false => {

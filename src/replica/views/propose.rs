@@ -102,7 +102,10 @@ impl Replica {
         let able = promised - proposal.unable;
         let Standing { links, failed_joins, .. } = self.judge(now);
         let heard = self.peers.promised_since(from).unwrap_or(now).max(proposal.prepared);
-        let sync_took = now.since(heard) + self.config.heartbeat_interval;
+        // A single voter is a majority by itself. It knows only how long its own disk took.
+        let took = if from == self.me.id { self.promise_time.last() } else { now.since(heard) };
+        let sync_took = took + self.config.heartbeat_interval;
+        let failed_joins = failed_joins.max(self.failed_changes());
         let (grace, longer) = (self.grace(failed_joins, sync_took), self.config.view_timeout * 3);
         let grace = if links.best_set(promised).is_empty() {
             // Some of them do not hear each other: their view would not last.
