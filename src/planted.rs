@@ -241,7 +241,7 @@ pub enum PlantedBug {
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 90] = [
+    pub const ALL: [Self; 106] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -318,6 +318,22 @@ impl PlantedBug {
         Self::KeepForGone,
         Self::WidenEarly,
         Self::OverlookDowngrade,
+        Self::CommitWithoutBefore,
+        Self::CommitByBefore,
+        Self::CountAnyAck,
+        Self::CountAnyPromise,
+        Self::PromisesByOwnLog,
+        Self::PromisesByCommandLine,
+        Self::PromisesOfNewOnly,
+        Self::PromisesOfOldOnly,
+        Self::ForgetBefore,
+        Self::SecondChangeEarly,
+        Self::JoinAsNew,
+        Self::AnswersByCommandLine,
+        Self::RecoverUnlessVoter,
+        Self::NoFenceByView,
+        Self::NoTenure,
+        Self::InForceWithoutBodies,
         Self::DropUnstoredBodies,
         Self::NoPushWait,
         Self::CopyDropsOwnBodies,

@@ -7,7 +7,7 @@ use std::thread::available_parallelism;
 
 use ftqueue::testing::PlantedBug;
 
-use crate::options::{EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options};
+use crate::options::{EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes};
 use crate::probes::Probes;
 use crate::world::{Report, SCRIPTS, World};
 
@@ -169,7 +169,10 @@ fn seeds_that_once_failed() {
 #[test]
 fn large_clusters() {
     for replicas in [7, 9] {
-        let is_large = |seed: &u64| Options::of_seed(*seed).replicas == replicas;
+        let is_large = |seed: &u64| {
+            let options = Options::of_seed(*seed);
+            options.replicas == replicas && options.changes_from.is_none()
+        };
         let seeds: Vec<_> = (EVERY_SIZE_FROM..).filter(is_large).take(LARGE_CLUSTERS).collect();
         let failed = Mutex::new(Vec::new());
         each_on_all_cores(seeds.len() as u64, |number| {
@@ -192,9 +195,32 @@ fn large_clusters() {
 fn losses_that_are_accepted() {
     let total = run_all(260, |seed| {
         let options = Options::of_seed(seed);
-        (options.replicas > 1).then(|| World::new(options.with_lost_majority(), None).run())
+        (options.replicas > 1 && options.changes_from.is_none())
+            .then(|| World::new(options.with_lost_majority(), None).run())
     });
     for path in ["majority_of_disks_lost_again", "loss_accepted", "loss_accepted_in_part"] {
+        assert!(total.taken.of(path) > 0, "no seed took this path: {path}");
+    }
+}
+
+/// The list of replicas changes at any time, beside all other faults. A quarter of the seeds of the nightly hunts are like these.
+#[test]
+fn changing_lists() {
+    let total = run_all(300, |number| {
+        let seed = seed_with_changes(number);
+        Some(run(seed, None).unwrap_or_else(|said| panic!("{said}\n{}", repeat(seed))))
+    });
+    assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
+    for path in [
+        "configuration_in_force",
+        "list_objected_to",
+        "machine_destroyed",
+        "place_got_another_address",
+        "tenure_begun",
+        "told_removed",
+        "told_replaced",
+        "voters_changed",
+    ] {
         assert!(total.taken.of(path) > 0, "no seed took this path: {path}");
     }
 }
@@ -206,7 +232,7 @@ fn workers() {
     run_all(150, |seed| Some(World::new(Options::of_seed(seed).with_workers(), None).run()));
 }
 
-/// Calls go on while replicas are upgraded one by one. The level rises once the last one is.
+/// Calls go on while replicas are upgraded one by one. The level rises once the last one is. Then half of these clusters change their list.
 #[test]
 fn rolling_upgrades() {
     run_all(20, |seed| Some(World::new(Options::before_upgrade(seed), None).run_upgrade()));

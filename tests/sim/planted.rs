@@ -10,14 +10,16 @@ use std::sync::Mutex;
 use ftqueue::testing::PlantedBug;
 
 use crate::hunt::{each_on_all_cores, from_environment, panic_of, run_script};
-use crate::options::Options;
-use crate::story::{play_with, quick_stories};
+use crate::options::{Options, seed_with_changes};
+use crate::story::{changes_list, play_with, quick_stories};
 use crate::world::{SCRIPTS, World};
 
 /// Within how many seeds each bug is caught at the latest. The tests without bugs run all of these, too.
 const SEEDS: u64 = 2_000;
 /// The same for rolling upgrades.
 const UPGRADES: u64 = 10;
+/// And for lists that change.
+const CHANGES: u64 = 300;
 
 #[derive(Debug)]
 enum Run {
@@ -26,6 +28,7 @@ enum Run {
     Backlog(u64),
     Links(&'static str),
     Seed(u64),
+    Changes(u64),
 }
 
 impl Run {
@@ -37,6 +40,9 @@ impl Run {
             Self::Upgrade(seed) => drop(world(Options::before_upgrade(*seed)).run_upgrade()),
             Self::Backlog(seed) => drop(run_script(*seed, Some(bug))),
             Self::Links(name) => crate::links::run(name, Some(bug)),
+            Self::Changes(number) => {
+                drop(world(Options::of_seed(seed_with_changes(*number))).run())
+            }
             Self::Seed(seed) => drop(world(Options::of_seed(*seed)).run()),
         };
         panic_of(run).err()
@@ -52,7 +58,12 @@ fn every_planted_bug_is_caught() {
     let mut runs: Vec<_> = quick_stories().into_iter().map(Run::Story).collect();
     runs.extend(crate::links::CASES.map(|(name, _)| Run::Links(name)));
     runs.extend((1..=2 * SCRIPTS.len() as u64).map(Run::Backlog));
-    runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=seeds).map(Run::Seed)));
+    runs.extend(
+        (1..=UPGRADES)
+            .map(Run::Upgrade)
+            .chain((1..=CHANGES).map(Run::Changes))
+            .chain((1..=seeds).map(Run::Seed)),
+    );
     // And `FTQ_BACKLOG=1` searches only where there is a backlog.
     if from_environment("FTQ_BACKLOG") == Some(1) {
         runs.retain(|run| match run {
@@ -61,6 +72,14 @@ fn every_planted_bug_is_caught() {
         });
         // Seeds are quicker.
         runs.sort_by_key(|run| matches!(run, Run::Backlog(_)));
+    }
+
+    // `FTQ_CHANGES=1` searches only where the list changes.
+    if from_environment("FTQ_CHANGES") == Some(1) {
+        runs.retain(|run| match run {
+            Run::Story(name) => changes_list(name),
+            other => matches!(other, Run::Changes(_)),
+        });
     }
 
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sim/planted.txt");

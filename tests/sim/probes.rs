@@ -90,6 +90,11 @@ impl Probes {
         *self.0.entry(name).or_default() += count;
     }
 
+    /// It does not count in this run.
+    pub(crate) fn forget(&mut self, name: &str) {
+        self.0.remove(name);
+    }
+
     /// How often.
     pub(crate) fn of(&self, name: &str) -> u64 {
         self.0.get(name).copied().unwrap_or(0)

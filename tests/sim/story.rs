@@ -30,6 +30,11 @@
 //! put-back MS rX               its process ends, and starts with the copy
 //! cut MS rX rY                 nothing passes from the one to the other
 //! heal MS                      all passes again
+//! spare COUNT                  so many more machines, which can join. rX then names a machine, whatever its id
+//! list MS rX PLACES            it is asked for this list: "0 1 2=3" has machines 0, 1 and 3, the last one as replica 2
+//! join MS rX PLACES            a new machine is started with this list and --join
+//! in-force MS PLACES           by then this list must be in force
+//! ended MS rX                  by then its process must have ended
 //! earlier rX                    it is of an earlier version, and cannot read what workers ask
 //! answered MS                  by then all calls so far must have been executed and answered, and workers have jobs
 //! members MS COUNT             then so many replicas must be in a view of so many
@@ -42,7 +47,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use ftqueue::testing::work::{Content, Work};
-use ftqueue::testing::{Action, Chunk, Datagram, PlantedBug, Subject};
+use ftqueue::testing::{Action, Chunk, Datagram, MAX_PLACES, MAX_TRANSFER, PlantedBug, Subject};
 
 use crate::options::{AMPLE_MEMORY, Loss, MILLISECOND, Options};
 use crate::trace::{describe, kind};
@@ -67,6 +72,9 @@ pub(crate) enum Fate {
     Late(u64),
 }
 
+/// The machine in each place of a list.
+pub(crate) type Places = [Option<u8>; MAX_PLACES];
+
 /// What else a script does.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Told {
@@ -83,6 +91,10 @@ pub(crate) enum Told {
     Sync(usize, u64),
     Cut(usize, usize),
     Heal,
+    List(usize, Places),
+    Join(usize, Places),
+    InForce(Places),
+    Ended(usize),
     /// A call of a producer or worker, by its place among those.
     Work(usize),
     /// The workers that wait there are gone.
@@ -142,7 +154,9 @@ impl Story {
         fate: Option<Fate>,
     ) {
         let told = datagram.chunks.iter();
-        let told = told.filter(|chunk| !matches!(kind(chunk), "HEARTBEAT" | "KNOWN" | "CAPACITY"));
+        let told = told.filter(|chunk| {
+            !matches!(kind(chunk), "HEARTBEAT" | "KNOWN" | "CAPACITY" | "ATTAINED")
+        });
         let told: Vec<String> = told.map(describe).collect();
         if told.is_empty() {
             return;
@@ -190,7 +204,15 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
     let item = |word: &str| word.parse::<i64>().unwrap_or_else(|_| panic!("{word} is no number"));
     let mut story = Story { from: time("900"), until: time("1000"), ..Story::default() };
     let mut events = Vec::new();
-    let mut replicas = 3;
+    let places = |words: &[&str]| {
+        let mut places = Places::default();
+        for word in words {
+            let (id, machine) = word.split_once('=').unwrap_or((word, word));
+            places[replica(id)] = u8::try_from(number(machine)).ok();
+        }
+        places
+    };
+    let (mut replicas, mut spare) = (3, 0);
     let mut memory = AMPLE_MEMORY;
     let mut asked = Asked::default();
     let mut earlier = Vec::new();
@@ -222,6 +244,15 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
             }
             ["gone", at, node] => events.push((time(at), Told::Gone(replica(node)))),
             ["earlier", node] => earlier.push(replica(node)),
+            ["spare", count] => spare = number(count) as usize,
+            ["list", at, node, list @ ..] => {
+                events.push((time(at), Told::List(replica(node), places(list))))
+            }
+            ["join", at, node, list @ ..] => {
+                events.push((time(at), Told::Join(replica(node), places(list))))
+            }
+            ["in-force", at, list @ ..] => events.push((time(at), Told::InForce(places(list)))),
+            ["ended", at, node] => events.push((time(at), Told::Ended(replica(node)))),
             ["calls-only"] => story.calls_only = true,
             [fate @ ("lose" | "twice" | "late"), at, from, to, kind, count, rest @ ..] => {
                 let fate = match *fate {
@@ -271,8 +302,10 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
         }
     }
     let last = events.iter().map(|(at, _)| *at).fold(story.until, u64::max);
+    let (machines, changes_from) = (replicas + spare, (spare > 0).then_some(replicas));
+    let (log_memory, max_message) = (vec![memory; machines], changes_from.map(|_| MAX_TRANSFER));
     let options =
-        Options { log_memory: vec![memory; replicas], earlier, ..Options::quiet(replicas) };
+        Options { log_memory, earlier, changes_from, max_message, ..Options::quiet(machines) };
     let mut world = World::new(options, planted);
     world.tell(story, asked, events);
     world.run_until(last).trace
@@ -333,12 +366,22 @@ pub(crate) fn quick_stories() -> Vec<String> {
     paths.iter().filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())).collect()
 }
 
+/// Whether the list of replicas can change in a story.
+#[cfg(feature = "planted-bugs")]
+pub(crate) fn changes_list(name: &str) -> bool {
+    text_of(name).contains("\nspare ")
+}
+
+#[cfg(feature = "planted-bugs")]
+fn text_of(name: &str) -> String {
+    let path = paths().into_iter().find(|path| path.ends_with(format!("{name}.txt")));
+    std::fs::read_to_string(path.expect("a story of that name")).expect("a story")
+}
+
 /// Plays a story with a planted bug. Panics when a check fails; another trace alone does not count.
 #[cfg(feature = "planted-bugs")]
 pub(crate) fn play_with(name: &str, bug: PlantedBug) {
-    let path = paths().into_iter().find(|path| path.ends_with(format!("{name}.txt")));
-    let text = std::fs::read_to_string(path.expect("a story of that name")).expect("a story");
-    play(text.split_once("---\n").expect("a script and its trace").0, Some(bug));
+    play(text_of(name).split_once("---\n").expect("a script and its trace").0, Some(bug));
 }
 
 #[test]

@@ -92,9 +92,13 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
             disks.iter().map(known).collect::<Vec<_>>().join(" ")
         }
         Chunk::Recovery { last_view, last, .. } => format!("log to {last} of {last_view}"),
-        Chunk::NewView { number, members, start, .. } => {
+        Chunk::NewView { number, members, start, quorum, .. } => {
             let members: Vec<_> = members.iter().map(|member| member.id.to_string()).collect();
-            format!("{number} of {} from {start}", members.join(" "))
+            let voters = quorum.map_or_else(String::new, |it| match it.before.is_empty() {
+                true => format!(", voters {:?}", it.voters),
+                false => format!(", voters {:?} after {:?}", it.voters, it.before),
+            });
+            format!("{number} of {} from {start}{voters}", members.join(" "))
         }
         Chunk::Prepare { number } => number.to_string(),
         Chunk::Promise { number, log } => {

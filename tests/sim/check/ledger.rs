@@ -2,9 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use ftqueue::testing::{Body, Command, Entry, Incarnation, ReplicaId, decode_operations};
+use ftqueue::testing::{
+    Body, Command, Configuration, Entry, Incarnation, Quorum, ReplicaId, ReplicaSet,
+    decode_operations,
+};
 
 use super::log::DiskLog;
+use super::voters::{Holder, holders_of, is_majority, meets, quorum_of};
+
+/// The first byte of a message that asks for another list.
+const CONFIGURE: u8 = 48;
 
 /// The delivered entries: the first replica that delivers a number says which entry it is, all others must agree, in
 /// any of their lives.
@@ -14,11 +21,32 @@ pub(crate) struct Ledger {
     last_local: BTreeMap<(ReplicaId, Incarnation), u64>,
     /// The queues' digest by delivered number.
     digests: BTreeMap<u64, u64>,
+    /// The voters of the first start, and those of the last view in the order.
+    first: ReplicaSet,
+    quorum: Quorum,
+    configuration: Configuration,
 }
 
 impl Ledger {
-    pub(crate) fn new() -> Self {
-        Self { entries: Vec::new(), last_local: BTreeMap::new(), digests: BTreeMap::new() }
+    pub(crate) fn new(first: usize) -> Self {
+        let (entries, last_local, digests, configuration) = Default::default();
+        let first = ReplicaSet::below(first);
+        Self { entries, last_local, digests, first, quorum: Quorum::of(first), configuration }
+    }
+
+    /// The voters of the first start.
+    pub(crate) fn first(&self) -> ReplicaSet {
+        self.first
+    }
+
+    /// The voters of the last view in the order.
+    pub(crate) fn voters(&self) -> ReplicaSet {
+        self.quorum.voters
+    }
+
+    /// The configuration that the order comes to.
+    pub(crate) fn configuration(&self) -> &Configuration {
+        &self.configuration
     }
 
     /// The order.
@@ -31,27 +59,36 @@ impl Ledger {
         self.entries.len() as u64
     }
 
-    /// A replica has delivered what is past `before` up to `through`, by its log: a majority of all disks holds it
+    /// A replica has delivered what is past `before` up to `through`, by its log: a majority of the voters holds it
     /// durably, and the state is everybody's.
     pub(crate) fn delivered(
         &mut self,
         node: usize,
-        logs: &[&DiskLog],
+        logs: &[Holder<'_>],
         (before, through): (u64, u64),
         digest: u64,
     ) {
+        let known = self.entries.len();
         for number in before + 1..=through {
-            let entry = logs[node].get(number).expect("what is delivered is in the log");
+            let entry = logs[node].log.get(number).expect("what is delivered is in the log");
             if number > self.last() {
-                assert!(
-                    held_by_majority(logs, entry),
-                    "r{node} delivers #{number}, which no majority holds"
-                );
                 self.extend(entry.clone());
             } else {
                 let known = &self.entries[number as usize - 1];
                 assert_eq!(known, entry, "r{node} delivers another #{number}");
             }
+        }
+        // They were all committed in the last view among them. Its beginning needs the voters before, too.
+        for entry in &self.entries[known..] {
+            let begins = entry.name().is_none()
+                && Some(entry.view) == self.entries.last().map(|last| last.view);
+            let quorum = if begins { self.quorum } else { Quorum::of(self.voters()) };
+            let holders = holders_of(logs, entry);
+            assert!(
+                meets(holders, quorum),
+                "r{node} delivers {}, which no majority holds: {holders:?} of {quorum:?}",
+                entry.seq
+            );
         }
         let known = *self.digests.entry(through).or_insert(digest);
         assert_eq!(known, digest, "r{node} has another state at #{through}");
@@ -66,15 +103,19 @@ impl Ledger {
 
     /// A replica takes part again whose disk was lost: all that was delivered is still held by a majority, now that what the
     /// disk held does not count any more.
-    pub(crate) fn check_all_held(&self, logs: &[&DiskLog]) {
+    pub(crate) fn check_all_held(&self, logs: &[Holder<'_>]) {
         self.check_held(logs, (0, u64::MAX));
     }
 
     /// A log lost or dropped its entries past `after`: what was delivered stays on a majority's disks.
-    pub(crate) fn check_held(&self, logs: &[&DiskLog], (after, until): (u64, u64)) {
+    pub(crate) fn check_held(&self, logs: &[Holder<'_>], (after, until): (u64, u64)) {
         for entry in &self.entries[self.last().min(after) as usize..self.last().min(until) as usize]
         {
-            assert!(held_by_majority(logs, entry), "{} is delivered, and dropped", entry.seq);
+            assert!(
+                is_majority(holders_of(logs, entry), self.voters()),
+                "{} is delivered, and dropped",
+                entry.seq
+            );
         }
     }
 
@@ -106,11 +147,23 @@ impl Ledger {
             assert_eq!(name.local.0, *last + 1, "{name} is delivered twice, or out of order");
             *last += 1;
         }
+        if let Some(quorum) = quorum_of(&entry, self.first) {
+            let is_known = [self.voters(), self.configuration.wanted].contains(&quorum.voters);
+            assert!(is_known, "{} has voters that nobody wants: {quorum:?}", entry.view);
+            self.quorum = quorum;
+        }
+        match &entry.body {
+            Body::View(_, quorum) => self.configuration.begin_view(entry.view, *quorum),
+            // Only few messages can be about the list.
+            Body::Message { payload, .. }
+                if payload[0] == CONFIGURE || !self.configuration.in_force =>
+            {
+                for operation in decode_operations(payload).expect("what was written") {
+                    self.configuration.execute(entry.view, &operation.command);
+                }
+            }
+            Body::Message { .. } => {}
+        }
         self.entries.push(entry);
     }
-}
-
-fn held_by_majority(logs: &[&DiskLog], entry: &Entry) -> bool {
-    let holders = logs.iter().filter(|log| log.holds(entry)).count();
-    holders > logs.len() / 2
 }

@@ -8,6 +8,7 @@ mod model;
 mod requests;
 mod said;
 mod spy;
+mod voters;
 
 pub(crate) use answers::check_answers;
 pub(crate) use bodies::{Bodies, in_no_file, on_no_disk};
@@ -16,3 +17,4 @@ pub(crate) use log::DiskLog;
 pub(crate) use model::Model;
 pub(crate) use said::Said;
 pub(crate) use spy::{Bounds, Sender, Spy};
+pub(crate) use voters::{Holder, holders_of, meets, quorum_of};

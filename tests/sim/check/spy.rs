@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    Chunk, ClusterKey, Datagram, Incarnation, MessageName, Opener, ReplicaId, Subject, View,
-    ViewNumber, open,
+    Chunk, ClusterKey, Datagram, Incarnation, MAX_PLACES, MessageName, Opener, ReplicaId, Subject,
+    View, ViewNumber, open,
 };
 
 use super::log::DiskLog;
@@ -71,6 +71,7 @@ impl Bounds {
 /// What is known of a sender from outside the datagram.
 pub(crate) struct Sender<'a> {
     pub(crate) node: usize,
+    pub(crate) id: ReplicaId,
     pub(crate) view: Option<&'a View>,
     /// How far its log goes, how far that is durable, and what it has delivered.
     pub(crate) ordered: u64,
@@ -88,7 +89,7 @@ impl Spy {
     pub(crate) fn new(key: &ClusterKey, replicas: usize, bounds: Bounds) -> Self {
         Self {
             key: key.clone(),
-            openers: (0..replicas).map(|sender| opener(key, sender, replicas)).collect(),
+            openers: (0..replicas).map(|sender| opener(key, sender)).collect(),
             numbered: BTreeMap::new(),
             by_name: BTreeMap::new(),
             last_numbered: BTreeMap::new(),
@@ -99,8 +100,8 @@ impl Spy {
     }
 
     /// A replica's next life is not after those before.
-    pub(crate) fn forget_life(&mut self, sender: usize) {
-        self.openers[sender] = opener(&self.key, sender, self.openers.len());
+    pub(crate) fn forget_life(&mut self, sender: usize, id: ReplicaId) {
+        self.openers[sender] = opener(&self.key, id.index());
     }
 
     /// The last number that was given out.
@@ -123,12 +124,12 @@ impl Spy {
                         self.check_turn(sender, view, seq, *name);
                     }
                 }
-                Chunk::Data { name, .. } if usize::from(name.origin.0) == sender.node => {
+                Chunk::Data { name, .. } if name.origin == sender.id => {
                     self.check_unnumbered(*name);
                 }
                 Chunk::Announce(transfer) => {
                     if let Subject::Message(name) = transfer.subject
-                        && name.origin.index() == sender.node
+                        && name.origin == sender.id
                     {
                         self.check_unnumbered(name);
                     }
@@ -185,7 +186,7 @@ impl Spy {
             Some(known) => assert_eq!(*known, name, "#{seq} is given out twice"),
             None => {
                 let turn = view.members[(seq % view.members.len() as u64) as usize].id;
-                assert_eq!(usize::from(turn.0), node, "#{seq} is given out by r{node}");
+                assert_eq!(turn, sender.id, "#{seq} is given out by r{node}");
                 assert!(
                     seq <= sender.ordered,
                     "#{seq} is given out by r{node}, which lacks it or what is below"
@@ -215,7 +216,7 @@ impl Spy {
 }
 
 /// An opener drops its own replica's datagrams: each sender is spied on by another.
-fn opener(key: &ClusterKey, sender: usize, replicas: usize) -> Opener {
+fn opener(key: &ClusterKey, sender: usize) -> Opener {
     let own = if sender == 0 { 1 } else { 0 };
-    Opener::new(key, ReplicaId(own), replicas.max(2))
+    Opener::new(key, ReplicaId(own), MAX_PLACES)
 }

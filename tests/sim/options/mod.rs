@@ -1,6 +1,7 @@
 //! What one run is made of, all of it drawn from the seed: a swarm, so that each run has some faults and lacks others.
 
 mod backlog;
+mod changes;
 mod faults;
 mod stalls;
 mod swarm;
@@ -8,6 +9,7 @@ mod swarm;
 use ftqueue::testing::{Limits, MAX_TRANSFER};
 
 pub(crate) use backlog::{Backlog, Keeping};
+pub(crate) use changes::seed_with_changes;
 pub(crate) use faults::{Broken, Cut, Fault, LinkFaults, Loss};
 use stalls::Stalls;
 use swarm::Swarm;
@@ -58,6 +60,8 @@ pub(crate) enum Names {
 pub(crate) struct Options {
     pub(crate) seed: u64,
     pub(crate) replicas: usize,
+    /// How many of them make the first start, if the list changes. The others are spare machines.
+    pub(crate) changes_from: Option<usize>,
     pub(crate) clients: usize,
     pub(crate) operations: usize,
     /// Whether it has a quarter of the operations of others, and of the time in which faults come.
@@ -131,6 +135,7 @@ impl Options {
         } else {
             random.pick(&[3, 3, 3, 5, 5, 7, 9, 1])
         };
+        let replicas = changes::machines_of(seed).map_or(replicas, |(_, machines)| machines);
         let swarm = Swarm::draw(&mut random);
         let (swarm, lost_disks) = swarm.lost_disks(seed, replicas);
         let stalls = Stalls::draw(seed, replicas, &lost_disks);
@@ -162,6 +167,7 @@ impl Options {
         let drawn = Self {
             seed,
             replicas,
+            changes_from: None,
             clients,
             operations: random.pick(&[2_000, 3_000]) / if short { 4 } else { 1 },
             short,
@@ -220,7 +226,11 @@ impl Options {
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
         };
-        stalls.into_options(drawn).with_faults_under_load().with_drawn_backlog()
+        stalls
+            .into_options(drawn)
+            .with_drawn_changes()
+            .with_faults_under_load()
+            .with_drawn_backlog()
     }
 
     /// The same with all faults before the load ends: what breaks later breaks nothing, and many callers are done soon.
@@ -289,6 +299,7 @@ impl Options {
     pub(crate) fn is_calm(&self) -> bool {
         let mild = |link: &LinkFaults| link.loss <= 50 && link.burst == 0 && link.clog == 0;
         self.faults.is_empty()
+            && self.changes_from.is_none()
             && self.broken.is_empty()
             && self.cuts.is_empty()
             && self.pause == (0, 0)
@@ -305,6 +316,7 @@ impl Options {
         Self {
             seed: 1,
             replicas,
+            changes_from: None,
             clients: 0,
             operations: 0,
             short: false,
@@ -355,12 +367,15 @@ impl Options {
         self
     }
 
-    /// A cluster of the release before under a load that does not end, with workers.
+    /// A cluster of the release before under a load that does not end, with workers. From seed 11 on, it has spare machines.
     pub(crate) fn before_upgrade(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x7570_6772_6164_6500);
-        let replicas = random.pick(&[3, 3, 5]);
+        let first = random.pick(&[3, 3, 5]);
+        let changes_from = (seed > 10).then_some(first);
+        let replicas = first + changes_from.map_or(0, |_| 2);
         Self {
             seed,
+            changes_from,
             clients: 4,
             operations: 1_000_000,
             think: 20 * MILLISECOND,
@@ -370,7 +385,7 @@ impl Options {
             sync: vec![(0, random.pick(&[0, 5 * MILLISECOND])); replicas],
             log_memory: log_memory(seed, replicas),
             refusals: random.pick(&[0, 1_000]),
-            not_upgraded: (0..replicas).collect(),
+            not_upgraded: (0..first).collect(),
             ..Self::lossy(replicas, random.pick(&[0, 10, 50]))
         }
     }

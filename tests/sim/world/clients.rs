@@ -52,6 +52,7 @@ impl World {
 
     /// A call goes to its replica.
     pub(super) fn ask(&mut self, index: usize) {
+        self.workload.calls[index].node = self.in_use(self.workload.calls[index].node);
         let call = &self.workload.calls[index];
         let (node, action, patience) = (call.node, call.action, call.patience);
         if self.nodes[node].replica.is_none() {

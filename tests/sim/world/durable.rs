@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ftqueue::testing::{Disk as _, Stub};
+use ftqueue::testing::{Disk as _, ReplicaSet, Stub};
 
 use super::World;
 use super::node::Node;
@@ -18,8 +18,11 @@ const SHORTEST_BODY_OVERHEAD: (u64, u64) = (256, 40);
 
 impl Node {
     /// Whether its disk is lost or damaged. Until it has recovered, it counts as holding what it held.
-    fn is_unsound(&self) -> bool {
-        self.log.is_lost() || self.rotten || self.may_lack_its_end
+    pub(super) fn is_unsound(&self) -> bool {
+        self.log.is_lost()
+            || self.rotten
+            || self.may_lack_its_end
+            || !self.machine.predecessors.is_empty()
     }
 }
 
@@ -65,10 +68,28 @@ impl World {
         self.check_majority_holds(live, &format!("after r{index} has recovered"));
     }
 
+    /// A configuration is in force: its voters need nobody else.
+    pub(super) fn check_bodies_in_force(&mut self) {
+        let live = self.live_bodies();
+        self.check_majority_holds(live, "when the configuration is in force");
+    }
+
+    /// Until a change is in force, a majority of the former voters will do.
     fn check_majority_holds(&self, stubs: Vec<Stub>, when: &str) {
-        let majority = self.nodes.len() / 2 + 1;
+        let mut open = self.not_at_majority(stubs, self.ledger.voters());
+        if !self.list.seen.former.is_empty() {
+            open = self.not_at_majority(open.into_keys().collect(), self.list.seen.former);
+        }
+        if let Some((stub, holders)) = open.first_key_value() {
+            panic!("{when}, body {} is durable only at {holders:?}", stub.number);
+        }
+    }
+
+    /// Those of some bodies that no majority of these voters holds, each with the machines that do.
+    fn not_at_majority(&self, stubs: Vec<Stub>, voters: ReplicaSet) -> BTreeMap<Stub, Vec<usize>> {
+        let majority = voters.len() / 2 + 1;
         let mut open: BTreeMap<_, _> = stubs.into_iter().map(|stub| (stub, Vec::new())).collect();
-        for index in 0..self.nodes.len() {
+        for index in self.machines_in(voters) {
             let (lacking, _) = self.lacks(index, open.keys().copied());
             open.retain(|stub, holders| {
                 if lacking.binary_search(stub).is_err() {
@@ -77,9 +98,7 @@ impl World {
                 holders.len() < majority
             });
         }
-        if let Some((stub, holders)) = open.first_key_value() {
-            panic!("{when}, body {} is durable only at {holders:?}", stub.number);
-        }
+        open
     }
 
     /// A replica knows of each body that it has neither in memory nor in a file, so that it fetches it.
@@ -104,9 +123,10 @@ impl World {
         let is_live = self.live_bodies().contains(&stub);
         let explains =
             |node: &usize| self.bodies.is_excused(*node, stub) || self.nodes[*node].is_unsound();
-        let explained = (0..self.nodes.len()).filter(explains).count();
+        let voters = self.ledger.voters();
+        let explained = self.machines_in(voters).into_iter().filter(explains).count();
         assert!(
-            !is_live || explained > self.nodes.len() / 2,
+            !is_live || explained > voters.len() / 2,
             "r{index} calls body {} lost, though only {explained} disks were harmed",
             stub.number
         );

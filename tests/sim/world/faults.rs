@@ -130,7 +130,10 @@ impl World {
     fn spare_slow_minority(&mut self) {
         let slow = |node: &usize| self.options.sync[*node].1 > ORDINARY_SYNC;
         let slow: Vec<_> = (0..self.options.replicas).filter(slow).collect();
-        if self.options.broken.is_empty() && slow.len() <= (self.options.replicas - 1) / 2 {
+        if self.options.broken.is_empty()
+            && self.options.changes_from.is_none()
+            && slow.len() <= (self.options.replicas - 1) / 2
+        {
             self.options.broken.extend(slow.into_iter().map(|node| (node, Broken::Slow)));
         }
     }

@@ -7,6 +7,7 @@ use ftqueue::testing::{
     Unreadable, ViewNumber,
 };
 
+use super::machines::logs_of;
 use super::node::new_replica;
 use super::snapshots::Held;
 use super::store::{Chore, Store};
@@ -69,8 +70,15 @@ impl World {
         let node = &mut self.nodes[index];
         node.began_with(recovered.snapshot, &held, empty);
         let local = node.local(self.now);
-        let mut replica =
-            new_replica(index, &self.options, self.planted, node.incarnation, seed, local);
+        node.machine.begin(node.incarnation);
+        let mut replica = new_replica(
+            (index, &node.machine),
+            &self.options,
+            self.planted,
+            node.incarnation,
+            seed,
+            local,
+        );
         node.store = Store::of(files);
         (node.has_copied_files, node.copy_has_failed) = (true, false);
         held.replay(&mut replica, node.store.stored());
@@ -98,8 +106,9 @@ impl World {
         node.late_wakes = 0;
         if unseen.0 < unseen.1 {
             // It delivered, and had that written down, in the turn in which it crashed.
-            let logs: Vec<_> = self.nodes.iter().map(|node| &node.log).collect();
+            let logs = logs_of(&self.nodes);
             self.ledger.delivered(index, &logs, unseen, digest);
+            self.follow_list();
         }
         if recovered.cut > 0 {
             self.probes.hit("torn_tail_cut");
@@ -352,11 +361,14 @@ impl World {
 
     /// A replica has a record written.
     pub(super) fn written(&mut self, index: usize, record: Record) {
+        if self.options.changes_from.is_some() {
+            self.check_votes_before(index, &record);
+        }
         if let Record::Drop { after } = &record {
             self.probes.hit("entries_dropped_by_record");
             let (after, until) = (after.0, self.nodes[index].log.last());
             self.nodes[index].log.write(record.clone());
-            let logs: Vec<_> = self.nodes.iter().map(|node| &node.log).collect();
+            let logs = logs_of(&self.nodes);
             self.ledger.check_held(&logs, (after, until));
         } else {
             self.nodes[index].log.write(record.clone());

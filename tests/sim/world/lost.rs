@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use ftqueue::testing::{PlantedBug, Record, Recovered, Storage, StorageError};
 
+use super::machines::logs_of;
 use super::node::{DiskCopy, Node};
 use super::snapshots::Held;
 use super::{Happening, World};
@@ -91,7 +92,11 @@ impl World {
         // One that is only slow still says what it knows.
         let broken = self.options.broken.iter();
         let broken = broken.filter(|(_, how)| !matches!(how, Broken::Slow)).count();
-        if others + 1 + broken > minority {
+        let is_too_much = match self.options.changes_from {
+            Some(_) => !self.can_lose(Some(index)),
+            None => others + 1 + broken > minority,
+        };
+        if is_too_much {
             return;
         }
         let impossible = match how {
@@ -117,6 +122,7 @@ impl World {
             Loss::Wiped | Loss::WipedAndClock => {
                 self.probes.hit("disk_wiped");
                 node.wipe(self.planted);
+                self.note_wiped(index);
             }
             Loss::Rotten => {
                 self.probes.hit("disk_rotten");
@@ -139,7 +145,7 @@ impl World {
         if goes_back && self.nodes[index].incarnation.0 > 1 << 30 {
             // No life had that number.
             self.nodes[index].incarnation.0 -= 1 << 20;
-            self.spy.forget_life(index);
+            self.spy.forget_life(index, self.nodes[index].machine.id);
         }
         self.schedule(self.now + down_for, Happening::Restart { node: index });
     }
@@ -148,7 +154,7 @@ impl World {
     /// What is damaged before the first start is a matter for an operator: nobody can tell whether there was one.
     fn is_surely_started(&self, index: usize) -> bool {
         let sound = self.nodes.iter().filter(|node| node.log.is_sound()).count();
-        let minority = (self.options.replicas - 1) / 2;
+        let minority = (self.options.first_replicas() - 1) / 2;
         self.nodes[index].log.is_sound() && sound > minority
     }
 
@@ -214,10 +220,15 @@ impl World {
     pub(super) fn check_recovered(&mut self, index: usize) {
         let node = &self.nodes[index];
         let takes_part = node.replica.as_ref().is_some_and(|replica| replica.view().is_some());
-        if node.log.is_lost() && takes_part {
+        let has_moved = !node.machine.predecessors.is_empty();
+        if (node.log.is_lost() || has_moved) && takes_part {
             assert!(node.log.is_sound(), "r{index} takes part with a lost disk");
+            if has_moved {
+                self.nodes[index].machine.predecessors.clear();
+                self.count_disks();
+            }
             self.nodes[index].log.forget_lost();
-            let logs: Vec<_> = self.nodes.iter().map(|node| &node.log).collect();
+            let logs = logs_of(&self.nodes);
             self.ledger.check_all_held(&logs);
             self.check_bodies_recovered(index);
             self.probes.hit("disk_made_up_for");

@@ -11,13 +11,16 @@ mod faults;
 mod first_start;
 mod life;
 mod lost;
+mod machines;
 mod node;
+mod operator;
 mod report;
 mod snapshots;
 mod store;
 mod telling;
 mod turn;
 mod upgrade;
+mod votes;
 mod work;
 
 use std::collections::BTreeMap;
@@ -30,6 +33,7 @@ pub(crate) use self::backlog::SCRIPTS;
 use self::life::RETRY;
 pub(crate) use self::node::address;
 use self::node::{Node, cluster_key};
+use self::operator::Operator;
 pub(crate) use self::report::Report;
 use self::store::Chore;
 use crate::check::{Bodies, Bounds, Ledger, Said, Spy, check_answers};
@@ -108,7 +112,7 @@ enum Happening {
     /// A datagram to a replica that is down came back.
     Refused {
         node: usize,
-        by: usize,
+        by: ReplicaId,
     },
     Fault {
         node: usize,
@@ -147,6 +151,8 @@ enum Happening {
     },
     /// An operator looks after a first start that faults cut short.
     FirstStart,
+    /// An operator looks after the list of replicas.
+    LookAfterList,
 }
 
 /// A run.
@@ -162,6 +168,7 @@ pub(crate) struct World {
     workload: Workload,
     workers: Option<Workers>,
     ledger: Ledger,
+    list: Operator,
     bodies: Bodies,
     /// When the world looks next whether the bodies have come to rest.
     next_settle_check: u64,
@@ -206,7 +213,8 @@ impl World {
             workers: (options.pushes > 0).then(|| {
                 Workers::new(options.seed, options.replicas, options.pushes, options.backlog)
             }),
-            ledger: Ledger::new(),
+            ledger: Ledger::new(options.first_replicas()),
+            list: Operator::new(options.seed),
             bodies: Bodies::new(options.limits),
             next_settle_check: 0,
             has_lost_work: false,
@@ -233,7 +241,7 @@ impl World {
             tail_lost: vec![None; options.replicas],
             options,
         };
-        for node in 0..world.options.replicas {
+        for node in 0..world.options.first_replicas() {
             let at = world.random.below(100 * MILLISECOND);
             world.schedule(at, Happening::Restart { node });
         }
@@ -245,6 +253,9 @@ impl World {
         }
         for (at, node, fault) in world.options.faults.clone() {
             world.schedule(at, Happening::Fault { node, fault });
+        }
+        if world.options.changes_from.is_some() {
+            world.schedule(CALLS_FROM, Happening::LookAfterList);
         }
         world.schedule(world.options.faults_until(), Happening::Heal);
         world
@@ -356,7 +367,9 @@ impl World {
         let slow = if self.slow_sync > 0 { SLOW_RECOVERY } else { 0 };
         // Leases end by themselves, and so do delays, which double with each attempt.
         let worked = if self.options.pushes > 0 { 300 * SECOND } else { 0 };
-        RECOVERY + found_out + slow + worked + SYNCS_TO_RECOVER * self.slow_sync
+        // Machines join, and two views follow.
+        let rounds = if self.options.changes_from.is_some() { 2 } else { 1 };
+        rounds * (RECOVERY + SYNCS_TO_RECOVER * self.slow_sync) + found_out + slow + worked
     }
 
     /// How long after that nothing more is said.
@@ -481,12 +494,14 @@ impl World {
                 }
             }
             Happening::Refused { node, by } => {
-                self.note(&[9, node as u64, by as u64]);
-                let by = ReplicaId(u8::try_from(by).expect("few replicas"));
+                self.note(&[9, node as u64, by.0.into()]);
                 self.nodes[node].inbox.push(Event::Refused(by));
                 self.wake_soon(node);
             }
-            Happening::Fault { node, fault } => self.fault(node, fault),
+            Happening::Fault { node, fault: fault @ Fault::DiskSlows { .. } } => {
+                self.fault(node, fault)
+            }
+            Happening::Fault { node, fault } => self.fault(self.in_use(node), fault),
             Happening::Invoke { caller } => self.invoke(caller),
             Happening::Again { call, again } => self.ask_again(call, again),
             Happening::Work { actor } => self.work(actor),
@@ -496,24 +511,26 @@ impl World {
             Happening::Restart { node } => self.start(node),
             Happening::Operator { tries, again } => self.operate(tries, again),
             Happening::FirstStart => self.help_first_start(),
+            Happening::LookAfterList => self.look_after_list(),
             Happening::Told { node, call } => self.told(node, call),
             Happening::Script { told } => self.scripted(told),
         }
     }
 
-    /// The replicas that are not broken for good.
+    /// The machines of the list that are not broken for good.
     fn whole(&self) -> Vec<usize> {
         let broken = |node: &usize| self.options.broken.iter().any(|(broken, _)| broken == node);
-        (0..self.options.replicas).filter(|node| !broken(node)).collect()
+        self.wanted_machines().into_iter().filter(|node| !broken(node)).collect()
     }
 
     /// Whether all replicas that are whole have delivered everything, and are members.
     fn is_level(&self) -> bool {
-        self.whole().into_iter().all(|node| {
-            let node = &self.nodes[node];
-            node.delivered == self.ledger.last()
-                && node.replica.as_ref().is_some_and(|replica| replica.view().is_some())
-        })
+        self.list.seen.in_force
+            && self.whole().into_iter().all(|node| {
+                let node = &self.nodes[node];
+                node.delivered == self.ledger.last()
+                    && node.replica.as_ref().is_some_and(|replica| replica.view().is_some())
+            })
     }
 
     /// Whether no replica still works on a call, even one whose caller has gone.
@@ -529,10 +546,11 @@ impl World {
         if self.options.max_message.is_none() || !self.options.broken.is_empty() {
             return true;
         }
-        let mut memories = self.options.keeping.memory.clone();
+        let mut memories =
+            Vec::from_iter(self.whole().into_iter().map(|at| self.options.keeping.memory[at]));
         memories.sort_unstable();
         let of_majority = Some(memories[memories.len() / 2]);
-        let mut replicas = self.nodes.iter().flat_map(|node| &node.replica);
+        let mut replicas = self.whole().into_iter().flat_map(|at| &self.nodes[at].replica);
         self.levels().all(|level| level == Level::WIDE)
             && replicas.all(|replica| replica.queues().memory_limit() == of_majority)
     }

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use ftqueue::testing::{
     ClusterId, ClusterKey, Config, Event, Incarnation, Instant, Level, PlantedBug, Record,
-    Replacement, Replica, ReplicaId, Storage, ViewNumber,
+    Replacement, Replica, Storage, ViewNumber,
 };
 
+use super::machines::Machine;
 use super::store::Store;
 use crate::check::{Bounds, DiskLog, Said};
 use crate::disk::SimDisk;
@@ -17,6 +18,7 @@ use crate::options::{MILLISECOND, Options, SECOND};
 use crate::random::Random;
 
 pub(super) struct Node {
+    pub(super) machine: Machine,
     /// None while it is down.
     pub(super) replica: Option<Replica>,
     pub(super) incarnation: Incarnation,
@@ -168,6 +170,7 @@ impl Node {
         let disk = SimDisk::with(planted);
         disk.find_out_at_sync(options.full_at_sync[index]);
         Self {
+            machine: Machine::new(index, options),
             replica: None,
             incarnation: Incarnation(random.between(1, 1 << 40)),
             inbox: Vec::new(),
@@ -206,7 +209,7 @@ impl Node {
             withholds: false,
             crash_in: None,
             leaving: None,
-            gone: false,
+            gone: index >= options.first_replicas(),
             delivered: 0,
             promised: ViewNumber::NONE,
             open: BTreeSet::new(),
@@ -239,15 +242,19 @@ impl Node {
 }
 
 pub(super) fn new_replica(
-    index: usize,
+    (index, machine): (usize, &Machine),
     options: &Options,
     planted: Option<PlantedBug>,
     incarnation: Incarnation,
     seed: u64,
     now: Instant,
 ) -> Replica {
-    let id = ReplicaId(u8::try_from(index).expect("few replicas"));
-    let mut config = Config::new(id, options.replicas).expect("valid options");
+    let config = match options.changes_from {
+        Some(_) => Config::with_list(machine.id, machine.list.clone()),
+        None => Config::new(machine.id, options.replicas),
+    };
+    let mut config = config.expect("valid options");
+    config.joins = machine.joins;
     config.planted = planted;
     if options.not_upgraded.contains(&index) {
         config.level = Level::WORK;

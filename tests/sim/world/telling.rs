@@ -118,6 +118,19 @@ impl World {
                 let sizes: Vec<_> = of_it.map(|view| view.members.len()).collect();
                 assert_eq!(sizes, vec![count; count], "those who should be members of one view");
             }
+            Told::List(node, places) => self.tell_list(node, places),
+            Told::Join(node, places) => self.tell_join(node, places),
+            Told::InForce(places) => {
+                let seen = &self.list.seen;
+                assert!(
+                    seen.in_force && seen.places == self.list_of(places),
+                    "another list is in force: {seen:?}"
+                );
+                self.check_replaced_are_unheard();
+            }
+            Told::Ended(node) => {
+                assert!(self.nodes[node].replica.is_none(), "r{node} should have ended")
+            }
             Told::Heal => {
                 self.story_line("all links are whole again");
                 self.network.heal();

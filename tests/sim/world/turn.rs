@@ -1,11 +1,13 @@
 //! A replica's turn: it takes in what waits for it, and what it wants done is carried out and checked.
 
 use bytes::Bytes;
-use ftqueue::testing::{Chunk, Datagram, Effect, Entry, Event, Instant, Record};
+use ftqueue::testing::{Chunk, Datagram, Effect, Entry, Event, Instant, Record, is_notice};
 
+use super::machines::logs_of;
 use super::node::Node;
+use super::operator::FIRST_COMMAND;
 use super::store::Chore;
-use super::{Happening, World};
+use super::{Happening, World, address};
 use crate::check::{Bounds, Said, Sender};
 use crate::network::Arrival;
 use crate::options::MILLISECOND;
@@ -77,6 +79,7 @@ impl World {
         }
         self.check_view(index);
         self.check_recovered(index);
+        self.end_if_fated(index);
         self.end_if_outlived(index);
         self.end_if_left(index);
         let Some(replica) = &self.nodes[index].replica else {
@@ -85,7 +88,9 @@ impl World {
         let next = replica.next_timeout();
         let node = &mut self.nodes[index];
         node.late_wakes = if next <= local { node.late_wakes + 1 } else { 0 };
-        assert!(node.late_wakes < 3, "r{index} wants to be woken in the past");
+        // Each step of a change hurries a heartbeat, and a single voter takes one step after the other.
+        let most = if self.options.changes_from.is_some() { 8 } else { 3 };
+        assert!(node.late_wakes < most, "r{index} wants to be woken in the past");
         let at = self.nodes[index].global(next).max(self.now + 1);
         self.wake(index, at);
     }
@@ -99,9 +104,10 @@ impl World {
         assert!(before <= through, "r{index} takes back what it delivered");
         if before < through {
             let digest = replica.queues().digest();
-            let logs: Vec<_> = self.nodes.iter().map(|node| &node.log).collect();
+            let logs = logs_of(&self.nodes);
             self.ledger.delivered(index, &logs, (before, through), digest);
             self.nodes[index].delivered = through;
+            self.follow_list();
         }
     }
 
@@ -161,7 +167,7 @@ impl World {
     /// A datagram is lost. If it told of the last number there is, and nothing follows, the receiver must hear of that
     /// number otherwise.
     fn note_lost_tail(&mut self, from: usize, to: usize) {
-        let read = self.last_read[from].1.as_ref().expect("it was just sent");
+        let Some(read) = &self.last_read[from].1 else { return };
         let told = read.chunks.iter().filter_map(|chunk| match chunk {
             Chunk::Sequence { first, names } => Some(first.0 + names.len() as u64 - 1),
             _ => None,
@@ -188,7 +194,16 @@ impl World {
 
     fn carry_out(&mut self, index: usize, effect: Effect) {
         match effect {
-            Effect::Send { to, datagram } => self.send(index, to.index(), &datagram),
+            Effect::Send { to, datagram } => {
+                if let Some(to) = self.receiver(index, to) {
+                    self.send(index, to, &datagram);
+                }
+            }
+            Effect::Addresses(list) => self.nodes[index].machine.route_by(&list),
+            Effect::Tell { address: at, datagram, .. } if self.options.changes_from.is_some() => {
+                let to = (0..self.nodes.len()).find(|other| address(*other) == at);
+                self.send(index, to.expect("it has just spoken"), &datagram);
+            }
             Effect::Tell { id, .. } => panic!("r{index} takes {id} for two replicas"),
             Effect::Write(record) => {
                 if let Record::Append(entry) = &record {
@@ -220,7 +235,10 @@ impl World {
                 self.nodes[index].snapshot_asked = true;
             }
             Effect::ReadCopy(copied) => self.read_copy(index, &copied),
-            Effect::Waits { .. } | Effect::Addresses(_) => {}
+            Effect::Waits { .. } => {}
+            Effect::Answer { call, result, .. } if call.0 >= FIRST_COMMAND => {
+                self.answer_command(index, result)
+            }
             Effect::Answer { call, result, sent } => {
                 let ago = sent.map_or(0, |sent| {
                     self.nodes[index].local(self.now).since(sent).as_nanos() as u64
@@ -241,7 +259,10 @@ impl World {
             if self.random.per_mille(self.options.refusals) {
                 self.probes.hit("datagram_refused");
                 let at = self.now + self.random.between(1, MILLISECOND);
-                self.schedule(at, Happening::Refused { node: index, by: to });
+                self.schedule(
+                    at,
+                    Happening::Refused { node: index, by: self.nodes[to].machine.id },
+                );
             }
             return;
         }
@@ -254,8 +275,10 @@ impl World {
         if arrivals.is_empty() {
             self.note_lost_tail(index, to);
         }
-        let read = self.last_read[index].1.as_ref().expect("it was just read");
-        let said = Said::in_datagram(read);
+        if self.options.changes_from.is_some() {
+            self.note_recovery(index, to);
+        }
+        let said = self.last_read[index].1.as_ref().map(Said::in_datagram).unwrap_or_default();
         for Arrival { at, bytes, genuine } in arrivals {
             let genuine = genuine.then_some(said);
             let at = match fate {
@@ -279,12 +302,19 @@ impl World {
         let Some(replica) = &node.replica else {
             return;
         };
+        if is_notice(datagram) {
+            self.last_read[index] = (datagram.clone(), None);
+            return;
+        }
         let (view, durable) = (replica.view(), node.log.durable_entries());
         let members = view.into_iter().flat_map(|view| &view.members);
         let before = view.map_or(0, |view| view.start.0 - 1);
-        let stable = members.map(|member| self.nodes[member.id.index()].log.acked_entries());
+        let stable = members
+            .filter_map(|member| self.machine_of(*member))
+            .map(|at| self.nodes[at].log.acked_entries());
         let sender = Sender {
             node: index,
+            id: node.machine.id,
             view,
             ordered: replica.ordered_through().0,
             durable,
@@ -294,10 +324,14 @@ impl World {
             log: &node.log,
         };
         let read = self.spy.read(&sender, datagram);
+        if self.options.changes_from.is_some() {
+            self.check_votes_in(index, &read);
+        }
         let quiet = self.options.broken.is_empty()
+            && node.machine.counts
             && self.level_at.is_some_and(|at| self.now > at + self.quiet_after());
         let heartbeat = |chunk: &Chunk| match chunk {
-            Chunk::Heartbeat { .. } | Chunk::Capacity(_) => true,
+            Chunk::Heartbeat { .. } | Chunk::Capacity(_) | Chunk::Attained(_) => true,
             // Lost bodies are asked for again and again.
             Chunk::FragmentNack(_) | Chunk::NoBody { .. } => self.bodies.any_was_harmed(),
             _ => false,

@@ -16,7 +16,8 @@ impl World {
     /// Upgrades all replicas, then runs until all jobs are done. Panics when a check fails.
     pub(crate) fn run_upgrade(mut self) -> Report {
         (self.calm, self.is_scripted) = (false, true);
-        let count = self.nodes.len();
+        self.list.is_away = true;
+        let count = self.options.first_replicas();
         let first = self.random.below(count as u64) as usize;
         let put_back_after = self.random.below(count as u64 - 1) as usize;
         self.serve_for_a_while();
@@ -35,6 +36,12 @@ impl World {
             world.levels().all(|level| level == Level::WIDE)
         });
         self.check_calls_went_on();
+        self.list.is_away = false;
+        if self.options.changes_from.is_some() {
+            self.step_until("the list has changed", |world| {
+                world.list.seen.in_force && world.ledger.voters() != world.ledger.first()
+            });
+        }
         self.heal();
         self.run()
     }
@@ -61,12 +68,12 @@ impl World {
 
     /// Waits until all replicas serve, as an operator does, and a little longer. Their versions must not disturb the view.
     fn serve_for_a_while(&mut self) {
-        let count = self.nodes.len();
+        let count = self.options.first_replicas();
         let serves = |node: &Node| {
             let view = node.replica.as_ref().and_then(|replica| replica.view());
             view.is_some_and(|view| view.members.len() == count && view.start.0 <= node.delivered)
         };
-        self.step_until("all replicas serve", |world| world.nodes.iter().all(serves));
+        self.step_until("all replicas serve", |world| world.nodes[..count].iter().all(serves));
         let (views, until) =
             (self.views.len(), self.now + self.random.between(SECOND / 2, 2 * SECOND));
         self.step_until("time has passed", |world| world.now >= until);
@@ -88,6 +95,9 @@ impl World {
 
     /// The level of each running replica's state.
     pub(super) fn levels(&self) -> impl Iterator<Item = Level> {
-        self.nodes.iter().flat_map(|node| &node.replica).map(|replica| replica.queues().level())
+        self.wanted_machines()
+            .into_iter()
+            .flat_map(|at| &self.nodes[at].replica)
+            .map(|replica| replica.queues().level())
     }
 }

@@ -46,12 +46,13 @@ impl World {
 
     /// One of their calls goes to its replica.
     pub(super) fn ask_work(&mut self, index: usize) {
-        let Some(workers) = &mut self.workers else {
+        let node = self.workers.as_ref().map(|workers| self.in_use(workers.calls[index].node));
+        let (Some(workers), Some(node)) = (&mut self.workers, node) else {
             return;
         };
+        workers.calls[index].node = node;
         workers.calls[index].invoked = self.now;
         let call = workers.calls[index].clone();
-        let node = call.node;
         if let Work::Push { items, .. } = &call.work {
             self.bodies.note_pushed(items);
         }
