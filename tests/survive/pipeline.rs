@@ -152,7 +152,15 @@ async fn kill_replicas(cluster: &mut Cluster, mut random: Random, is_over: &Cell
         replica.kill().await;
         sleep(Duration::from_millis(random.below(2_000))).await;
         replica.start();
-        replica.until(ServingStatus::Serving).await;
+        // It executes all jobs so far again, which takes long on a busy machine.
+        let started = Instant::now();
+        while replica.health("").await != Some(ServingStatus::Serving) {
+            assert!(
+                started.elapsed() < 4 * LIMIT && replica.ended().is_none(),
+                "it does not serve"
+            );
+            sleep(Duration::from_millis(50)).await;
+        }
         kills += 1;
     }
     kills
