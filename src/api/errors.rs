@@ -9,7 +9,7 @@ use tonic_types::{ErrorDetails, FieldViolation, StatusExt as _};
 use super::access::denial::Denial;
 use super::request::Violation;
 use crate::operation::work::limits::MAX_SCHEDULES;
-use crate::operation::{Rejection, RequestName};
+use crate::operation::{Objection, Rejection, RequestName};
 use crate::runtime::{Refusal, Unavailable};
 
 /// The domain of all reasons.
@@ -63,6 +63,13 @@ pub(super) enum Failure {
     },
     /// The replica's own state has no queue of this name. Nothing was executed.
     QueueNotHere,
+    /// No cluster can have this list of replicas.
+    ListInvalid {
+        /// For people.
+        why: String,
+    },
+    /// The cluster does not take this list of replicas now. Nothing has changed.
+    Objected { objection: Objection },
     /// The replica makes another backup.
     BackupUnderWay,
     /// The replica cannot make a backup; another one may be able to.
@@ -243,6 +250,22 @@ fn row(failure: Failure) -> Row {
             code: Code::NotFound,
             reason: "QUEUE_NOT_FOUND",
             message: "no queue has this name".to_owned(),
+            metadata: vec![outcome(false)],
+        },
+        Failure::ListInvalid { why } => Row {
+            code: Code::InvalidArgument,
+            reason: "LIST_INVALID",
+            message: why,
+            metadata: vec![outcome(false)],
+        },
+        Failure::Objected { objection } => Row {
+            code: Code::FailedPrecondition,
+            reason: match objection {
+                Objection::Outdated { .. } => "CONFIGURATION_OUTDATED",
+                Objection::UnderWay { .. } => "CHANGE_IN_PROGRESS",
+                _ => "LIST_REFUSED",
+            },
+            message: objection.to_string(),
             metadata: vec![outcome(false)],
         },
         Failure::BackupUnderWay => Row {
@@ -529,6 +552,31 @@ mod tests {
                 (Code::ResourceExhausted, "STORAGE_FULL", "outcome=not_executed replicas=0,2"),
                 "the disks are nearly full at replicas 0 and 2, so pushes are refused: add workers, purge queues, or free \
                  some space",
+            ),
+            (
+                Failure::ListInvalid { why: "replica 1 is listed twice".to_owned() },
+                (Code::InvalidArgument, "LIST_INVALID", "outcome=not_executed"),
+                "replica 1 is listed twice",
+            ),
+            (
+                Failure::Objected { objection: Objection::Outdated { number: 3 } },
+                (Code::FailedPrecondition, "CONFIGURATION_OUTDATED", "outcome=not_executed"),
+                "the list has changed meanwhile: configuration 3 is the latest",
+            ),
+            (
+                Failure::Objected { objection: Objection::UnderWay { number: 3 } },
+                (Code::FailedPrecondition, "CHANGE_IN_PROGRESS", "outcome=not_executed"),
+                "configuration 3 is not in force yet: wait until it is",
+            ),
+            (
+                Failure::Objected { objection: Objection::TooFewStay },
+                (Code::FailedPrecondition, "LIST_REFUSED", "outcome=not_executed"),
+                "a working majority of the replicas must keep its addresses",
+            ),
+            (
+                unavailable(Unavailable::Removed, false),
+                (Code::Unavailable, "REMOVED", "outcome=not_executed"),
+                "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
             ),
             (
                 Failure::BackupUnderWay,

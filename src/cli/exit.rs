@@ -23,6 +23,8 @@ pub(crate) enum Exit {
     Unknown,
     /// The replica's storage, or a backup, holds something else than what was written, or less.
     Damaged,
+    /// The replica is no longer in its cluster's list, and must not be started again.
+    Removed,
 }
 
 impl Exit {
@@ -36,6 +38,7 @@ impl Exit {
             Self::Storage => 4,
             Self::Unknown => 5,
             Self::Damaged => 6,
+            Self::Removed => 7,
         }
     }
 
@@ -69,7 +72,8 @@ Exit codes:
   4  a replica's disk failed or is full (serve)
   5  the outcome of a call is unknown: no answer came in time, or it was interrupted; or its answer
      could not be written. create, destroy, push, pop and send print a line that repeats it safely
-  6  a data directory or a backup is damaged";
+  6  a data directory or a backup is damaged
+  7  the replica was removed from its cluster (serve)";
 
 #[cfg(test)]
 mod tests {
@@ -85,6 +89,7 @@ mod tests {
             Exit::Storage,
             Exit::Unknown,
             Exit::Damaged,
+            Exit::Removed,
         ];
         let begins = |line: &&str| !line.starts_with("   ");
         let lines: Vec<_> = EXIT_CODES.lines().skip(1).filter(begins).collect();

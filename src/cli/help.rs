@@ -6,7 +6,7 @@ use clap::{Command, Subcommand as _};
 const GROUPS: [(&str, &str); 7] = [
     ("Send jobs and work on them", "send schedule work receive ack release"),
     ("Manage queues", "queues workers peek set pause resume retry purge delete"),
-    ("Run a cluster", "cluster serve status health"),
+    ("Run a cluster", "cluster serve status health replicas"),
     ("Back up and recover", "backup restore inspect recover"),
     ("Secure a cluster", "certs token callers"),
     ("Measure and check", "bench check-history"),

@@ -13,6 +13,7 @@ mod memory;
 mod offline;
 mod output;
 mod queues;
+mod replicas;
 mod secure;
 mod serve;
 mod shell;
@@ -89,6 +90,9 @@ enum Command {
     /// Show whether the cluster works, what is wrong and what to do
     Status(status::StatusArguments),
 
+    /// Show the list of replicas, or add, remove and replace replicas while calls go on
+    Replicas(replicas::ReplicasArguments),
+
     /// Show what a replica's files or a backup hold, without changing them
     Inspect(inspect::InspectArguments),
 
@@ -155,6 +159,7 @@ pub fn run() -> ExitCode {
         Command::Shell(arguments) => block_on(Box::pin(shell::run(arguments))),
         Command::Health(arguments) => block_on(Box::pin(health::run(arguments))),
         Command::Status(arguments) => block_on(Box::pin(status::run(arguments))),
+        Command::Replicas(arguments) => block_on(Box::pin(replicas::run(arguments))),
         Command::Inspect(arguments) => inspect::run(&arguments),
         Command::Backup(arguments) => block_on(Box::pin(backup::run(arguments))),
         Command::Restore(arguments) => restore::run(&arguments),

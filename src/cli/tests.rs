@@ -118,7 +118,7 @@ fn labels_items_and_names_are_arguments() {
 #[test]
 fn the_compose_file_passes_on_every_setting_of_serve() {
     // The image and the compose file say where a replica is.
-    let fixed = ["ID", "LISTEN", "DATA", "RING_LISTEN"];
+    let fixed = ["ID", "LISTEN", "ADVERTISE", "DATA", "RING_LISTEN"];
     let file = concat!(
         include_str!("../../deploy/docker-compose.yml"),
         include_str!("../../deploy/docker-compose.secure.yml")

@@ -30,6 +30,7 @@ use super::codec::Encoded;
 use super::credentials::{Contents, Credentials};
 use super::endpoint::Endpoint;
 use super::failure::{Failure, deepest};
+use crate::proto::{StatusRequest, StatusResponse};
 use crate::tls::Stream;
 
 /// How long a connection on which calls wait may be silent before its other end is asked for a sign, and how long that
@@ -150,6 +151,15 @@ impl Link {
             let answer = answer.await.map_err(|_| Failure::no_answer())?;
             answer.map(tonic::Response::into_inner).map_err(|status| Failure::from_status(&status))
         })
+    }
+
+    /// Asks the replica how it is, for at most `patience`.
+    ///
+    /// # Errors
+    /// If it does not say.
+    pub(crate) async fn status(self, patience: Duration) -> Result<StatusResponse, Failure> {
+        let request = StatusRequest {}.encode_to_vec();
+        decode(self.unary("/ftqueue.v1.FTQueueAdmin/Status", request, patience).await?)
     }
 
     /// Asks for a stream of answers. The replica is told to begin within `patience`; the caller limits the wait.

@@ -1,7 +1,7 @@
 //! Calls a cluster from outside: any replica, again and again until one answers, and each request once.
 //!
 //! [`Client`] is what users have. Below it: [`retry`] makes one call out of tries, [`names`] says under which name,
-//! [`replicas`] knows whom to try, [`host`] finds the addresses of a name, [`replica`] keeps a connection to each, and
+//! [`replicas`] knows whom to try, [`learn`] follows changes of their list, [`host`] finds the addresses of a name, [`replica`] keeps a connection to each, and
 //! a [`Link`] carries the tries, with the [`Credentials`]. [`Connection`] makes single tries, which is all that `bench`
 //! wants. [`queues`] has the calls of work queues, [`worker`] works on
 //! them.
@@ -17,6 +17,7 @@ mod endpoint;
 mod error;
 mod failure;
 mod host;
+mod learn;
 mod link;
 mod location;
 #[cfg(feature = "server")]
@@ -109,6 +110,9 @@ impl<A> Called<A> {
 /// whenever a connection is made. What changes state carries a request name, and the replicas execute a name once: so a try whose answer was
 /// lost is made again at no risk. [`CallError::outcome`] says what is known when the time was up.
 ///
+/// If the cluster's list of replicas changes, the client learns the new endpoints, and tries them after those that it was
+/// given. For that it asks a replica for its status every 10 s, on a task that ends with the last clone.
+///
 /// Clones share the connections and the name, and may call at the same time; a call that is dropped may still be
 /// executed. At most 32 requests that change state are under way, and until the first one was answered, no other; the
 /// rest wait, within their timeouts. Where the replicas have forgotten the client, which a long pause can bring about,
@@ -150,7 +154,7 @@ pub struct Client {
 type Unreached = Arc<dyn Fn(&str) + Send + Sync>;
 
 struct Inner {
-    replicas: Replicas,
+    replicas: Arc<Replicas>,
     timeout: Duration,
     names: Names,
 }
@@ -175,8 +179,8 @@ impl Client {
         let ClientOptions { timeout, name, credentials } = options;
         let given = |(client, next)| Names::given(client, next, timeout);
         let names = name.map_or_else(Names::random, given);
-        let inner =
-            Inner { replicas: Replicas::new(endpoints, &resolve, &credentials), timeout, names };
+        let replicas = Arc::new(Replicas::new(endpoints, resolve, credentials));
+        let inner = Inner { replicas, timeout, names };
         Self { inner: Arc::new(inner), unreached: None }
     }
 
@@ -405,7 +409,7 @@ fn called<T>(tried: Tried<T>, request: Option<RequestName>) -> Called<T> {
 
 /// One call at any of the replicas.
 struct Calls<'a> {
-    replicas: &'a Replicas,
+    replicas: &'a Arc<Replicas>,
     ask: &'a dyn AnyAsking,
     request: Option<&'a RequestName>,
 }
@@ -434,6 +438,8 @@ impl Cluster for Calls<'_> {
         let result = line.call(self.ask, self.request, patience).await;
         if ended(&result) == Ended::Executed {
             self.replicas.answered(line.replica());
+        } else if result.as_ref().is_err_and(|failure| failure.reason == learn::REMOVED) {
+            self.replicas.was_removed();
         }
         result
     }

@@ -38,6 +38,10 @@ impl Replica {
         &self.location
     }
 
+    pub(super) fn is_on_loopback(&self) -> bool {
+        self.address.ip().to_canonical().is_loopback()
+    }
+
     /// Whether it is the replica at this address, and known by this location.
     pub(super) fn is_at(&self, location: &Location, address: SocketAddr) -> bool {
         self.address == address && self.location == *location
@@ -94,6 +98,10 @@ pub(super) struct Connected {
 impl Connected {
     pub(super) fn replica(&self) -> &Arc<Replica> {
         &self.replica
+    }
+
+    pub(super) fn link(&self) -> Link {
+        self.link.clone()
     }
 
     /// Calls once, for at most `patience`.

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::host::{Host, Resolve};
+use super::learn::Learner;
 use super::replica::{Connected, Replica};
 use super::retry::{Reached, Step};
 use super::{Credentials, Endpoint, Location};
@@ -10,6 +11,11 @@ use super::{Credentials, Endpoint, Location};
 /// The replicas behind a client's endpoints.
 pub(super) struct Replicas {
     hosts: Vec<Arc<Host>>,
+    /// Those that the replicas have named since. They are tried after the given ones.
+    learned: Mutex<Vec<Arc<Host>>>,
+    learner: Learner,
+    resolve: Resolve,
+    credentials: Credentials,
     /// The one that answered last, which is tried first.
     last: Mutex<Option<Arc<Replica>>>,
 }
@@ -19,13 +25,29 @@ impl Replicas {
     /// When there is no endpoint.
     pub(super) fn new(
         endpoints: impl IntoIterator<Item = Endpoint>,
-        resolve: &Resolve,
-        credentials: &Credentials,
+        resolve: Resolve,
+        credentials: Credentials,
     ) -> Self {
         let host = |endpoint| Arc::new(Host::new(endpoint, resolve.clone(), credentials.clone()));
         let hosts: Vec<_> = endpoints.into_iter().map(host).collect();
         assert!(!hosts.is_empty(), "a client needs an endpoint");
-        Self { hosts, last: Mutex::default() }
+        let (learned, last) = Default::default();
+        Self { hosts, learned, learner: Learner::default(), resolve, credentials, last }
+    }
+
+    /// A host that is called with the same credentials; none if the endpoint is known already.
+    pub(super) fn new_host(&self, endpoint: Endpoint) -> Option<Arc<Host>> {
+        let is_known = self.all_hosts().iter().any(|host| *host.endpoint() == endpoint);
+        let host = || Host::new(endpoint, self.resolve.clone(), self.credentials.clone());
+        (!is_known).then(host).map(Arc::new)
+    }
+
+    pub(super) fn learned(&self) -> MutexGuard<'_, Vec<Arc<Host>>> {
+        self.learned.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn all_hosts(&self) -> Vec<Arc<Host>> {
+        self.hosts.iter().chain(self.learned().iter()).cloned().collect()
     }
 
     pub(super) fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
@@ -39,8 +61,19 @@ impl Replicas {
     }
 
     /// This replica answered.
-    pub(super) fn answered(&self, replica: &Arc<Replica>) {
-        *self.last() = Some(replica.clone());
+    pub(super) fn answered(self: &Arc<Self>, replica: &Arc<Replica>) {
+        let before = self.last().replace(replica.clone());
+        self.learner.follow(self);
+        if before.is_some_and(|before| !Arc::ptr_eq(&before, replica)) {
+            // The one before may be gone for good.
+            self.learner.hurry();
+        }
+    }
+
+    /// A replica has said that it was removed from the list.
+    pub(super) fn was_removed(self: &Arc<Self>) {
+        self.learner.follow(self);
+        self.learner.hurry();
     }
 
     /// The steps of a round of tries.
@@ -50,13 +83,14 @@ impl Replicas {
         let is_last = |host: &Arc<Host>| {
             last.as_ref().is_some_and(|last| last.location().endpoint == *host.endpoint())
         };
-        let begin = self.hosts.iter().position(is_last).unwrap_or_default();
-        let hosts = self.hosts[begin..].iter().chain(&self.hosts[..begin]);
-        let mut steps = Vec::with_capacity(self.hosts.len() + 1);
+        let mut hosts = self.all_hosts();
+        let begin = hosts.iter().position(is_last).unwrap_or_default();
+        hosts.rotate_left(begin);
+        let mut steps = Vec::with_capacity(hosts.len() + 1);
         // As long as its connection is open it is the right replica, whatever its name says by now.
         let tried = open.is_some();
         steps.extend(open.map(call_at_once));
-        for host in hosts {
+        for host in &hosts {
             match host.fixed() {
                 Some(replica) if !(tried && is(last.as_ref(), replica)) => {
                     steps.push(connect(replica.clone()));

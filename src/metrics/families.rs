@@ -109,6 +109,11 @@ impl Scrape {
              disk is unsteady",
             whole(round),
         )?;
+        let list = &report.configuration;
+        let help = "The number of the list of replicas: 1 after the first start, and one more with each change";
+        families.gauge("configuration", help, whole(list.number))?;
+        let help = "Whether the last change of the list is complete: 1 or 0. If 0 for long, see `ftqueue replicas list`";
+        families.gauge("configuration_in_force", help, i64::from(list.in_force))?;
         let round = report.promised.round;
         families.gauge("promised_round", "The round of the highest promise", whole(round))?;
         families.gauge(

@@ -5,6 +5,8 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
+use crate::types::ReplicaId;
+
 /// A host name or IP address, and a port.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Address {
@@ -16,6 +18,23 @@ impl Address {
     /// The name or IP address.
     pub(crate) fn host(&self) -> &str {
         &self.host
+    }
+
+    /// Reads the address at which the others find a replica.
+    ///
+    /// # Errors
+    /// Says what is wrong with it.
+    pub(crate) fn of_replica(id: ReplicaId, text: &str) -> Result<Self, String> {
+        let address: Self = text.parse()?;
+        if address.port == 0 {
+            return Err(format!("replica {} needs a port that the others know, not 0", id.0));
+        }
+        Ok(address)
+    }
+
+    /// The same host with another port.
+    pub(crate) fn with_port(&self, port: u16) -> Self {
+        Self { host: self.host.clone(), port }
     }
 
     /// The port.
@@ -63,7 +82,7 @@ impl FromStr for Address {
     fn from_str(text: &str) -> Result<Self, String> {
         let (host, port) =
             text.rsplit_once(':').ok_or_else(|| format!("'{text}' is not HOST:PORT"))?;
-        let wrong = |c: char| c.is_whitespace() || "/@=,".contains(c);
+        let wrong = |c: char| c.is_whitespace() || c.is_control() || "/@=,".contains(c);
         if host.is_empty() || host.contains(wrong) {
             return Err(format!("'{text}' is not HOST:PORT: '{host}' is not a host"));
         }

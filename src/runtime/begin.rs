@@ -7,28 +7,30 @@ use tracing::{debug, error, info, warn};
 
 use super::NotStarted;
 use super::shared::Shared;
+use crate::config::Config;
 use crate::entry::{DiskState, Record, Replay as _};
 use crate::replica::{Recovery, Replica};
 use crate::storage::{Disk as _, Error, Folder, Storage, remove_set_aside};
+use crate::types::Instant;
 
 /// From this size on, in bytes, it can take so long to read what storage holds that people wonder.
 const LARGE: u64 = 256 << 20;
 
 /// Opens storage and lets a replica take in what it holds. Where that is not to be trusted, as `distrusted` or what is
 /// read says, it is set aside, and the replica begins with a lost disk.
-/// `replicas` is how many there are. One that is alone has nobody to ask.
+/// A replica that is alone has nobody to ask.
 ///
 /// # Errors
-/// [`NotStarted::Other`] where storage is of another number of replicas; [`Error::Damaged`] of one that is alone,
+/// [`NotStarted::Other`] where `--cluster` lacks replicas of the first start; [`Error::Damaged`] of one that is alone,
 /// [`Error::Foreign`], [`Error::Failed`].
 pub(super) fn begin(
     shared: &Shared,
     (owner, segment_length): (u64, u64),
     distrusted: Option<Error>,
-    replicas: usize,
+    config: &Config,
     new_replica: impl Fn() -> Replica,
 ) -> Result<(Replica, Storage<Folder>), NotStarted> {
-    let (directory, alone) = (shared.directory.as_path(), replicas == 1);
+    let (directory, alone) = (shared.directory.as_path(), config.replicas == 1 && !config.joins);
     let folder = Folder::new(directory);
     let names = folder.list().unwrap_or_default();
     let bytes: u64 = names.iter().filter_map(|name| folder.length(name).ok()).sum();
@@ -47,6 +49,8 @@ pub(super) fn begin(
             opened
         }
     };
+    // The cluster may have grown since --cluster was written.
+    let alone = alone && replica.report(Instant::default()).configuration.places.len() <= 1;
     match opened {
         Ok((_, recovered)) if alone && recovered.disk == DiskState::Lost => Err(Error::Damaged {
             path: directory.to_owned(),
@@ -54,7 +58,7 @@ pub(super) fn begin(
         }
         .into()),
         Ok((storage, recovered)) => {
-            check_count(directory, replica.first_replicas(), replicas)?;
+            check_count(directory, replica.first_replicas(), config)?;
             if matches!(recovered.disk, DiskState::Sound | DiskState::Accepted) {
                 let removed = remove_set_aside(&mut Folder::new(directory));
                 removed.unwrap_or_else(|error| warn!(%error, "cannot remove data that was set aside: remove it by hand"));
@@ -86,15 +90,21 @@ pub(super) fn begin(
     }
 }
 
-/// A majority of another number of replicas need not have what a majority of the first number answered.
-fn check_count(directory: &Path, first: Option<usize>, replicas: usize) -> Result<(), NotStarted> {
-    let Some(first) = first.filter(|first| *first != replicas) else {
-        return Ok(());
-    };
-    Err(NotStarted::Other(format!(
-        "the data directory {} is of a cluster of {first} replicas, and --cluster names {replicas}: start it with the \
-         {first} that it was. Another number of replicas is a new cluster: start the old one, make a backup of it with \
-         `ftqueue backup`, and the directories of the new one with `ftqueue restore`",
-        directory.display()
-    )))
+/// Until the list is changed for the first time, only `--cluster` says where the replicas are. It cannot change who votes.
+fn check_count(directory: &Path, first: Option<usize>, config: &Config) -> Result<(), NotStarted> {
+    let listed = config.replicas;
+    match first.filter(|_| !config.joins) {
+        Some(first) if listed < first => Err(NotStarted::Other(format!(
+            "the data directory {} is of a cluster of {first} replicas, and --cluster names {listed}: start it with the \
+             {first} that it was. Then change their number with `ftqueue replicas set`",
+            directory.display()
+        ))),
+        Some(first) if listed > first => {
+            warn!(
+                "the cluster has {first} replicas, and --cluster names {listed}: add the others with `ftqueue replicas set`"
+            );
+            Ok(())
+        }
+        _ => Ok(()),
+    }
 }

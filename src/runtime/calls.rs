@@ -54,6 +54,12 @@ impl Calls {
         }
     }
 
+    /// Ends all calls with an unknown outcome.
+    pub(super) fn give_up_all(&mut self) {
+        self.waiting.clear();
+        self.may_wait.clear();
+    }
+
     /// Takes out those who waited for items and are gone.
     pub(super) fn take_gone(&mut self, now: Instant) -> Vec<CallId> {
         if now < self.next_look || !self.departures.take() {

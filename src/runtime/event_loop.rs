@@ -2,6 +2,7 @@
 //! lets the replica send once, and carries out what it asks for.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::sync::atomic::Ordering::Relaxed;
@@ -18,6 +19,7 @@ use super::copies::{CopyThread, Done, Job};
 use super::counters::Counters;
 use super::disk_thread::DiskThread;
 use super::handle::{Query, Stopped, Submission, Wait};
+use super::life::{NextIncarnation, Recipe};
 use super::links::{Links, NotSent};
 use super::peers::Peers;
 use super::service_log::ServiceLog;
@@ -27,7 +29,7 @@ use super::timer::Timer;
 use crate::entry::Record;
 use crate::operation::Executed;
 use crate::replica::{
-    CallId, Effect, Event, Readiness, Reason, Refusal, Replica, Space, Unreadable,
+    CallId, Effect, Event, Fate, Readiness, Reason, Refusal, Replica, Space, Unreadable,
 };
 use crate::storage::Append;
 use crate::types::{Incarnation, Instant, ReplicaId};
@@ -62,6 +64,10 @@ pub(crate) struct EventLoop {
     pub(super) disk: DiskThread,
     pub(super) copies: CopyThread,
     pub(super) bodies: BodyThread,
+    /// See [`super::life::Life::threads`].
+    pub(super) threads: mpsc::Receiver<Infallible>,
+    pub(super) recipe: Recipe,
+    pub(super) next_incarnation: NextIncarnation,
     pub(super) shared: Shared,
     /// The room on the disk, as the replica was told last.
     pub(super) space: Option<Space>,
@@ -88,6 +94,8 @@ pub(crate) struct EventLoop {
     pub(super) stopped_by: Option<Instant>,
     /// Whether the replica was told to leave.
     pub(super) leaving: bool,
+    /// When the process ends because the replica was removed from the list.
+    pub(super) removed_until: Option<Instant>,
 }
 
 /// Why the event loop ended before it was told to.
@@ -101,6 +109,8 @@ pub(crate) enum Failure {
     Outlived(Incarnation),
     /// The others execute what this replica cannot read.
     Unreadable(Unreadable),
+    /// The cluster has no place for this machine.
+    Dismissed(Fate),
 }
 
 impl From<io::Error> for Failure {
@@ -114,6 +124,7 @@ impl std::fmt::Display for Failure {
         match self {
             Self::System(error) => write!(f, "the system failed: {error}"),
             Self::Storage(why) => write!(f, "storage failed: {why}"),
+            Self::Dismissed(fate) => write!(f, "{fate}"),
             Self::Outlived(life) => write!(
                 f,
                 "the other replicas know a later start of this one (incarnation {life}): another process was started with \
@@ -155,6 +166,10 @@ impl EventLoop {
                 self.disk.end().await.map_err(Failure::Storage)?;
                 return Err(Failure::Outlived(life));
             }
+            if let Some(fate) = self.due_fate() {
+                self = Box::pin(self.meet(fate)).await?;
+                self.settle();
+            }
             if more {
                 // The callers' connections share this thread.
                 tokio::task::yield_now().await;
@@ -185,7 +200,7 @@ impl EventLoop {
     fn next_deadline(&self) -> Instant {
         let replica = self.replica.next_timeout().min(self.peers.next_look_up());
         let leave = self.stopped_by.map(|by| if self.leaving { by } else { by - LEAVE_TIME });
-        [leave, self.write_by].into_iter().flatten().fold(replica, Instant::min)
+        [leave, self.write_by, self.removed_until].into_iter().flatten().fold(replica, Instant::min)
     }
 
     /// Waits until there is something to do. What can be counted off later stays where it is, for `take_in`.
@@ -323,6 +338,7 @@ impl EventLoop {
         match query {
             Some(Query::Report(answer)) => {
                 let mut report = self.replica.report(self.clock.now());
+                self.note_dismissal(&mut report.configuration);
                 report.usage.snapshot_percent = self.shared.snapshot.get();
                 report.usage.backup_percent = self.shared.backup.get();
                 answer.send((report, self.counters.clone())).ok();
@@ -341,7 +357,10 @@ impl EventLoop {
                 let found = stubs.into_iter().map(|stub| self.replica.look_for_body(stub));
                 answer.send(found.collect()).ok();
             }
-            Some(Query::Rekey(key)) => self.replica.rekey(&key),
+            Some(Query::Rekey(key)) => {
+                self.replica.rekey(&key);
+                self.recipe.key = *key;
+            }
             Some(Query::GiveBack(leases)) => {
                 self.replica.handle(self.clock.now(), Event::Unheard { leases }, &mut self.effects);
             }
@@ -447,8 +466,10 @@ impl EventLoop {
                         None => datagrams.push((to, vec![datagram])),
                     }
                 }
-                Effect::Tell { id, address, datagram, .. } => self.tell(id, address, &datagram),
-                Effect::Addresses(_) => {}
+                Effect::Tell { id, address, port, datagram } => {
+                    self.tell(id, address, port, &datagram)
+                }
+                Effect::Addresses(others) => self.take_addresses(others),
                 Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
                     unreachable!("taken out before")
                 }
@@ -495,6 +516,9 @@ impl EventLoop {
         self.counters.answers += 1;
         if let (Ok(executed), Some(sent)) = (&mut result, sent) {
             executed.shorten_times(self.clock.now().since(sent));
+        }
+        if let Err(refusal) = &mut result {
+            self.name_endpoints(refusal);
         }
         let Err(unheard) = self.calls.answer(call, result.map_err(Stopped::from)) else {
             return Vec::new();
@@ -555,9 +579,17 @@ impl EventLoop {
         sent.count
     }
 
-    /// Sends a datagram to a second replica with an id that is in use.
-    fn tell(&mut self, id: ReplicaId, address: IpAddr, datagram: &[u8]) {
-        let Some(target) = self.peers.elsewhere(id, address) else {
+    /// The list of replicas has changed.
+    fn take_addresses(&mut self, others: Vec<(ReplicaId, String)>) {
+        debug!(?others, "addresses of the other replicas");
+        // The API lets in only what can be read.
+        let others = others.into_iter().filter_map(|(id, text)| Some((id, text.parse().ok()?)));
+        self.peers.set(others.collect(), self.clock.now());
+    }
+
+    /// Sends a datagram to a process that is not the listed replica with its id.
+    fn tell(&mut self, id: ReplicaId, address: IpAddr, port: Option<u16>, datagram: &[u8]) {
+        let Some(target) = self.peers.elsewhere(id, address, port) else {
             return;
         };
         match self.socket.send_to(target, datagram) {

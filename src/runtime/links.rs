@@ -18,7 +18,7 @@ use tracing::info;
 
 use super::offload;
 use super::socket::KERNEL_BUFFER;
-use crate::types::{MAX_REPLICAS, ReplicaId};
+use crate::types::{MAX_PLACES, ReplicaId};
 use crate::wire::MAX_DATAGRAM;
 
 /// How many datagrams leave in one system call. They leave at the speed of the wire, which a switch must absorb.
@@ -29,7 +29,7 @@ pub(crate) struct Links {
     /// Where they are bound: what is sent comes from the address at which the ring listens, if that is one.
     from: IpAddr,
     /// By the peer's id; made when there is something to send.
-    links: [Option<Link>; MAX_REPLICAS],
+    links: [Option<Link>; MAX_PLACES],
     /// Filled by the watchers; a peer that is refused now will be again, so what finds no room is not missed.
     refusals: mpsc::Receiver<ReplicaId>,
     report: mpsc::Sender<ReplicaId>,
@@ -67,7 +67,7 @@ pub(crate) enum NotSent {
 impl Links {
     /// Links from the ring's own address, none of them made yet.
     pub(crate) fn new(from: IpAddr) -> Self {
-        let (report, refusals) = mpsc::channel(MAX_REPLICAS);
+        let (report, refusals) = mpsc::channel(MAX_PLACES);
         Self { from, links: Default::default(), refusals, report }
     }
 

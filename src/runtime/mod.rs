@@ -16,7 +16,9 @@ mod counters;
 mod disk_thread;
 mod durability;
 mod event_loop;
+mod fate;
 mod handle;
+mod life;
 mod links;
 mod log_store;
 mod offload;
@@ -36,21 +38,19 @@ use tracing::warn;
 
 pub(crate) use address::Address;
 pub(crate) use backups::{Backups, Piece, Pieces};
-use body_thread::BodyThread;
 use clock::Clock;
-use copies::CopyThread;
 pub(crate) use counters::Counters;
-use disk_thread::DiskThread;
 pub(crate) use durability::Durability;
 pub(crate) use event_loop::{DRAIN_TIME, EventLoop, Failure};
 #[cfg(test)]
 pub(crate) use handle::Submission;
 pub(crate) use handle::{Handle, Stopped, Wait, WaitsSince};
+pub(crate) use life::NextIncarnation;
+use life::{Life, Recipe};
 use links::Links;
 use peers::Peers;
 use service_log::ServiceLog;
 use shared::Shared;
-use snapshots::SnapshotThread;
 pub(crate) use socket::KERNEL_BUFFER;
 use socket::RingSocket;
 use timer::Timer;
@@ -64,11 +64,9 @@ pub(crate) use crate::replica::{
 };
 
 use crate::config::Config;
-use crate::replica::Replica;
 use crate::storage;
-use crate::types::Incarnation;
+use crate::types::{Incarnation, ReplicaId};
 use crate::wire::ClusterKey;
-use log_store::Log;
 
 /// What a replica needs to start.
 pub(crate) struct Start {
@@ -76,6 +74,8 @@ pub(crate) struct Start {
     pub config: Config,
     /// This life, durable already.
     pub incarnation: Incarnation,
+    /// How a further one is begun.
+    pub next_incarnation: NextIncarnation,
     /// Where the replica's log is: for the threads that write it, make snapshots of it, and lend it.
     pub directory: PathBuf,
     /// Why what is there is not to be trusted, if so.
@@ -88,8 +88,8 @@ pub(crate) struct Start {
     pub durability: Durability,
     /// What seals the datagrams.
     pub key: ClusterKey,
-    /// Where the ring of each replica listens, by id.
-    pub addresses: Vec<Address>,
+    /// Where the ring of each replica listens, until the log or the others tell another list.
+    pub addresses: Vec<(ReplicaId, Address)>,
     /// Where the own ring listens, if not at its address in the list.
     pub listen: Option<Address>,
     /// The receive buffer to ask the system for, in bytes.
@@ -133,6 +133,7 @@ pub(crate) async fn start(
         mut config,
         receive_buffer,
         incarnation,
+        next_incarnation,
         directory,
         distrusted,
         owner,
@@ -145,8 +146,8 @@ pub(crate) async fn start(
     } = start;
     keep_freed_memory();
     let own = config.id;
-    let listed =
-        addresses.get(own.index()).ok_or_else(|| "the replica is not in the list".to_owned())?;
+    let (listed, others): (Vec<_>, _) = addresses.into_iter().partition(|(id, _)| *id == own);
+    let (_, listed) = listed.first().ok_or_else(|| "the replica is not in the list".to_owned())?;
     let socket = RingSocket::bind(listed, listen.as_ref(), config.max_datagram, receive_buffer)
         .await
         .map_err(|error| {
@@ -159,40 +160,38 @@ pub(crate) async fn start(
     let (submit, submissions) = mpsc::channel(config.max_waiting);
     let (ask, queries) = mpsc::channel(QUERIES);
     config.log_bytes = storage::SEGMENTS_PER_SNAPSHOT * segment_length;
-    let (loose_bytes, file_bytes) = (config.loose_bytes, config.body_file_bytes());
-    let begin = move || {
-        let (shared, replicas) = (Shared::open(&directory)?, config.replicas);
-        let new_replica = || Replica::new(config.clone(), incarnation, &key, seed, clock.now());
-        let begun =
-            begin::begin(&shared, (owner, segment_length), distrusted, replicas, new_replica);
-        begun.map(|begun| (shared, begun))
-    };
-    // Much may have to be read, and signals are heard meanwhile.
-    let (shared, (replica, storage)) = match tokio::task::spawn_blocking(begin).await {
-        Ok(begun) => begun?,
+    let shared = match tokio::task::spawn_blocking(move || Shared::open(&directory)).await {
+        Ok(opened) => opened?,
         Err(panic) => std::panic::resume_unwind(panic.into_panic()),
     };
-    let copies = CopyThread::start(shared.clone(), loose_bytes)
-        .map_err(|error| format!("no thread for copies: {error}"))?;
-    let snapshots = SnapshotThread::start(shared.clone(), owner, file_bytes)
-        .map_err(|error| format!("no thread for snapshots: {error}"))?;
-    let bodies = BodyThread::start(shared.clone())
-        .map_err(|error| format!("no thread for bodies: {error}"))?;
+    let recipe = Recipe {
+        config,
+        key,
+        seed,
+        clock,
+        owner,
+        segment_length,
+        durability,
+        shared: shared.clone(),
+    };
+    let Life { replica, disk, copies, bodies, threads } =
+        recipe.begin(incarnation, distrusted).await?;
     if durability == Durability::Async {
         warn!("--durability async: a power failure can undo calls that were answered");
     }
-    let disk = DiskThread::start(Log::new(storage, snapshots, shared.clone()), durability)
-        .map_err(|error| format!("no thread for the disk: {error}"))?;
     let (readiness, watched) =
         watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
     let mut handle = Handle::new(submit, ask, watched);
     handle.shared = shared.clone();
     let event_loop = EventLoop {
-        peers: Peers::new(own, &addresses, socket.family(), clock.now()),
+        peers: Peers::new(others, socket.family(), clock.now()),
         links: Links::new(socket.local().ip()),
         disk,
         copies,
         bodies,
+        threads,
+        recipe,
+        next_incarnation,
         shared,
         space: None,
         durable: 0,
@@ -214,6 +213,7 @@ pub(crate) async fn start(
         counters: Counters::default(),
         stopped_by: None,
         leaving: false,
+        removed_until: None,
     };
     Ok((handle, event_loop))
 }

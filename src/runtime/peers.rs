@@ -1,6 +1,7 @@
 //! Where the other replicas are. Names are resolved beside the event loop, never in it, and again when they may have
 //! moved: containers get new addresses.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use tracing::{debug, warn};
 
 use super::address::Address;
 use crate::replica::Unreached;
-use crate::types::{Instant, ReplicaId};
+use crate::types::{Instant, MAX_PLACES, ReplicaId};
 
 /// How often the name of a replica is resolved again that may not be reached.
 const UNREACHED_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,7 +35,8 @@ pub(crate) enum Family {
 /// The replicas' addresses, by id.
 pub(crate) struct Peers {
     family: Family,
-    peers: Vec<Peer>,
+    /// All but this replica.
+    peers: BTreeMap<ReplicaId, Peer>,
     /// Filled by the look-ups: at most one for each replica at a time.
     results: mpsc::Receiver<LookUp>,
     report: mpsc::Sender<LookUp>,
@@ -44,7 +46,7 @@ pub(crate) struct Peers {
 
 struct Peer {
     address: Address,
-    /// Whether there is a name to resolve; not for IP addresses, nor for the replica itself.
+    /// Whether there is a name to resolve; not for IP addresses.
     named: bool,
     /// Where its datagrams go; none until its name was resolved.
     target: Option<SocketAddr>,
@@ -59,36 +61,58 @@ struct Peer {
 /// What came of resolving a name.
 pub(crate) struct LookUp {
     replica: ReplicaId,
+    /// The name. The replica may have got another one since.
+    address: Address,
     /// Whether it is to be sent to at another address than before, if there is one.
     move_on: bool,
     result: io::Result<Vec<SocketAddr>>,
 }
 
 impl Peers {
-    /// The replicas at `addresses`, by id.
-    pub(crate) fn new(own: ReplicaId, addresses: &[Address], family: Family, now: Instant) -> Self {
-        let peer = |(index, address): (usize, &Address)| Peer {
-            named: index != own.index() && address.literal().is_none(),
-            target: address.literal().and_then(|literal| reach(family, literal)),
-            address: address.clone(),
-            unreached: 0,
-            asking: false,
-            failed: false,
-        };
-        let peers: Vec<_> = addresses.iter().enumerate().map(peer).collect();
-        let first = if peers.iter().any(|peer| peer.named) { now } else { Instant(u64::MAX) };
-        let (report, results) = mpsc::channel(peers.len().max(1));
-        Self { family, peers, results, report, next_unreached: first, next_every: first }
+    /// The other replicas, at these addresses.
+    pub(crate) fn new(others: Vec<(ReplicaId, Address)>, family: Family, now: Instant) -> Self {
+        let (report, results) = mpsc::channel(MAX_PLACES);
+        let (peers, never) = (BTreeMap::new(), Instant(u64::MAX));
+        let mut peers =
+            Self { family, peers, results, report, next_unreached: never, next_every: never };
+        peers.set(others, now);
+        peers
+    }
+
+    /// From now on these are all other replicas. What is known of an address that stays is kept.
+    pub(crate) fn set(&mut self, others: Vec<(ReplicaId, Address)>, now: Instant) {
+        let mut before = std::mem::take(&mut self.peers);
+        for (id, address) in others {
+            let kept = before.remove(&id).filter(|peer| peer.address == address);
+            if kept.is_none() && address.literal().is_none() {
+                (self.next_unreached, self.next_every) = (now, now);
+            }
+            let peer = kept.unwrap_or_else(|| Peer {
+                named: address.literal().is_none(),
+                target: address.literal().and_then(|literal| reach(self.family, literal)),
+                address,
+                unreached: 0,
+                asking: false,
+                failed: false,
+            });
+            self.peers.insert(id, peer);
+        }
     }
 
     /// Where a replica's datagrams go, if that is known.
     pub(crate) fn target(&self, replica: ReplicaId) -> Option<SocketAddr> {
-        self.peers.get(replica.index())?.target
+        self.peers.get(&replica)?.target
     }
 
-    /// Where a second replica with this id listens: at the same port. None if the ring's socket cannot send there.
-    pub(crate) fn elsewhere(&self, replica: ReplicaId, address: IpAddr) -> Option<SocketAddr> {
-        let port = self.peers.get(replica.index())?.address.port();
+    /// Where another process with this id listens: without a `port`, at that of the listed replica. None if the ring's socket
+    /// cannot send there.
+    pub(crate) fn elsewhere(
+        &self,
+        replica: ReplicaId,
+        address: IpAddr,
+        port: Option<u16>,
+    ) -> Option<SocketAddr> {
+        let port = port.or_else(|| Some(self.peers.get(&replica)?.address.port()))?;
         reach(self.family, SocketAddr::new(address, port))
     }
 
@@ -107,9 +131,7 @@ impl Peers {
         if every {
             self.next_every = now + EVERY_INTERVAL;
         }
-        for (index, peer) in self.peers.iter_mut().enumerate() {
-            let Ok(id) = u8::try_from(index) else { break };
-            let replica = ReplicaId(id);
+        for (&replica, peer) in &mut self.peers {
             if peer.asking {
                 continue;
             }
@@ -134,8 +156,8 @@ impl Peers {
 
     /// Takes over what a look-up found.
     pub(crate) fn take(&mut self, look_up: LookUp) {
-        let LookUp { replica, move_on, result } = look_up;
-        let Some(peer) = self.peers.get_mut(replica.index()) else {
+        let LookUp { replica, address, move_on, result } = look_up;
+        let Some(peer) = self.peers.get_mut(&replica).filter(|peer| peer.address == address) else {
             return;
         };
         peer.asking = false;
@@ -176,7 +198,7 @@ async fn resolve(
 ) {
     let result = address.resolve().await;
     // Nobody listens any more when the replica is stopping.
-    report.send(LookUp { replica, move_on, result }).await.ok();
+    report.send(LookUp { replica, address, move_on, result }).await.ok();
 }
 
 impl Peer {
@@ -235,8 +257,9 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn addresses(texts: &[&str]) -> Vec<Address> {
-        texts.iter().map(|text| text.parse().unwrap()).collect()
+    /// Replicas 1, 2 and so on.
+    fn others(texts: &[&str]) -> Vec<(ReplicaId, Address)> {
+        (1..).map(ReplicaId).zip(texts.iter().map(|text| text.parse().unwrap())).collect()
     }
 
     #[test]
@@ -267,8 +290,7 @@ mod tests {
 
     #[test]
     fn ip_addresses_are_never_looked_up() {
-        let addresses = addresses(&["own-name:1", "10.0.0.1:1", "10.0.0.2:1"]);
-        let peers = Peers::new(ReplicaId(0), &addresses, Family::V4, Instant(5));
+        let peers = Peers::new(others(&["10.0.0.1:1", "10.0.0.2:1"]), Family::V4, Instant(5));
         assert_eq!(peers.next_look_up(), Instant(u64::MAX));
         assert_eq!(peers.target(ReplicaId(1)), Some(socket("10.0.0.1:1")));
         assert_eq!(peers.target(ReplicaId(3)), None);
@@ -277,8 +299,7 @@ mod tests {
     #[tokio::test]
     async fn a_name_is_resolved_at_start_and_again_when_its_replica_is_not_reached() {
         let second = Duration::from_secs(1);
-        let addresses = addresses(&["10.0.0.1:1", "localhost:7", "10.0.0.2:1"]);
-        let mut peers = Peers::new(ReplicaId(0), &addresses, Family::V4, Instant(0));
+        let mut peers = Peers::new(others(&["localhost:7", "10.0.0.2:1"]), Family::V4, Instant(0));
         assert_eq!(peers.target(ReplicaId(1)), None);
         peers.look_up(Instant(0), &[]);
         let found = peers.looked_up().await;
@@ -288,26 +309,43 @@ mod tests {
         // A second later nobody is asked for, unless the replica is not reached.
         assert_eq!(peers.next_look_up(), Instant(0) + second);
         peers.look_up(Instant(0) + second, &[]);
-        assert!(!peers.peers[1].asking);
+        assert!(!peers.peers[&ReplicaId(1)].asking);
         let unreached = |id| Unreached { id: ReplicaId(id), heard: true };
         peers.look_up(Instant(0) + 2 * second, &[unreached(1), unreached(2)]);
-        assert!(peers.peers[1].asking);
-        assert!(!peers.peers[2].asking, "an IP address was looked up");
+        assert!(peers.peers[&ReplicaId(1)].asking);
+        assert!(!peers.peers[&ReplicaId(2)].asking, "an IP address was looked up");
         let found = peers.looked_up().await;
         peers.take(found);
 
         peers.look_up(Instant(0) + EVERY_INTERVAL, &[]);
-        assert!(peers.peers[1].asking, "all names are looked up now and then");
+        assert!(peers.peers[&ReplicaId(1)].asking, "all names are looked up now and then");
     }
 
     #[test]
     fn a_failed_look_up_keeps_the_address() {
-        let addresses = addresses(&["10.0.0.1:1", "localhost:7", "10.0.0.2:1"]);
-        let mut peers = Peers::new(ReplicaId(0), &addresses, Family::V4, Instant(0));
-        let look_up = |result| LookUp { replica: ReplicaId(1), move_on: true, result };
+        let mut peers = Peers::new(others(&["localhost:7", "10.0.0.2:1"]), Family::V4, Instant(0));
         peers.take(look_up(Ok(vec![socket("127.0.0.1:7")])));
         peers.take(look_up(Err(io::Error::other("no answer"))));
         assert_eq!(peers.target(ReplicaId(1)), Some(socket("127.0.0.1:7")));
+    }
+
+    #[test]
+    fn a_new_list_keeps_what_stays_and_ignores_late_answers_about_the_rest() {
+        let mut peers = Peers::new(others(&["localhost:7", "10.0.0.2:1"]), Family::V4, Instant(0));
+        peers.take(look_up(Ok(vec![socket("127.0.0.1:7")])));
+        peers.set(others(&["localhost:7"]), Instant(1));
+        assert_eq!(peers.target(ReplicaId(1)), Some(socket("127.0.0.1:7")));
+        assert_eq!(peers.target(ReplicaId(2)), None);
+        peers.set(others(&["localhost:8"]), Instant(2));
+        assert_eq!(peers.next_look_up(), Instant(2));
+        peers.take(look_up(Ok(vec![socket("127.0.0.1:7")])));
+        assert_eq!(peers.target(ReplicaId(1)), None);
+    }
+
+    /// What came of resolving `localhost:7` for replica 1.
+    fn look_up(result: io::Result<Vec<SocketAddr>>) -> LookUp {
+        let address = "localhost:7".parse().unwrap();
+        LookUp { replica: ReplicaId(1), address, move_on: true, result }
     }
 
     /// Two replicas whose names have a good address and a dead one each find each other again after the network was away,

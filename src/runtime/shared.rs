@@ -1,8 +1,11 @@
 //! What the threads of one replica share: its body files, and the right to fold a log.
 
+use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::mpsc;
 
 use super::progress::Percent;
 use crate::queue::Stored;
@@ -22,6 +25,8 @@ pub(super) struct Shared {
     /// How far a snapshot and a backup are.
     pub(super) snapshot: Percent,
     pub(super) backup: Percent,
+    /// See [`Self::for_threads`].
+    _held: Option<mpsc::Sender<Infallible>>,
 }
 
 impl Shared {
@@ -32,6 +37,12 @@ impl Shared {
     pub(super) fn open(directory: &Path) -> Result<Self, Error> {
         let files = BodyFiles::open(&mut Folder::inside(directory, BODIES))?;
         Ok(Self { files, directory: directory.to_owned(), ..Self::default() })
+    }
+
+    /// The same for threads, and a channel that closes once all clones of it are dropped.
+    pub(super) fn for_threads(&self) -> (Self, mpsc::Receiver<Infallible>) {
+        let (held, dropped) = mpsc::channel(1);
+        (Self { _held: Some(held), ..self.clone() }, dropped)
     }
 
     /// The folder of the log.

@@ -100,6 +100,11 @@ pub fn find_loss<D: Disk, S: Salvage>(
 
 impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
     /// What can be read of it.
+    pub fn held(&self) -> &S {
+        &self.held
+    }
+
+    /// The same, owned.
     pub fn into_held(self) -> S {
         self.held
     }

@@ -22,6 +22,8 @@ use crate::types::{Incarnation, ReplicaId};
 const FILE: &str = "incarnation";
 /// How many numbers are skipped at most where the next life has one by chance.
 const MOST_SKIPPED: u64 = 1 << 20;
+/// No clock counts as later, in milliseconds since 1970: the year 2248. It leaves a tenure room for further lives.
+const LATEST: u64 = 1 << 43;
 /// What the first line begins with; the oldest format that a program must know follows.
 const TITLE: &str = "ftqueue incarnation ";
 /// The file's bound, in bytes: with the longest cluster name it is far below.
@@ -141,7 +143,7 @@ impl DataDirectory {
     }
 
     /// Begins a new life: above the last one, and where the clock tells the time not below those that a lost disk had seen.
-    /// It is durable before this returns.
+    /// It is in the tenure of the last one, and durable before this returns.
     ///
     /// Where the clock tells no higher number, as after one that was ahead, the next one is by chance: a copy of this file, put
     /// back, would else lead to the same life again, which others would take for the one that they know.
@@ -155,12 +157,13 @@ impl DataDirectory {
         unix_milliseconds: u64,
     ) -> Result<Incarnation, Error> {
         let next = last.0.checked_add(1 + random_below(MOST_SKIPPED)?);
+        let next = next.filter(|next| Incarnation(*next).tenure() == last.tenure());
         let next = next.ok_or_else(|| Error::Damaged {
             path: self.path_of(FILE),
             detail: "its number has no next one".to_owned(),
         })?;
-        let by_clock = unix_milliseconds > last.0;
-        let incarnation = Incarnation(if by_clock { unix_milliseconds } else { next });
+        let by_clock = Incarnation::first_of(last.tenure()).0 + unix_milliseconds.min(LATEST);
+        let incarnation = Incarnation(if by_clock > last.0 { by_clock } else { next });
         self.replace(FILE, print(owner, incarnation).as_bytes())?;
         Ok(incarnation)
     }
@@ -345,8 +348,22 @@ mod tests {
     fn the_last_number_has_no_next() {
         let temporary = tempfile::tempdir().unwrap();
         let directory = DataDirectory::open(temporary.path()).unwrap();
-        begin(&directory, &owner(), u64::MAX).unwrap();
-        assert!(matches!(begin(&directory, &owner(), 7), Err(Error::Damaged { .. })));
+        for last in [Incarnation::first_of(1).0 - 1, u64::MAX] {
+            let next = directory.begin_life(&owner(), Incarnation(last), 7);
+            assert!(matches!(next, Err(Error::Damaged { .. })));
+        }
+    }
+
+    #[test]
+    fn a_tenure_lasts_whatever_the_clock_says() {
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = DataDirectory::open(temporary.path()).unwrap();
+        assert_eq!(begin(&directory, &owner(), u64::MAX).unwrap().tenure(), 0);
+        let first = directory.begin_life(&owner(), Incarnation::first_of(3), 1 << 40).unwrap();
+        assert_eq!((first.tenure(), first.within_tenure()), (3, 1 << 40));
+        for now in [0, 1 << 41, u64::MAX, 0] {
+            assert_eq!(begin(&directory, &owner(), now).unwrap().tenure(), 3);
+        }
     }
 
     /// Its files say which format they have, and what has another one is left as it is.

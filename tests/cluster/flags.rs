@@ -35,11 +35,12 @@ fn ended(output: &Output, code: i32, message: &str) {
 fn bad_settings_are_named() {
     let five = "0=a:1,1=b:1,2=c:1,3=d:1";
     for (variable, value, message) in [
-        ("FTQUEUE_ID", "1", "replica ids are 0 to 0, not 1"),
+        ("FTQUEUE_ID", "1", "the list has no replica 1"),
         ("FTQUEUE_ID", "x", "invalid value 'x' for '--id"),
         ("FTQUEUE_CLUSTER", five, "an odd number of replicas, not 4"),
         ("FTQUEUE_CLUSTER", "0=a:1,0=b:1,1=c:1", "replica 0 is listed twice"),
-        ("FTQUEUE_CLUSTER", "0=a:1,1=b:1,3=c:1", "replica 2 is missing"),
+        ("FTQUEUE_CLUSTER", "0=a:1,1=b:1,12=c:1", "0 to 11"),
+        ("FTQUEUE_ADVERTISE", "0.0.0.0:7001", "clients cannot call"),
         ("FTQUEUE_CLUSTER", "0=a:1,1=b:1,2=a:1", "cannot share the address a:1"),
         ("FTQUEUE_CLUSTER", "0=a", "'a' is not HOST:PORT"),
         ("FTQUEUE_LISTEN", "7001", "'7001' is not HOST:PORT"),

@@ -91,6 +91,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         }
         "Monitor/ListWorkers" => row!("read", Name, ListWorkersRequest { queue }),
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
+        "FTQueueAdmin/SetReplicas" => row!("admin", Nothing, SetReplicasRequest {}),
         "FTQueueAdmin/Backup" => row!("admin", Nothing, BackupRequest {}),
         "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
         | "grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => {
@@ -130,6 +131,8 @@ fn seen(by: By, target: Target, answer: Result<Bytes, Status>) -> String {
     match answer {
         _ if is_hidden => "hidden".to_owned(),
         Ok(_) => "OK".to_owned(),
+        // The empty list of SetReplicas, from a caller that was let in.
+        Err(status) if reason(&status) == "LIST_INVALID" => "OK".to_owned(),
         Err(status) => reason(&status),
     }
 }

@@ -5,11 +5,14 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tracing::field::display;
 use tracing::{info, warn};
 
 use super::denial::Denial;
+use crate::callers::Caller;
 use crate::operation::QueueId;
 use crate::text::beginning;
+use crate::types::ReplicaId;
 
 const TARGET: &str = "ftqueue::audit";
 /// Each caller and reason gets at most one line in this time.
@@ -93,4 +96,16 @@ pub(in crate::api) fn requested(
     (queue, queue_id): (Option<&str>, Option<QueueId>),
 ) {
     info!(target: TARGET, caller, %address, call, queue, queue_id, "audit: requested");
+}
+
+/// Logs a list of replicas that the cluster has accepted.
+pub(in crate::api) fn listed(
+    caller: Option<&Caller>,
+    address: Option<SocketAddr>,
+    configuration: u64,
+    list: &[(ReplicaId, String)],
+) {
+    let each: Vec<_> = list.iter().map(|(id, address)| format!("{}={address}", id.0)).collect();
+    let (caller, address, list) = (caller.map(Caller::name), address.map(display), each.join(","));
+    info!(target: TARGET, caller, address, configuration, list, "audit: list of replicas set");
 }

@@ -1,14 +1,22 @@
-//! What operators and tools need: how the replica is, and backups.
+//! What operators and tools need: how the replica is, backups, and changes of the list of replicas.
+
+use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
 
 use super::backup::{self, BackupStream};
+use super::replicas;
+use crate::api::Origin;
+use crate::api::access::audit;
+use crate::api::access::gate::Pass;
 use crate::api::access::security::Security;
 use crate::api::deadline::patience_of;
 use crate::api::errors::Failure;
 use crate::proto;
 use crate::proto::ft_queue_admin_server::FtQueueAdmin;
-use crate::proto::{BackupRequest, StatusRequest, StatusResponse};
+use crate::proto::{
+    BackupRequest, SetReplicasRequest, SetReplicasResponse, StatusRequest, StatusResponse,
+};
 use crate::runtime::{Backups, Durability, Handle, PeerReport, Readiness, Report, Usage, View};
 use crate::types::{ReplicaId, ViewNumber};
 
@@ -51,6 +59,19 @@ impl FtQueueAdmin for Admin {
         let pieces = backup::begin(&self.replica, &self.backups, patience_of(&request)).await?;
         Ok(Response::new(backup::stream(pieces)))
     }
+
+    async fn set_replicas(
+        &self,
+        request: Request<SetReplicasRequest>,
+    ) -> Result<Response<SetReplicasResponse>, Status> {
+        let (number, list) = (request.get_ref().number, replicas::list(request.get_ref())?);
+        let caller = request.extensions().get::<Pass>().and_then(|pass| pass.caller.as_deref());
+        let address = request.extensions().get::<Arc<Origin>>().map(|origin| origin.address);
+        let answer =
+            replicas::set(&self.replica, number, list.clone(), patience_of(&request)).await?;
+        audit::listed(caller, address, answer.number, &list);
+        Ok(Response::new(answer))
+    }
 }
 
 fn response(report: &Report, durability: Durability, security: &Security) -> StatusResponse {
@@ -80,6 +101,7 @@ fn response(report: &Report, durability: Durability, security: &Security) -> Sta
         security: Some(security.report()),
         rejects: report.rejects.unwrap_or_default().to_owned(),
         usage: Some(usage(&report.usage)),
+        configuration: replicas::configuration(report),
     }
 }
 

@@ -6,3 +6,4 @@ pub(super) mod health;
 pub(super) mod integers;
 pub(super) mod monitor;
 pub(super) mod reflection;
+mod replicas;

@@ -310,6 +310,13 @@ mod tests {
             Err(Status::unimplemented("it only makes backups"))
         }
 
+        async fn set_replicas(
+            &self,
+            _: Request<crate::proto::SetReplicasRequest>,
+        ) -> Result<Response<crate::proto::SetReplicasResponse>, Status> {
+            Err(Status::unimplemented("it only makes backups"))
+        }
+
         async fn backup(
             &self,
             _: Request<BackupRequest>,

@@ -12,7 +12,7 @@ use crate::cli::flags::arguments::is_stream;
 use crate::cli::output::progress::Progress;
 use crate::entry::{Body, Entry, Record};
 use crate::storage::{Error, Folder, Scan, count_set_aside, runs_ahead, scan};
-use crate::types::ViewNumber;
+use crate::types::{ViewNumber, in_words};
 
 /// The arguments of `inspect`.
 #[derive(Args, Debug)]
@@ -158,10 +158,17 @@ fn entry_line(entry: &Entry) -> String {
         Body::Message { name, payload } => {
             format!("{seq} of {view}: {name}, {} bytes", payload.len())
         }
-        Body::View(members, _) => {
+        Body::View(members, quorum) => {
             let members: Vec<_> =
                 members.iter().map(|one| format!("{}.{}", one.id, one.incarnation)).collect();
-            format!("{seq} of {view}: the view of {}", members.join(" "))
+            let voters = quorum.map(|quorum| {
+                format!("; voters: {}", in_words(&quorum.voters.iter().collect::<Vec<_>>()))
+            });
+            format!(
+                "{seq} of {view}: the view of {}{}",
+                members.join(" "),
+                voters.unwrap_or_default()
+            )
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::entry::{DiskState, Salvage as _};
 use crate::queue::Stored;
 use crate::replica::Snapshot;
 use crate::storage::{self, BODIES, BodyFiles, DataDirectory, Folder, Found, Owner};
-use crate::types::{Incarnation, MAX_REPLICAS, ReplicaId};
+use crate::types::{Incarnation, MAX_PLACES, ReplicaId};
 
 /// The arguments of `recover`.
 #[derive(Args, Debug)]
@@ -66,7 +66,7 @@ pub(crate) struct RecoverArguments {
     data: PathBuf,
 
     /// The replica that the directory belongs to, if the directory does not say so
-    #[arg(long, env = "FTQUEUE_ID", value_parser = clap::value_parser!(u8).range(..MAX_REPLICAS as i64))]
+    #[arg(long, env = "FTQUEUE_ID", value_parser = clap::value_parser!(u8).range(..MAX_PLACES as i64))]
     id: Option<u8>,
 
     /// The cluster that the directory belongs to, if the directory does not say so
@@ -212,16 +212,27 @@ fn recover(arguments: &RecoverArguments) -> Result<(Owner, Recovered), Failure> 
     // The bodies that have a file would not fit the memory beside the rest.
     let files = BodyFiles::open(&mut Folder::inside(directory.path(), BODIES))?;
     let stored = Stored::by(move |stub| files.has(stub));
-    let loss =
-        match directory.find_loss(owner.hash(), || Snapshot::default().beside(stored.clone()))? {
-            Found::Lost(loss) => Some(loss),
-            Found::NotLost(DiskState::Sound | DiskState::Accepted) if !found => None,
-            Found::NotLost(state) => return Ok((owner, Recovered::NotLost(state))),
-        };
+    let empty = || Snapshot::default().beside(stored.clone());
+    let loss = match directory.find_loss(owner.hash(), empty)? {
+        Found::Lost(loss) => Some(loss),
+        Found::NotLost(DiskState::Sound | DiskState::Accepted) if !found => None,
+        Found::NotLost(state) => return Ok((owner, Recovered::NotLost(state))),
+    };
     if *dry_run {
         let readable = loss.map(|loss| Recovered::Readable { held: Box::new(loss.into_held()) });
         return Ok((owner, readable.unwrap_or(Recovered::OwnerUnwritten)));
     }
+    // In an earlier tenure, the next start would take the disk for that of another machine.
+    let tenure = match &loss {
+        _ if found => last.tenure(),
+        Some(loss) => loss.held().tenure_of(owner.replica),
+        None => {
+            let mut held = empty();
+            storage::scan(&Folder::new(directory.path()), Some(owner.hash()), &mut held)?;
+            held.tenure_of(owner.replica)
+        }
+    };
+    let last = last.max(Incarnation::first_of(tenure));
     // First: a start that finds nobody's directory does not trust what is in it.
     let life = directory.begin_life(&owner, last, unix_milliseconds())?;
     let recovered = match loss {

@@ -7,9 +7,16 @@ use crate::config::Config;
 use crate::runtime::Address;
 use crate::types::ReplicaId;
 
-/// Where the ring of each replica listens, by id: `0=HOST:PORT,1=HOST:PORT,2=HOST:PORT`, in any order.
+/// Where the ring of each replica listens, by id: `0=HOST:PORT,1=HOST:PORT,2=HOST:PORT`, in any order. Ids can have gaps.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Members(pub(crate) Vec<Address>);
+pub(crate) struct Members(pub(crate) Vec<(ReplicaId, Address)>);
+
+impl Members {
+    /// The list as the protocol has it.
+    pub(crate) fn texts(&self) -> Vec<(ReplicaId, String)> {
+        self.0.iter().map(|(id, address)| (*id, address.to_string())).collect()
+    }
+}
 
 impl FromStr for Members {
     type Err = String;
@@ -17,40 +24,29 @@ impl FromStr for Members {
     fn from_str(text: &str) -> Result<Self, String> {
         let mut members = list(text, ',').into_iter().map(member).collect::<Result<Vec<_>, _>>()?;
         members.sort_by_key(|(id, _)| *id);
-        for (expected, (id, _)) in members.iter().enumerate() {
-            let id = usize::from(*id);
-            if id < expected {
-                return Err(format!("replica {id} is listed twice"));
+        for (index, (id, address)) in members.iter().enumerate() {
+            if members[..index].iter().any(|(other, _)| other == id) {
+                return Err(format!("replica {} is listed twice", id.0));
             }
-            if id > expected {
-                return Err(format!(
-                    "replica {expected} is missing: ids are 0, 1, 2 … without gaps"
-                ));
-            }
-        }
-        let addresses: Vec<_> = members.into_iter().map(|(_, address)| address).collect();
-        for (index, address) in addresses.iter().enumerate() {
-            if addresses[..index].contains(address) {
+            if members[..index].iter().any(|(_, other)| other == address) {
                 return Err(format!("two replicas cannot share the address {address}"));
             }
         }
-        // The number of replicas: any of the listed ids will do to ask.
-        Config::new(ReplicaId(0), addresses.len())?;
-        Ok(Self(addresses))
+        let members = Self(members);
+        // Their number first, then their ids. Any id will do to ask.
+        Config::new(ReplicaId(0), members.0.len())?;
+        Config::with_list(members.0[0].0, members.texts())?;
+        Ok(members)
     }
 }
 
-fn member(text: &str) -> Result<(u8, Address), String> {
+fn member(text: &str) -> Result<(ReplicaId, Address), String> {
     let text = text.trim();
     let (id, address) =
         text.split_once('=').ok_or_else(|| format!("'{text}' is not ID=HOST:PORT"))?;
     let wrong_id = |_| format!("'{id}' in '{text}' is not a replica id");
-    let id = id.trim_end().parse().map_err(wrong_id)?;
-    let address: Address = address.trim_start().parse()?;
-    if address.port() == 0 {
-        return Err(format!("replica {id} needs a port that the others know, not 0"));
-    }
-    Ok((id, address))
+    let id = ReplicaId(id.trim_end().parse().map_err(wrong_id)?);
+    Ok((id, Address::of_replica(id, address.trim_start())?))
 }
 
 #[cfg(test)]
@@ -59,9 +55,10 @@ mod tests {
 
     #[test]
     fn the_order_does_not_matter() {
-        let Members(addresses) = "2=c:3, 0=a:1,1 = b:2,".parse().unwrap();
-        let texts: Vec<_> = addresses.iter().map(ToString::to_string).collect();
-        assert_eq!(texts, ["a:1", "b:2", "c:3"]);
+        let Members(addresses) = "11=c:3, 0=a:1,1 = b:2,".parse().unwrap();
+        let texts: Vec<_> =
+            addresses.iter().map(|(id, address)| format!("{id}={address}")).collect();
+        assert_eq!(texts, ["r0=a:1", "r1=b:2", "r11=c:3"]);
     }
 
     #[test]
@@ -74,8 +71,7 @@ mod tests {
             ("0=a", "'a' is not HOST:PORT"),
             ("0=a:0", "replica 0 needs a port"),
             ("0=a:1,0=b:1,1=c:1", "replica 0 is listed twice"),
-            ("0=a:1,1=b:1,3=c:1", "replica 2 is missing"),
-            ("1=a:1,2=b:1,3=c:1", "replica 0 is missing"),
+            ("0=a:1,1=b:1,12=c:1", "0 to 11"),
             ("0=a:1,1=b:1,2=a:1", "two replicas cannot share the address a:1"),
             ("0=a:1,1=b:1", "odd number of replicas, not 2"),
         ] {

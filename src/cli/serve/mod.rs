@@ -1,5 +1,6 @@
 //! `ftqueue serve`: one replica.
 
+mod advertise;
 mod http;
 pub(super) mod logs;
 pub(super) mod members;
@@ -9,6 +10,7 @@ mod security;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytesize::ByteSize;
@@ -30,6 +32,7 @@ use crate::api::{self, Security};
 use crate::config::Config;
 use crate::metrics;
 use crate::monitor::Monitor;
+use crate::replica::Fate;
 use crate::runtime;
 use crate::runtime::{Address, Backups, DRAIN_TIME, Durability, NotStarted, Start};
 use crate::storage::{self, DataDirectory, Owner, SEGMENT_LENGTH};
@@ -47,6 +50,9 @@ Runs one replica of a cluster. It serves gRPC to clients, and talks to the other
 
 Start every replica of a cluster with the same --cluster list, --cluster-name and key, in any order. The first start of a \
 cluster needs all replicas; later, a majority is enough. The health service says SERVING once the replica can answer calls.
+
+To add a replica to a running cluster, start it with the new list and --join, and run `ftqueue replicas set`. After such a \
+change the replicas remember their list, and --cluster only says where to look for the others.
 
 SIGTERM or Ctrl-C stops it. It first answers the calls that it has, for up to 5 seconds. With --durability async it then waits \
 until everything is on its disk, however long that takes: if it is killed before that, its disk counts as lost. A second signal \
@@ -82,6 +88,7 @@ Exit codes (docs/deploy.md says what to do):
            belongs to another replica, cluster or version
   4        a write or sync of the disk failed, or the disk is full at a start
   6        the files are damaged, and there is no other replica to recover from
+  7        removed from the cluster's list, or its id has another address there
   101      a bug: the message is in the log
   128 + n  stopped at once by a second signal n";
 
@@ -97,12 +104,24 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_CLUSTER", value_name = "0=HOST:PORT,1=HOST:PORT,…")]
     cluster: Members,
 
+    /// Wait to be added to a running cluster by `ftqueue replicas set`, and never start a new one
+    ///
+    /// It matters only while the data directory is empty, so it can stay. A --cluster list whose ids have gaps implies it.
+    #[arg(long, env = "FTQUEUE_JOIN")]
+    join: bool,
+
     /// The address at which clients call this replica (gRPC)
     #[arg(long, env = "FTQUEUE_LISTEN", value_name = "HOST:PORT")]
     listen: Address,
 
     #[command(flatten)]
     http: HttpArguments,
+
+    /// The gRPC address that clients learn when the list of replicas changes [default: --listen]
+    ///
+    /// If --listen is all addresses of this machine, the default is this replica's host in --cluster, with the port of --listen.
+    #[arg(long, env = "FTQUEUE_ADVERTISE", value_name = "HOST:PORT", value_parser = advertise::parse)]
+    advertise: Option<Address>,
 
     /// Serve metrics for Prometheus at this address, at /metrics (HTTPS with --tls-cert); off by default
     #[arg(long, env = "FTQUEUE_METRICS", value_name = "HOST:PORT")]
@@ -178,6 +197,7 @@ enum Failure {
     Storage(String),
     Damaged(String),
     Outlived(Incarnation),
+    Removed(String),
 }
 
 /// Runs a replica until it is told to stop. The log begins with the warnings, unless it was another `ftqueue` that started
@@ -196,6 +216,7 @@ pub(crate) fn run(arguments: ServeArguments, warnings: &[String]) -> Exit {
                 Failure::Start(message) => (Exit::Unreachable, message),
                 Failure::Storage(message) => (Exit::Storage, message),
                 Failure::Damaged(message) => (Exit::Damaged, message),
+                Failure::Removed(message) => (Exit::Removed, message),
                 Failure::Outlived(life) => {
                     let outlived = runtime::Failure::Outlived(life);
                     (
@@ -218,9 +239,10 @@ const PANICKED: i32 = 101;
 const BACKLOG: u32 = 1_024;
 
 fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> {
+    let mut config = Config::with_list(ReplicaId(arguments.id), arguments.cluster.texts())
+        .map_err(Failure::Usage)?;
+    config.joins |= arguments.join;
     let Members(addresses) = arguments.cluster;
-    let mut config =
-        Config::new(ReplicaId(arguments.id), addresses.len()).map_err(Failure::Usage)?;
     config.max_datagram = arguments.max_datagram;
     let limits = SystemLimits::read();
     let memory = limits.choose(arguments.memory);
@@ -252,12 +274,17 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
                 None => None,
             },
         };
-        let directory = DataDirectory::open(&arguments.data)?;
+        let listed = addresses.iter().find(|(id, _)| *id == config.id).map(|(_, listed)| listed);
+        let by_default = || {
+            advertise::by_default(&arguments.listen, sockets.grpc.bound.local_addr().ok()?, listed?)
+        };
+        config.endpoint = arguments.advertise.or_else(by_default).map(|at| at.to_string());
+        let directory = Arc::new(DataDirectory::open(&arguments.data)?);
         let owner = Owner { cluster: arguments.cluster_name, replica: config.id };
         let (last, distrusted) = match directory.last_life(&owner) {
             Ok(last) => (last, None),
             // There are others to ask what it held.
-            Err(damage @ storage::Error::Damaged { .. }) if config.replicas > 1 => {
+            Err(damage @ storage::Error::Damaged { .. }) if config.replicas > 1 || config.joins => {
                 let told = directory.owner_and_last_life();
                 (told.map_or(Incarnation(0), |(_, last)| last), Some(damage))
             }
@@ -271,9 +298,11 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             })?;
         }
         let incarnation = directory.begin_life(&owner, last, unix_milliseconds())?;
+        let (held, of) = (Arc::clone(&directory), owner.clone());
         let start = Start {
             config,
             incarnation,
+            next_incarnation: Box::new(move |last| held.begin_life(&of, last, unix_milliseconds())),
             directory: directory.path().to_owned(),
             distrusted,
             owner: owner.hash(),
@@ -289,8 +318,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         let stop_with_stdin = arguments.stop_with_stdin;
         let ended =
             run_until_told(start, sockets, backups, security, key, memory, stop_with_stdin).await;
-        if let Err(Failure::Outlived(life)) = &ended {
-            // The next start is after that one.
+        // The next start is after that one. But a later tenure is another machine's, or must begin with a lost disk.
+        if let Err(Failure::Outlived(life)) = &ended
+            && life.tenure() == directory.owner_and_last_life()?.1.tenure()
+        {
             directory.begin_life(&owner, *life, unix_milliseconds())?;
         }
         ended
@@ -581,6 +612,10 @@ impl From<runtime::Failure> for Failure {
             }
             runtime::Failure::Storage(_) => Self::Storage(failure.to_string()),
             runtime::Failure::Outlived(life) => Self::Outlived(life),
+            runtime::Failure::Dismissed(Fate::OtherCluster) => Self::Start(failure.to_string()),
+            runtime::Failure::Dismissed(_) => {
+                Self::Removed(format!("this replica was removed from the cluster: {failure}"))
+            }
         }
     }
 }

@@ -1,7 +1,9 @@
 //! What is the matter with a cluster, what still works and what to do: a few sentences, by what its replicas say.
 
-use super::Answer;
+use std::collections::BTreeMap;
+
 use super::trouble::{Trouble, Troubles, sentence};
+use super::{Answer, list};
 use crate::proto::{Peer, StatusResponse};
 use crate::types::{ReplicaId, in_words};
 
@@ -15,6 +17,9 @@ pub(super) fn diagnose(answers: &[Answer]) -> String {
     }
     let Some(cluster) = Cluster::of(answers) else {
         return match answers {
+            _ if answers.iter().any(|(_, answer)| answer.is_ok()) => {
+                "Only replicas answer that wait to be added, or were removed. Say with --endpoints where the cluster is.".to_owned()
+            }
             [(endpoint, _)] => format!(
                 "No replica answers at {endpoint}. Start it, or say with --endpoints where the cluster is."
             ),
@@ -24,10 +29,11 @@ pub(super) fn diagnose(answers: &[Answer]) -> String {
     };
     let mut troubles = Troubles::default();
     let mut far = Vec::new();
-    for (index, id) in (0..).map(ReplicaId).enumerate().take(cluster.told.len()) {
+    for &index in cluster.told.keys() {
+        let id = ReplicaId(u8::try_from(index).unwrap_or(u8::MAX));
         match cluster.trouble_of(index) {
             Some(trouble) => troubles.add(trouble, id),
-            None if cluster.told[index].is_none() && cluster.some_silent => far.push(id),
+            None if cluster.told[&index].is_none() && cluster.some_silent => far.push(id),
             None => {}
         }
     }
@@ -48,8 +54,9 @@ pub(super) fn diagnose(answers: &[Answer]) -> String {
 
 /// Two processes that were started as the same replica, or endpoints of two clusters.
 fn same_id(answers: &[Answer]) -> Option<String> {
-    let told: Vec<_> =
-        answers.iter().filter_map(|(at, answer)| Some((at, answer.as_ref().ok()?))).collect();
+    let voters = list::voters(answers);
+    let told = answers.iter().filter_map(|(at, answer)| Some((at, answer.as_ref().ok()?)));
+    let told: Vec<_> = told.filter(|(_, status)| !list::is_apart(status, &voters)).collect();
     told.iter().enumerate().find_map(|(place, (at, one))| {
         let same = |other: &StatusResponse| {
             other.replica == one.replica && other.incarnation != one.incarnation
@@ -65,8 +72,8 @@ fn same_id(answers: &[Answer]) -> Option<String> {
 
 /// What the replicas of a cluster say.
 struct Cluster<'a> {
-    /// By id; none of a replica that did not answer, or was not asked.
-    told: Vec<Option<&'a StatusResponse>>,
+    /// The voters, by id; none of a replica that did not answer, or was not asked.
+    told: BTreeMap<usize, Option<&'a StatusResponse>>,
     /// Whether an endpoint did not answer.
     some_silent: bool,
     /// The replica that stands for the cluster where not all hear each other.
@@ -74,20 +81,21 @@ struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// None if no replica answered.
+    /// None if no voter answered.
     fn of(answers: &'a [Answer]) -> Option<Self> {
         let heard = || answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
-        let replicas = heard().map(|status| status.peers.len() + 1).max()?;
-        let mut told = vec![None; replicas];
-        for status in heard() {
-            if let Some(told) = told.get_mut(status.replica as usize) {
+        let voters = list::voters(answers);
+        let mut told: BTreeMap<_, _> = voters.iter().map(|id| (*id as usize, None)).collect();
+        for status in heard().filter(|status| !list::is_apart(status, &voters)) {
+            if let Some(told) = told.get_mut(&(status.replica as usize)) {
                 *told = Some(status);
             }
         }
         let some_silent = answers.iter().any(|(_, answer)| answer.is_err());
         let mut cluster = Self { told, some_silent, hub: 0 };
-        let connected = |id| (0..replicas).filter(|other| cluster.connected(id, *other)).count();
-        let answered = (0..replicas).rev().filter_map(|id| Some((id, cluster.told[id]?)));
+        let connected =
+            |id| cluster.told.keys().filter(|other| cluster.connected(id, **other)).count();
+        let answered = cluster.told.iter().rev().filter_map(|(id, status)| Some((*id, (*status)?)));
         let hub = answered.max_by_key(|(id, status)| (status.serving, connected(*id)))?;
         cluster.hub = hub.0;
         Some(cluster)
@@ -99,17 +107,17 @@ impl<'a> Cluster<'a> {
 
     /// Whether calls are answered.
     fn works(&self) -> bool {
-        self.told.iter().flatten().any(|status| status.serving)
+        self.told.values().flatten().any(|status| status.serving)
     }
 
     /// Whether two replicas that answered hear each other.
     fn connected(&self, one: usize, other: usize) -> bool {
-        let hears = |from: usize, to| self.told[from].is_some_and(|status| hears(status, to));
+        let hears = |from: usize, to| self.told[&from].is_some_and(|status| hears(status, to));
         one == other || hears(one, other) && hears(other, one)
     }
 
     fn trouble_of(&self, id: usize) -> Option<Trouble> {
-        let Some(status) = self.told[id] else {
+        let Some(status) = self.told[&id] else {
             return self.trouble_of_silent(id);
         };
         match (status.reason.as_str(), status.status.as_str()) {
@@ -117,7 +125,7 @@ impl<'a> Cluster<'a> {
             (_, "leaving" | "left") => Some(Trouble::Stopping),
             ("ID_IN_USE", _) => Some(Trouble::IdInUse),
             _ if !self.connected(id, self.hub) => {
-                let both = [Some(status), self.told[self.hub]].into_iter().flatten();
+                let both = [Some(status), self.told[&self.hub]].into_iter().flatten();
                 let mut settings = both.filter_map(|one| differing(&one.rejects));
                 Some(settings.next().map_or(Trouble::CutOff, Trouble::Settings))
             }
@@ -134,7 +142,7 @@ impl<'a> Cluster<'a> {
 
     /// Of a replica that did not answer, or was not asked, the others may know.
     fn trouble_of_silent(&self, id: usize) -> Option<Trouble> {
-        let told = || self.told.iter().flatten().copied();
+        let told = || self.told.values().flatten().copied();
         let members = || told().filter(|one| one.serving).filter_map(|one| one.view.as_ref());
         let is_member =
             || members().any(|view| view.members.iter().any(|one| one.replica as usize == id));

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Answer, room};
-use crate::proto::Usage;
+use crate::proto::{Configuration, Place, Usage};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
 pub(super) fn object((endpoint, answer): &Answer) -> Value {
@@ -62,8 +62,26 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
         "rejects": status.rejects,
         "security": security,
         "usage": status.usage.as_ref().map(usage),
+        "configuration": status.configuration.as_ref().map(configuration),
         "peers": status.peers.iter().map(peer).collect::<Vec<_>>(),
     })
+}
+
+/// A list of replicas.
+pub(in crate::cli) fn configuration(configuration: &Configuration) -> Value {
+    let place = |place: &Place| {
+        json!({
+            "replica": place.replica,
+            "address": place.address,
+            "endpoint": place.endpoint,
+            "role": place.role,
+            "incarnation": place.incarnation,
+            "state": place.state,
+            "percent": place.percent,
+        })
+    };
+    let places: Vec<_> = configuration.places.iter().map(place).collect();
+    json!({ "number": configuration.number, "in_force": configuration.in_force, "places": places })
 }
 
 fn usage(usage: &Usage) -> Value {

@@ -2,27 +2,28 @@
 
 mod clocks;
 mod diagnosis;
-mod json;
+pub(super) mod json;
+mod list;
 mod room;
 mod security;
-mod table;
+pub(super) mod table;
 mod trouble;
 
 use std::io::{self, Write as _};
 use std::time::Duration;
 
 use clap::Args;
-use prost::Message as _;
 use serde_json::json;
 use tokio::task::JoinSet;
 use tonic::Code;
 
 use self::diagnosis::diagnose;
+pub(super) use self::list::latest;
 use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
-use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link, decode};
-use crate::proto::{StatusRequest, StatusResponse};
+use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
+use crate::proto::StatusResponse;
 
 /// How long a replica has to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -44,7 +45,7 @@ answer at slightly different moments.
 --verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.
 
-Exits with 0 if a majority of the replicas that were asked serves, with 1 otherwise.
+Exits with 0 if a majority of the replicas that were asked serves, with 1 otherwise. Replicas that are being added, or were removed, do not count.
 
 Examples:
   ftqueue status
@@ -87,7 +88,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let answers: Vec<Answer> =
         asked.into_iter().map(|(at, answer)| (at, answer.map_err(why))).collect();
     let serving = answers.iter().filter(|(_, answer)| serves(answer)).count();
-    let majority = serving > answers.len() / 2;
+    let majority = serving > list::counted(&answers) / 2;
     let mut out = io::stdout().lock();
     if arguments.json {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
@@ -95,6 +96,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     } else {
         let diagnosis = if is_refused { REFUSED.to_owned() } else { diagnose(&answers) };
         writeln!(out, "{}\n", wrapped(&diagnosis))?;
+        list::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         room::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         clocks::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
@@ -115,7 +117,7 @@ fn serves(answer: &Result<StatusResponse, String>) -> bool {
 }
 
 /// Asks all at once; the answers are in the order of the endpoints.
-async fn ask_all(
+pub(super) async fn ask_all(
     endpoints: Vec<Endpoint>,
     credentials: &Credentials,
 ) -> Vec<(Endpoint, Result<StatusResponse, Failure>)> {
@@ -134,9 +136,7 @@ async fn ask_all(
 }
 
 async fn ask(endpoint: &Endpoint, credentials: &Credentials) -> Result<StatusResponse, Failure> {
-    let link = Link::connect(endpoint, credentials, PATIENCE).await?;
-    let request = StatusRequest {}.encode_to_vec();
-    decode(link.unary("/ftqueue.v1.FTQueueAdmin/Status", request, PATIENCE).await?)
+    Link::connect(endpoint, credentials, PATIENCE).await?.status(PATIENCE).await
 }
 
 fn why(failure: Failure) -> String {

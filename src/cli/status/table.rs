@@ -2,7 +2,7 @@
 
 use comfy_table::{ContentArrangement, Table, presets};
 
-use super::{Answer, room};
+use super::{Answer, latest, room};
 use crate::cli::output::screen::WIDTH;
 use crate::proto::StatusResponse;
 
@@ -77,7 +77,8 @@ pub(super) fn wide(answers: &[Answer]) -> String {
     table.trim_fmt()
 }
 
-fn table(header: &[&str]) -> Table {
+/// An empty table in the style of `status`.
+pub(in crate::cli) fn table(header: &[&str]) -> Table {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(header);
@@ -102,7 +103,19 @@ fn id(answers: &[Answer], place: usize) -> String {
     };
     let replicas = told(answers).map(|status| status.peers.len() + 1).max();
     let known = replicas == Some(answers.len()) && answers.iter().enumerate().all(in_order);
-    if known { place.to_string() } else { "?".to_owned() }
+    let listed = || {
+        let places = &latest(told(answers))?.places;
+        places
+            .iter()
+            .find(|it| it.endpoint == answers[place].0.as_str())
+            .map(|it| it.replica.to_string())
+    };
+    let is_first_list = latest(told(answers)).is_none_or(|list| list.number == 1);
+    if known && is_first_list {
+        place.to_string()
+    } else {
+        listed().unwrap_or_else(|| "?".to_owned())
+    }
 }
 
 fn members(status: &StatusResponse) -> String {

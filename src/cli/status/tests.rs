@@ -1,8 +1,8 @@
 //! The situations that an operator meets, and what `status` says of them.
 
 use super::diagnosis::diagnose;
-use super::{Answer, table};
-use crate::proto::{Member, Peer, StatusResponse, Usage, View};
+use super::{Answer, list, table};
+use crate::proto::{Configuration, Member, Peer, Place, StatusResponse, Usage, View};
 
 /// What the replicas of a cluster answer, by a word for each:
 ///
@@ -289,4 +289,34 @@ fn one_that_has_just_gone_is_down() {
     // One that nobody asked may be there.
     let asked = [0, 2].map(|id| answers[id].clone());
     assert!(diagnose(&asked).starts_with("Replica 1 does not take part; calls go on."));
+}
+
+/// Three voters with the ids 0, 4 and 11, and replica 7 in this role and for this reason.
+fn changing(role: &str, reason: &str) -> Vec<Answer> {
+    let mut answers = cluster("ok ok ok behind");
+    let (ids, roles) = ([0, 4, 11, 7], ["voter", "voter", "voter", role]);
+    let place =
+        |(replica, role): (u32, &str)| Place { replica, role: role.to_owned(), ..Place::default() };
+    let places = ids.into_iter().zip(roles).map(place).collect();
+    let list = Configuration { number: 2, in_force: false, places };
+    for status in answers.iter_mut().filter_map(|(_, answer)| answer.as_mut().ok()) {
+        status.replica = ids[status.replica as usize];
+        status.peers.iter_mut().for_each(|peer| peer.replica = ids[peer.replica as usize]);
+        status.configuration = Some(list.clone());
+        if !status.serving {
+            reason.clone_into(&mut status.reason);
+        }
+    }
+    answers
+}
+
+#[test]
+fn only_voters_count_whatever_their_ids_are() {
+    for (role, reason) in [("joining", "CATCHING_UP"), ("leaving", "REMOVED")] {
+        let answers = changing(role, reason);
+        assert_eq!(diagnose(&answers), "All 3 replicas serve. Calls go on if one of them fails.");
+        assert_eq!(list::counted(&answers), 3);
+        assert!(list::diagnose(&answers).unwrap().contains("configuration 2 is not in force"));
+        assert!(diagnose(&answers[3..]).starts_with("Only replicas answer that wait"));
+    }
 }

@@ -11,8 +11,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use self::round::Round;
-pub(super) use self::round::{Reached, Step};
+pub(super) use self::round::{Reached, Round, Step};
 use super::backoff::Backoff;
 use super::failure::{Failure, FailureCause, Outcome};
 use super::{Answered, Location, random};

@@ -49,14 +49,14 @@ impl<Line> Step<Line> {
 }
 
 /// The replicas of a round that are still to be tried.
-pub(super) struct Round<Line> {
+pub(in crate::client) struct Round<Line> {
     waiting: VecDeque<Step<Line>>,
     running: JoinSet<(Location, Result<Reached<Line>, Failure>)>,
     deadline: Instant,
 }
 
 impl<Line: Send + 'static> Round<Line> {
-    pub(super) fn new(steps: Vec<Step<Line>>, deadline: Instant) -> Self {
+    pub(in crate::client) fn new(steps: Vec<Step<Line>>, deadline: Instant) -> Self {
         Self { waiting: steps.into(), running: JoinSet::new(), deadline }
     }
 
@@ -66,7 +66,7 @@ impl<Line: Send + 'static> Round<Line> {
     }
 
     /// The next replica that can be called, or why one cannot; nothing when none is left.
-    pub(super) async fn next(&mut self) -> Option<(Location, Result<Line, Failure>)> {
+    pub(in crate::client) async fn next(&mut self) -> Option<(Location, Result<Line, Failure>)> {
         loop {
             self.begin_step();
             let ended = tokio::select! {
