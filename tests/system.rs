@@ -11,6 +11,7 @@ mod image;
 mod operator;
 mod power;
 mod programs;
+mod replicas;
 mod secure;
 mod survive;
 

@@ -35,7 +35,7 @@ pub(crate) struct Cluster {
 
 /// One replica, running or not.
 pub(crate) struct Replica {
-    id: usize,
+    pub(crate) id: usize,
     /// Its `--cluster` list.
     pub(crate) members: String,
     ring: SocketAddr,

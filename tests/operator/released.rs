@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::backlog::{NONE_FAILS, Site};
 use crate::cluster::Cluster;
+use crate::replicas::pool::Pool;
 use crate::tool::{call, run};
 
 /// The key of the cluster that left the directories, and its name.
@@ -158,6 +159,29 @@ async fn directories_of_format_3_open_whole() {
     answer(&cluster, 0, &["id", "7"]);
     restart(&mut cluster).await;
     holds_all_jobs(&cluster).await;
+}
+
+/// The cluster of a format, after it has grown to five and lost its first three replicas.
+async fn grown(format: &str) -> Cluster {
+    let mut pool = Pool::of(6);
+    pool.settings.extend(SETTINGS);
+    (0..3).for_each(|id| {
+        copy(&released(&format!("{format}/r{id}")), &pool.cluster.replicas[id].data)
+    });
+    let mut pool = pool.begin(3).await;
+    pool.start(&[3, 4], &[0, 1, 2, 3, 4], true);
+    pool.set(&[0], &[0, 1, 2, 3, 4]).await;
+    pool.start(&[5], &[3, 4, 5], true);
+    pool.set(&[3], &[3, 4, 5]).await;
+    pool.cluster.replicas.drain(..3);
+    pool.until_serving(&[0, 1, 2]).await;
+    pool.cluster
+}
+
+#[tokio::test]
+async fn released_clusters_grow() {
+    holds_all(&grown("format-2").await);
+    holds_all_jobs(&grown("format-3").await).await;
 }
 
 /// The released items go through snapshots beside bodies in files, with the least memory.

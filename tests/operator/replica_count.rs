@@ -1,47 +1,33 @@
-//! Another number of replicas than the cluster was started with: a majority of the one need not have what a majority of the
-//! other answered.
+//! `--cluster` cannot change who votes: a majority of another number of replicas need not have what was answered.
 
-use tonic_health::pb::health_check_response::ServingStatus;
-
-use crate::cluster::Cluster;
-use crate::tool::call;
+use crate::replicas::pool::Pool;
 
 const CANNOT_START: i32 = 3;
 
-/// A replica of a cluster that was first started with `first` replicas does not start as one of another number, and says
-/// what to do; as one of its own number it does.
-async fn only_its_own_number(first: usize, other: usize) {
-    let mut cluster = Cluster::start(first).await;
-    assert_eq!(call(&cluster, 0, &["create", "7"]).0, 0);
-    let members = cluster.replicas[0].members.clone();
-    let others = Cluster::start_some(other, &[]).replicas[0].members.clone();
-    // Its own address stays: it has to be free.
-    let own = members.split(',').next().unwrap();
-    let others = others.split(',').skip(1);
-    cluster.kill_all().await;
-    cluster.replicas[0].members = std::iter::once(own).chain(others).collect::<Vec<_>>().join(",");
-    cluster.replicas[0].start();
-    assert_eq!(cluster.replicas[0].exit_code().await, Some(CANNOT_START));
-    let log = cluster.replicas[0].log();
-    let last = log.lines().last().unwrap();
-    for expected in
-        [format!("of {first} replicas"), format!("names {other}"), "ftqueue restore".to_owned()]
-    {
-        assert!(last.starts_with("error: ") && last.contains(&expected), "{last}");
-    }
-
-    cluster.replicas[0].members = members;
-    cluster.start_all();
-    cluster.replicas[0].until(ServingStatus::Serving).await;
-    assert_eq!(call(&cluster, 0, &["id", "7"]).1["result"]["queue_id"], 1);
-}
-
 #[tokio::test]
 async fn fewer_replicas_do_not_start() {
-    only_its_own_number(3, 1).await;
+    let mut pool = Pool::of(3).begin(3).await;
+    assert_eq!(pool.run(&[0], &["create", "7"]).await.exit, 0);
+    pool.cluster.kill_all().await;
+    pool.start(&[0], &[0], false);
+    assert_eq!(pool.cluster.replicas[0].exit_code().await, Some(CANNOT_START));
+    let log = pool.cluster.replicas[0].log();
+    let last = log.lines().last().unwrap();
+    for expected in ["of 3 replicas", "names 1", "ftqueue replicas set"] {
+        assert!(last.starts_with("error: ") && last.contains(expected), "{last}");
+    }
+    assert_eq!(pool.begin(3).await.run(&[0], &["id", "7"]).await.out, "1\n");
 }
 
 #[tokio::test]
-async fn more_replicas_do_not_start() {
-    only_its_own_number(1, 3).await;
+async fn more_replicas_do_not_vote_until_they_are_added() {
+    let mut pool = Pool::of(3).begin(1).await;
+    assert_eq!(pool.run(&[0], &["create", "7"]).await.exit, 0);
+    pool.cluster.replicas[0].kill().await;
+    pool.start(&[0], &[0, 1, 2], false);
+    pool.until_serving(&[0]).await;
+    assert!(pool.cluster.replicas[0].log().contains("ftqueue replicas set"));
+    pool.start(&[1, 2], &[0, 1, 2], true);
+    pool.set(&[0], &[0, 1, 2]).await;
+    assert_eq!(pool.run(&[2], &["id", "7"]).await.out, "1\n");
 }

@@ -46,6 +46,13 @@ impl Load {
 
     /// The same with further arguments for `bench`.
     pub(crate) async fn start_with(cluster: &Cluster, further: &[&str]) -> Self {
+        let mut load = Self::begin(cluster, further);
+        load.goes_on(&cluster.all()).await;
+        load
+    }
+
+    /// A load on those replicas that run, now or later.
+    pub(crate) fn begin(cluster: &Cluster, further: &[&str]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let history = directory.path().join("history.jsonl");
         // So that it is there to be opened; bench begins it anew.
@@ -58,9 +65,7 @@ impl Load {
         let bench = bench.args(further).spawn().unwrap();
         let file = BufReader::new(File::open(&history).unwrap());
         let calls = Calls::default();
-        let mut load = Self { bench, directory, file, endpoints, begun: String::new(), calls };
-        load.goes_on(&cluster.all()).await;
-        load
+        Self { bench, directory, file, endpoints, begun: String::new(), calls }
     }
 
     /// Waits until each of these replicas has answered enough calls that began after this one.
@@ -151,7 +156,14 @@ impl Load {
     }
 
     /// Ends the load, pops its queues empty, checks its history and that all replicas are level, and gives its calls.
-    pub(crate) async fn end(mut self, cluster: &Cluster) -> Calls {
+    pub(crate) async fn end(self, cluster: &Cluster) -> Calls {
+        let calls = self.stop().await;
+        level(cluster).await;
+        calls
+    }
+
+    /// The same without a look at the replicas.
+    pub(crate) async fn stop(mut self) -> Calls {
         kill_process(Pid::from_child(&self.bench), Signal::INT).unwrap();
         let told = Instant::now();
         let status = loop {
@@ -164,7 +176,6 @@ impl Load {
         assert!(status.success(), "bench: {status}");
         self.read();
         self.check();
-        level(cluster).await;
         std::mem::take(&mut self.calls)
     }
 

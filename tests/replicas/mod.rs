@@ -1,0 +1,10 @@
+//! Real processes whose list of replicas changes.
+
+mod changes;
+mod clients;
+mod mistakes;
+pub(crate) mod pool;
+mod scenarios;
+
+/// The exit code of a replica that was removed.
+const REMOVED: i32 = 7;
