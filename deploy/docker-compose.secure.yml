@@ -49,6 +49,8 @@ services:
   replica-0: *secured
   replica-1: *secured
   replica-2: *secured
+  replica-3: *secured
+  replica-4: *secured
 
 volumes:
   certs:

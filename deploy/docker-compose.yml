@@ -5,11 +5,14 @@
 #   ftqueue send mail hello                                calls 127.0.0.1:7001 to 7003, as it does by default
 #   docker compose -f deploy/docker-compose.yml down       (-v drops the data, too)
 #
+# Five replicas: `--profile five` adds two containers, and docs/replicas.md has the steps there and back.
+#
 # Settings: write them into a file, and give it to each `up`: --env-file cluster.env. What was set in a shell alone is
 # gone the next time, and the replicas come back with another name or key.
 #
-#   FTQUEUE_PORT_0 … _2            the ports for callers on this machine
-#   FTQUEUE_METRICS_PORT_0 … _2    the ports for metrics on this machine; without them the engine chooses free ones:
+#   FTQUEUE_PORT_0 … _4            the ports for callers on this machine
+#   FTQUEUE_HTTP_PORT_0 … _4       the ports for the page on this machine: 7081 and so on
+#   FTQUEUE_METRICS_PORT_0 … _4    the ports for metrics on this machine; without them the engine chooses free ones:
 #                                  docker compose -f deploy/docker-compose.yml port replica-0 7200
 #   FTQUEUE_CLUSTER_KEY            the cluster's key (openssl rand -hex 32); without one anybody can forge datagrams
 #   FTQUEUE_MEMORY                 the memory of each replica; 512MiB hold a backlog of about a million jobs
@@ -37,53 +40,97 @@ x-replica: &replica
   restart: unless-stopped
   # With FTQUEUE_DURABILITY=async a stop waits until the disk has everything. Without that, the disk counts as lost.
   stop_grace_period: 10m
-  environment:
+  environment: &environment
+    # The list of the first start. Afterwards the replicas remember their list.
     FTQUEUE_CLUSTER: 0=ring-0:7100,1=ring-1:7100,2=ring-2:7100
     FTQUEUE_CLUSTER_NAME: ${FTQUEUE_CLUSTER_NAME:-ftqueue}
-    # The three replicas share one machine. By default, each would plan with half of its memory.
+    # The replicas share one machine. By default, each would plan with half of its memory.
     FTQUEUE_MEMORY: ${FTQUEUE_MEMORY:-512MiB}
     FTQUEUE_METRICS: ${FTQUEUE_METRICS-0.0.0.0:7200}
+    FTQUEUE_HTTP: ${FTQUEUE_HTTP-0.0.0.0:7081}
+    FTQUEUE_HTTP_HOST: ${FTQUEUE_HTTP_HOST:-replica-0,replica-1,replica-2,replica-3,replica-4}
     # A setting without a value here is passed on if it is set.
     FTQUEUE_CLUSTER_KEY:
     FTQUEUE_DURABILITY:
+    FTQUEUE_JOIN:
     FTQUEUE_LOG:
+    FTQUEUE_LOG_FORMAT:
     FTQUEUE_MAX_DATAGRAM:
     FTQUEUE_RECEIVE_BUFFER:
     FTQUEUE_SEGMENT_LENGTH:
+
+x-joining: &joining
+  <<: *environment
+  FTQUEUE_CLUSTER: 0=ring-0:7100,1=ring-1:7100,2=ring-2:7100,3=ring-3:7100,4=ring-4:7100
+  FTQUEUE_JOIN: "true"
 
 services:
   replica-0:
     <<: *replica
     command: [serve, --id, "0"]
+    environment: {<<: *environment, FTQUEUE_ADVERTISE: "replica-0:7000"}
     volumes: ["data-0:/data"]
     networks:
       default:
       ring: {aliases: [ring-0]}
     ports:
       - "127.0.0.1:${FTQUEUE_PORT_0:-7001}:7000"
+      - "127.0.0.1:${FTQUEUE_HTTP_PORT_0:-7081}:7081"
       - "127.0.0.1:${FTQUEUE_METRICS_PORT_0:-0}:7200"
 
   replica-1:
     <<: *replica
     command: [serve, --id, "1"]
+    environment: {<<: *environment, FTQUEUE_ADVERTISE: "replica-1:7000"}
     volumes: ["data-1:/data"]
     networks:
       default:
       ring: {aliases: [ring-1]}
     ports:
       - "127.0.0.1:${FTQUEUE_PORT_1:-7002}:7000"
+      - "127.0.0.1:${FTQUEUE_HTTP_PORT_1:-7082}:7081"
       - "127.0.0.1:${FTQUEUE_METRICS_PORT_1:-0}:7200"
 
   replica-2:
     <<: *replica
     command: [serve, --id, "2"]
+    environment: {<<: *environment, FTQUEUE_ADVERTISE: "replica-2:7000"}
     volumes: ["data-2:/data"]
     networks:
       default:
       ring: {aliases: [ring-2]}
     ports:
       - "127.0.0.1:${FTQUEUE_PORT_2:-7003}:7000"
+      - "127.0.0.1:${FTQUEUE_HTTP_PORT_2:-7083}:7081"
       - "127.0.0.1:${FTQUEUE_METRICS_PORT_2:-0}:7200"
+
+  replica-3:
+    <<: *replica
+    profiles: [five]
+    command: [serve, --id, "3"]
+    environment: {<<: *joining, FTQUEUE_ADVERTISE: "replica-3:7000"}
+    volumes: ["data-3:/data"]
+    networks:
+      default:
+      ring: {aliases: [ring-3]}
+    ports:
+      - "127.0.0.1:${FTQUEUE_PORT_3:-7004}:7000"
+      - "127.0.0.1:${FTQUEUE_HTTP_PORT_3:-7084}:7081"
+      - "127.0.0.1:${FTQUEUE_METRICS_PORT_3:-0}:7200"
+
+  replica-4:
+    <<: *replica
+    profiles: [five]
+    command: [serve, --id, "4"]
+    environment: {<<: *joining, FTQUEUE_ADVERTISE: "replica-4:7000"}
+    volumes: ["data-4:/data"]
+    networks:
+      default:
+      ring: {aliases: [ring-4]}
+    ports:
+      - "127.0.0.1:${FTQUEUE_PORT_4:-7005}:7000"
+      - "127.0.0.1:${FTQUEUE_HTTP_PORT_4:-7085}:7081"
+      - "127.0.0.1:${FTQUEUE_METRICS_PORT_4:-0}:7200"
 
 networks:
   # The replicas find each other here, by names that no other network has. Leave it to this project alone: clusters that
@@ -94,3 +141,5 @@ volumes:
   data-0:
   data-1:
   data-2:
+  data-3:
+  data-4:

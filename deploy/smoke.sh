@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the image, starts deploy/docker-compose.yml as a project of its own on free ports, uses one queue
-# through all three replicas, starts a second project beside it on the same network, then a secured one, and removes
-# everything again. Prints each check, then `N passed, N failed`.
+# through all three replicas, starts a second project beside it on the same network, grows the first to five replicas and
+# back, starts a secured one, and removes everything again. Prints each check, then `N passed, N failed`.
 #
 #   deploy/smoke.sh
 #   FTQUEUE_BINARY=FILE deploy/smoke.sh      with a static binary that is there already
@@ -15,7 +15,8 @@ export FTQUEUE_IMAGE=ftqueue-smoke:$$
 FTQUEUE_CLUSTER_KEY=$(od -An -N32 -tx1 /dev/urandom | tr -d ' \n')
 export FTQUEUE_CLUSTER_KEY
 # Port 0: the engine chooses.
-export FTQUEUE_PORT_0=0 FTQUEUE_PORT_1=0 FTQUEUE_PORT_2=0
+export FTQUEUE_PORT_0=0 FTQUEUE_PORT_1=0 FTQUEUE_PORT_2=0 FTQUEUE_PORT_3=0 FTQUEUE_PORT_4=0
+export FTQUEUE_HTTP_PORT_0=0 FTQUEUE_HTTP_PORT_1=0 FTQUEUE_HTTP_PORT_2=0 FTQUEUE_HTTP_PORT_3=0 FTQUEUE_HTTP_PORT_4=0
 export FTQUEUE_BINARY=${FTQUEUE_BINARY:-}
 health_seconds=60
 project=ftqueue-smoke-$$
@@ -57,6 +58,7 @@ main() {
     lose_each_in_turn
     start_second_cluster
     start_second_cluster_on_the_ring
+    grow_and_shrink
     project=$secured start_secured_cluster
 
     echo "$passed passed, $failed failed"
@@ -107,10 +109,11 @@ look_at_containers() {
     local id ports setting
     for id in 0 1 2; do
         ports=$(docker port "$(container "$id")" | sort)
-        check "replica $id publishes gRPC and metrics, on loopback: $(tr '\n' ' ' <<<"$ports")" \
-            test "$(cut -d: -f1 <<<"$ports" | tr '\n' ' ')" = "7000/tcp -> 127.0.0.1 7200/tcp -> 127.0.0.1 "
+        check "replica $id publishes gRPC, the page and metrics, on loopback: $(tr '\n' ' ' <<<"$ports")" \
+            test "$(cut -d: -f1 <<<"$ports" | tr '\n' ' ')" = "7000/tcp -> 127.0.0.1 7081/tcp -> 127.0.0.1 7200/tcp -> 127.0.0.1 "
         check "replica $id warns that it is open" grep -q "beyond loopback without TLS" <(call "$id" status --json)
-        check "replica $id serves metrics" grep -q '^ftqueue_' <(metrics "$id")
+        check "replica $id serves metrics" grep -q '^ftqueue_' <(get "$id" 7200 /metrics)
+        check "replica $id serves the page" grep -qi '<html' <(get "$id" 7081 /)
         for setting in "${settings[@]}"; do
             check "replica $id has $setting" grep -qF "\"$setting\"" <(docker inspect "$(container "$id")")
         done
@@ -192,6 +195,30 @@ start_second_cluster_on_the_ring() {
     first_is_whole "$queue"
     project=$second compose -f "$files/ring.yml" down -v --timeout 5 >/dev/null 2>&1
     first_is_whole "$queue"
+}
+
+# The steps of docs/replicas.md.
+grow_and_shrink() {
+    local queue id three=0=ring-0:7100,1=ring-1:7100,2=ring-2:7100
+    queue=$(call 0 id 8)
+    compose --profile five up -d replica-3 replica-4
+    check "five replicas come into force" set_list "$three,3=ring-3:7100,4=ring-4:7100"
+    for id in 3 4; do
+        endpoints[id]=$(compose --profile five port "replica-$id" 7000)
+        check_answer "size at the new replica $id" 1 "$id" size "$queue"
+    done
+    docker pause "$(container 0)" "$(container 1)" >/dev/null
+    check_answer "size while two of five are paused" 1 3 size "$queue" --timeout 15s
+    docker unpause "$(container 0)" "$(container 1)" >/dev/null
+
+    check "three replicas come into force" set_list "$three"
+    compose --profile five rm --stop --force replica-3 replica-4
+    docker volume rm "${project}_data-3" "${project}_data-4" >/dev/null
+    first_is_whole "$queue"
+}
+
+set_list() {
+    timeout 120 "$FTQUEUE_BINARY" replicas set "$1" --timeout 30s --endpoints "$(IFS=,; echo "${endpoints[*]:0:3}")" >&2
 }
 
 # first_is_whole QUEUE: all replicas of the first cluster serve, were not restarted, and have its one item.
@@ -301,12 +328,12 @@ call_of() {
     timeout 20 "$FTQUEUE_BINARY" "$@" --endpoints "$endpoint"
 }
 
-# metrics ID: the page of a replica's metrics.
-metrics() {
+# get ID PORT PATH: what a replica answers to an HTTP request.
+get() {
     local address
-    address=$(compose port "replica-$1" 7200)
+    address=$(compose port "replica-$1" "$2")
     exec 3<>"/dev/tcp/${address%:*}/${address#*:}"
-    printf 'GET /metrics HTTP/1.1\r\nHost: replica\r\nConnection: close\r\n\r\n' >&3
+    printf 'GET %s HTTP/1.1\r\nHost: replica-%s\r\nConnection: close\r\n\r\n' "$3" "$1" >&3
     cat <&3
 }
 
@@ -346,7 +373,7 @@ clean_up() {
     [ "$failed" = 0 ] || compose logs --no-color --tail 40 >&2 || true
     project=$second compose down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
     project=$secured compose down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
-    project=${secured%-secured} compose down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
+    project=${secured%-secured} compose --profile five down -v --timeout 5 --remove-orphans >/dev/null 2>&1 || true
     docker network rm "$network" >/dev/null 2>&1 || true
     rm -rf "$files"
     docker image rm "$FTQUEUE_IMAGE" >/dev/null 2>&1 || true

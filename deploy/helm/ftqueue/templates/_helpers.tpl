@@ -1,0 +1,49 @@
+{{/* The name of the StatefulSet and of the Service for callers. It is short enough for all that is derived from it. */}}
+{{- define "ftqueue.name" -}}
+{{- ternary .Release.Name (printf "%s-ftqueue" .Release.Name) (contains "ftqueue" .Release.Name) | trunc 52 | trimSuffix "-" -}}
+{{- end -}}
+
+{{/* What follows a pod's name in its host name. */}}
+{{- define "ftqueue.domain" -}}
+{{ include "ftqueue.name" . }}-pods.{{ .Release.Namespace }}.svc
+{{- end -}}
+
+{{/* The list for --cluster and `ftqueue replicas set`. */}}
+{{- define "ftqueue.list" -}}
+{{- $list := list -}}
+{{- range until (int .Values.replicas) -}}
+{{- $list = append $list (printf "%d=%s-%d.%s:7100" . (include "ftqueue.name" $) . (include "ftqueue.domain" $)) -}}
+{{- end -}}
+{{- join "," $list -}}
+{{- end -}}
+
+{{/* The list for --endpoints. */}}
+{{- define "ftqueue.endpoints" -}}
+{{- $list := list -}}
+{{- range until (int .Values.replicas) -}}
+{{- $list = append $list (printf "%s-%d.%s:7000" (include "ftqueue.name" $) . (include "ftqueue.domain" $)) -}}
+{{- end -}}
+{{- join "," $list -}}
+{{- end -}}
+
+{{- define "ftqueue.selector" -}}
+app.kubernetes.io/name: ftqueue
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "ftqueue.labels" -}}
+{{ include "ftqueue.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end -}}
+
+{{/* The Secrets that are mounted, by the name of their directory. */}}
+{{- define "ftqueue.secrets" -}}
+key: {{ required "set clusterKeySecret to a Secret with the entry cluster.key: see docs/kubernetes.md" .Values.clusterKeySecret | quote }}
+{{- with .Values.tlsSecret }}
+tls: {{ quote . }}
+{{- end }}
+{{- with .Values.callersSecret }}
+callers: {{ quote . }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,11 @@
+# What depends on the number of replicas is here and not in the pods' template, so that scaling restarts no pod.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "ftqueue.name" . }}-list
+  labels: {{- include "ftqueue.labels" . | nindent 4 }}
+data:
+  FTQUEUE_CLUSTER: {{ include "ftqueue.list" . | quote }}
+  FTQUEUE_JOIN: {{ .Values.join | quote }}
+  # For commands that `kubectl exec` runs in a pod.
+  FTQUEUE_ENDPOINTS: {{ include "ftqueue.endpoints" . | quote }}

@@ -1,0 +1,31 @@
+# For callers: it leads to the replicas that can answer calls.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "ftqueue.name" . }}
+  labels: {{- include "ftqueue.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "ftqueue.selector" . | nindent 4 }}
+  ports:
+    - { name: grpc, port: 7000, targetPort: grpc }
+    {{- if .Values.http.enabled }}
+    - { name: http, port: 7081, targetPort: http }
+    {{- end }}
+---
+# Gives each pod its host name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "ftqueue.name" . }}-pods
+  labels: {{- include "ftqueue.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  # No replica is ready before it has found the others.
+  publishNotReadyAddresses: true
+  selector: {{- include "ftqueue.selector" . | nindent 4 }}
+  ports:
+    - { name: grpc, port: 7000, targetPort: grpc }
+    - { name: ring, port: 7100, targetPort: ring, protocol: UDP }
+    {{- if .Values.metrics.enabled }}
+    - { name: metrics, port: 7200, targetPort: metrics }
+    {{- end }}

@@ -1,0 +1,148 @@
+{{- $name := include "ftqueue.name" . -}}
+{{- $secrets := include "ftqueue.secrets" . | fromYaml -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "ftqueue.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-pods
+  replicas: {{ .Values.replicas }}
+  # The first start needs all replicas, and none is ready before it. Upgrades still replace one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{- include "ftqueue.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "ftqueue.labels" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      # A Service named ftqueue would add variables that look like settings, such as FTQUEUE_PORT.
+      enableServiceLinks: false
+      # With FTQUEUE_DURABILITY=async, a stop waits until the disk has everything.
+      terminationGracePeriodSeconds: 600
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ .Values.spread.zones }}
+          labelSelector:
+            matchLabels: {{- include "ftqueue.selector" . | nindent 14 }}
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: {{ .Values.spread.nodes }}
+          # A node that takes no pods, such as one of the control plane, must not count as an empty one.
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {{- include "ftqueue.selector" . | nindent 14 }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      containers:
+        - name: ftqueue
+          image: "{{ required "set image.repository: see docs/kubernetes.md" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [serve]
+          envFrom:
+            - configMapRef: { name: {{ $name }}-list }
+          env:
+            - name: FTQUEUE_ID
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
+            - { name: FTQUEUE_ADVERTISE, value: "{{ $name }}-$(FTQUEUE_ID).{{ include "ftqueue.domain" . }}:7000" }
+            # Not the volume's root, which the replica does not own.
+            - { name: FTQUEUE_DATA, value: /data/replica }
+            - { name: FTQUEUE_CLUSTER_NAME, value: {{ quote .Values.clusterName }} }
+            - { name: FTQUEUE_CLUSTER_KEY_FILE, value: /secrets/key/cluster.key }
+            {{- if .Values.tlsSecret }}
+            - { name: FTQUEUE_TLS_CERT, value: /secrets/tls/tls.crt }
+            - { name: FTQUEUE_TLS_KEY, value: /secrets/tls/tls.key }
+            {{- end }}
+            {{- if .Values.callersSecret }}
+            - { name: FTQUEUE_CALLERS, value: /secrets/callers/callers.toml }
+            {{- end }}
+            {{- if .Values.metrics.enabled }}
+            - { name: FTQUEUE_METRICS, value: "0.0.0.0:7200" }
+            {{- end }}
+            {{- if .Values.http.enabled }}
+            {{- $service := list $name (printf "%s.%s" $name .Release.Namespace) (printf "%s.%s.svc" $name .Release.Namespace) }}
+            - { name: FTQUEUE_HTTP, value: "0.0.0.0:7081" }
+            - { name: FTQUEUE_HTTP_HOST, value: {{ concat $service .Values.http.hosts | join "," | quote }} }
+            {{- end }}
+            {{- range $variable, $value := .Values.env }}
+            # Helm reads numbers as floats, and would print a million as 1e+06.
+            - { name: {{ quote $variable }}, value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }} }
+            {{- end }}
+          ports:
+            - { name: grpc, containerPort: 7000 }
+            - { name: ring, containerPort: 7100, protocol: UDP }
+            {{- if .Values.metrics.enabled }}
+            - { name: metrics, containerPort: 7200 }
+            {{- end }}
+            {{- if .Values.http.enabled }}
+            - { name: http, containerPort: 7081 }
+            {{- end }}
+          # The port opens once the replica has read its log.
+          startupProbe:
+            grpc: { port: 7000, service: liveness }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
+          # Not readiness: a replica that catches up must not be restarted.
+          livenessProbe:
+            grpc: { port: 7000, service: liveness }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            grpc: { port: 7000, service: readiness }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          resources:
+            requests: { cpu: {{ quote .Values.cpu }}, memory: {{ .Values.memory }} }
+            limits: { memory: {{ .Values.memory }} }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            # Whole directories: a file that is mounted by subPath never sees a change of its Secret.
+            {{- range $directory, $_ := $secrets }}
+            - { name: {{ $directory }}, mountPath: /secrets/{{ $directory }}, readOnly: true }
+            {{- end }}
+      volumes:
+        {{- range $directory, $secret := $secrets }}
+        - name: {{ $directory }}
+          secret: { secretName: {{ quote $secret }}, defaultMode: 288 } # 0440
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ .Values.storage.size }} }
