@@ -195,7 +195,11 @@ fn of_peer(report: &Report, peer: &PeerReport, furthest: u64) -> ReplicaStatus {
         id: peer.id.0.into(),
         state: state.to_owned(),
         state_ms: peer.unheard_for.filter(|_| state == DOWN).map_or(0, milliseconds),
-        detail: peer.suspected.clone().filter(|_| state != SERVING).unwrap_or_default(),
+        detail: peer
+            .suspected
+            .clone()
+            .filter(|_| [WAITING, DOWN].contains(&state))
+            .unwrap_or_default(),
         // A member's number is as old as its last heartbeat, which is no lag.
         behind: if state == SERVING { 0 } else { behind },
         copy_percent: peer.copy_percent.map(u32::from),
