@@ -8,6 +8,7 @@ mod compare;
 mod site;
 
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
@@ -62,5 +63,6 @@ async fn main() {
             (Case::Keys, _) => cases::keys(&options).await,
         }
     }
-    println!("the run took {:.0?}", begun.elapsed());
+    let repeated = site::REPEATED.load(Ordering::Relaxed);
+    println!("the run took {:.0?}; {repeated} calls were refused and repeated", begun.elapsed());
 }

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{
@@ -12,8 +12,9 @@ use ftqueue::testing::proto::{
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::transport::Channel;
+use tonic::{Code, Response, Status};
 
-use crate::cluster::{Cluster, bare_command};
+use crate::cluster::{Cluster, LIMIT, bare_command};
 
 /// The queue of all cases.
 pub(crate) const QUEUE: &str = "jobs";
@@ -23,6 +24,9 @@ pub(crate) const BATCH: usize = 100;
 const CONNECTIONS: usize = 12;
 /// Only a limit. A fifth of it holds two million items with options.
 const MEMORY: &str = "16GiB";
+
+/// How many calls were refused and made again. They disturb the figures.
+pub(crate) static REPEATED: AtomicUsize = AtomicUsize::new(0);
 
 /// Three replicas, and connections to them.
 pub(crate) struct Site {
@@ -125,9 +129,31 @@ impl Caller {
         Some(RequestName { client: self.name.clone(), number: self.requests })
     }
 
+    /// Repeats a call while its replica is out of the view or overloaded, as on a busy machine.
+    async fn call<Request: Clone, Answer, Trying>(
+        &self,
+        request: Request,
+        send: impl Fn(QueuesClient<Channel>, Request) -> Trying,
+    ) -> Answer
+    where
+        Trying: Future<Output = Result<Response<Answer>, Status>>,
+    {
+        let begun = Instant::now();
+        loop {
+            let status = match send(self.service.clone(), request.clone()).await {
+                Ok(answer) => return answer.into_inner(),
+                Err(status) => status,
+            };
+            let passes = [Code::Unavailable, Code::ResourceExhausted].contains(&status.code());
+            assert!(passes && begun.elapsed() < LIMIT, "{status}");
+            REPEATED.fetch_add(1, Ordering::Relaxed);
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+
     pub(crate) async fn push(&mut self, items: Vec<NewItem>) {
         let push = PushRequest { queue: QUEUE.to_owned(), items, request: self.next_name() };
-        let ids = self.service.push(push).await.unwrap().into_inner().ids;
+        let ids = self.call(push, |mut to, push| async move { to.push(push).await }).await.ids;
         assert!(!ids.contains(&0), "an item was skipped");
     }
 
@@ -141,7 +167,7 @@ impl Caller {
             acks,
             ..ReceiveRequest::default()
         };
-        let received = self.service.receive(receive).await.unwrap().into_inner();
+        let received = self.call(receive, |mut to, it| async move { to.receive(it).await }).await;
         assert!(received.lost.is_empty() && (received.acks_done || !has_acks));
         assert!(!received.items.is_empty(), "no item came");
         received.items
@@ -149,7 +175,8 @@ impl Caller {
 
     pub(crate) async fn ack(&mut self, leases: Vec<u64>) {
         let ack = AckRequest { leases, request: self.next_name() };
-        assert!(self.service.ack(ack).await.unwrap().into_inner().lost.is_empty());
+        let acked = self.call(ack, |mut to, ack| async move { to.ack(ack).await }).await;
+        assert!(acked.lost.is_empty());
     }
 }
 
