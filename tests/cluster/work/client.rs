@@ -53,7 +53,7 @@ async fn an_older_replica_ignores_nothing_silently() {
     let cluster = with_items(1).await;
     let older = Proxy::start(&cluster, Mode::Older).await;
     let client = client_of(&[older.address]);
-    let before = (json(&cluster, &["queues"]), peek(&cluster));
+    let before = (queues(&cluster), peek(&cluster));
     let refused = |error: CallError| {
         assert_eq!((error.reason(), error.outcome()), ("METHOD_UNKNOWN", Outcome::NotExecuted));
         assert!(error.message().contains("upgrade all replicas") && !error.is_temporary());
@@ -73,7 +73,7 @@ async fn an_older_replica_ignores_nothing_silently() {
     refused(client.remove_by_key("q", "k").await.unwrap_err());
     refused(client.get_job("q", 1).await.unwrap_err());
     refused(client.set_schedule("q", "s", NewSchedule::new("* * * * *", "")).await.unwrap_err());
-    assert_eq!((json(&cluster, &["queues"]), peek(&cluster)), before);
+    assert_eq!((queues(&cluster), peek(&cluster)), before);
     assert_eq!(client.send_jobs("q", ["plain"]).await.unwrap().answer, [2]);
 
     let both = || client_of(&[older.address, cluster.replicas[0].grpc]);
@@ -91,7 +91,7 @@ async fn bad_values_are_refused_by_field_name_and_change_nothing() {
     let cluster = with_items(1).await;
     let client = direct(&cluster);
     let lease = take(&client, ReceiveOptions::default().lease(HOUR)).await.jobs[0].lease;
-    let before = json(&cluster, &["queues"]);
+    let before = queues(&cluster);
     let refused = |error: CallError, field: &str| {
         assert_eq!((error.reason(), error.outcome()), ("FIELD_OUT_OF_RANGE", Outcome::NotExecuted));
         assert!(error.message().contains(field), "{field}: {error}");
@@ -144,7 +144,7 @@ async fn bad_values_are_refused_by_field_name_and_change_nothing() {
     refused(client.receive_jobs(&["q"], named).await.unwrap_err(), "worker");
     refused(client.get_job_by_key("q", &long).await.unwrap_err(), "key");
     refused(client.remove_by_key("q", &long).await.unwrap_err(), "key");
-    assert_eq!(json(&cluster, &["queues"]), before);
+    assert_eq!(queues(&cluster), before);
 }
 
 #[tokio::test]
@@ -243,7 +243,7 @@ async fn a_worker_tells_of_a_lease_that_was_lost_before_its_ack_or_commit() {
             }
         });
         timeout(LIMIT, worker.run_stage(job, lost.notified())).await.unwrap().unwrap();
-        assert_eq!(json(&cluster, &["queues"]).len(), 1);
+        assert_eq!(queues(&cluster).len(), 1);
     }
 }
 

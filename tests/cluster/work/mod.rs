@@ -71,6 +71,13 @@ async fn with_items(count: usize) -> Cluster {
     cluster
 }
 
+/// The settings and counts of all queues, without what changes with time alone.
+fn queues(cluster: &Cluster) -> Vec<Value> {
+    let listed = json(cluster, &["queues"]);
+    let of = |queue: &Value| json(cluster, &["set", queue["name"].as_str().unwrap()]).remove(0);
+    listed.iter().map(of).collect()
+}
+
 /// The items of `q`.
 fn peek(cluster: &Cluster) -> Vec<Value> {
     json(cluster, &["peek", "q", "--limit", "10000"])

@@ -71,7 +71,7 @@ async fn a_policy_is_set_shown_and_reset() {
 #[tokio::test]
 async fn bad_flags_are_named_and_change_nothing() {
     let cluster = with_items(1).await;
-    let before = json(&cluster, &["queues"]);
+    let before = queues(&cluster);
     for (line, expected, named) in [
         ("send q x --priority 10", 2, "--priority"),
         ("send q x --delay 5", 2, "--delay"),
@@ -95,7 +95,7 @@ async fn bad_flags_are_named_and_change_nothing() {
             "{line}: {exit} {said}"
         );
     }
-    assert_eq!(json(&cluster, &["queues"]), before);
+    assert_eq!(queues(&cluster), before);
 }
 
 #[tokio::test]
