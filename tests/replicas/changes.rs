@@ -51,6 +51,7 @@ async fn a_dead_machine_is_replaced_at_another_address_and_stays_out_if_it_retur
     load.goes_on(&[0, 1, 2]).await;
     let refused = pool.run(&[0], &["replicas", "set", &pool.list(&[0, 1, 3])]).await;
     assert!(refused.exit == 1 && refused.err.contains("replica 2 is running"), "{refused:?}");
+    assert!(refused.err.contains("first restart the replicas"), "{refused:?}");
 
     pool.cluster.replicas[2].kill().await;
     pool.until_listed(&[0], |list| list["places"][2]["state"] == "unheard").await;
@@ -89,6 +90,9 @@ async fn a_replica_that_runs_moves_by_a_free_id_and_the_removed_one_ends() {
     assert!(list.out.contains(&pool.endpoints(&[1])), "{list:?}");
     let status = pool.run(&[1, 2, 3], &["status"]).await;
     assert!(status.out.starts_with("All 3 replicas serve."), "{status:?}");
+    let backup = pool.cluster.replicas[3].data.with_file_name("backup");
+    let made = pool.run(&[3], &["backup", backup.to_str().unwrap()]).await;
+    assert_eq!((made.exit, run(&["inspect", backup.to_str().unwrap()]).exit), (0, 0), "{made:?}");
     pool.cluster.replicas[3].kill().await;
     pool.until_listed(&[1], |list| list["places"][2]["state"] == "unheard").await;
     let status = pool.run(&[1, 2, 3], &["status"]).await;

@@ -82,7 +82,14 @@ async fn ask(
     let replicas = replicas
         .map(|(id, address)| ReplicaAddress { replica: id.0.into(), address: address.to_string() });
     let request = SetReplicasRequest { number: present.number + 1, replicas: replicas.collect() };
-    Ok(connection.client().call(request).await.result?.answer)
+    let answered = connection.client().call(request).await.result;
+    answered.map(|answered| answered.answer).map_err(|mut failure| {
+        // The first change fixes the addresses, such as a loopback one that no new machine can reach.
+        if present.number == 1 && failure.reason == "LIST_REFUSED" {
+            failure.message += ". If it is the same machine, first restart the replicas with the new address in --cluster";
+        }
+        failure.into()
+    })
 }
 
 /// Shows how far the configuration is, until it is in force or stalls.

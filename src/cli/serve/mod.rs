@@ -625,9 +625,9 @@ impl From<storage::Error> for Failure {
         use storage::Error::{Damaged, Failed, Foreign, Locked, Unusable};
         match error {
             Locked { .. } | Foreign { .. } | Unusable { .. } => Self::Start(error.to_string()),
-            Damaged { .. } => {
-                Self::Damaged(format!("{error}; there is no other replica to ask what it held"))
-            }
+            Damaged { .. } => Self::Damaged(format!(
+                "{error}; there is no other replica to ask what it held. If the cluster has grown, start it with the present list as --cluster"
+            )),
             Failed { .. } => Self::Storage(error.to_string()),
         }
     }
