@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the Go examples with gofmt and go vet, and builds them into FOLDER/bin as secure, producer and worker.
+# Checks the Go examples with gofmt, go vet and go test, and builds them into FOLDER/bin as secure, producer and worker.
 #
 #   tests/clients/go.sh FOLDER
 #
@@ -35,5 +35,6 @@ diff /dev/null <(gofmt -d .)
 generate .
 export GO111MODULE=off GOPATH=$work:/usr/share/gocode CGO_ENABLED=0
 go vet ./...
+go test -vet=off ./client
 go build -o "$work/bin/" ./producer ./worker
 go build -o "$work/bin/secure" .

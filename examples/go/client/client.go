@@ -125,7 +125,9 @@ func serves(ctx context.Context, replica *grpc.ClientConn) bool {
 // temporary reports whether another replica, or a later try, can do better.
 func temporary(err error) bool {
 	code, reason := status.Code(err), Reason(err)
-	return code == codes.Unavailable || code == codes.DeadlineExceeded || reason == "OVERLOADED" || reason == "STORAGE_FULL"
+	// During an upgrade, some replicas do not know the new calls yet.
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Unimplemented ||
+		reason == "OVERLOADED" || reason == "STORAGE_FULL"
 }
 
 // Reason returns the reason of a replica's error, such as "ITEMS_FULL", or "" for other errors. See docs/errors.md.
