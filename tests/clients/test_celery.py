@@ -13,6 +13,8 @@ import psutil
 import pytest
 from celery import chain
 from cluster import Cluster
+from ftqueue.celery._broker import Broker, Unreachable
+from kombu import Exchange, Queue
 from kombu.exceptions import OperationalError
 from programs import celery_tasks
 from proxy import Proxies
@@ -213,6 +215,14 @@ def test_the_tasks_of_a_killed_main_process_do_not_wait_for_their_leases(site):
     assert site.items()[0]["last_error"].endswith(" died")
 
 
+def test_the_tasks_of_a_stopped_main_process_go_back(site):
+    worker = site.worker("--prefetch-multiplier", "1")
+    site.send("note", "slow", 600)
+    wait_for("the start", lambda: worker.said("started"))
+    os.kill(worker.process.pid, signal.SIGSTOP)
+    site.wait_until(ready=1)
+
+
 def test_a_worker_replaces_an_agent_that_dies(site):
     worker = site.worker()
     agent_of(worker).kill()
@@ -250,6 +260,23 @@ def test_a_send_of_unknown_outcome_is_not_repeated_by_kombu(site):
     with pytest.raises(OperationalError, match="outcome unknown"):
         site.send("note", "unanswered")
     site.wait_until(ready=2)
+
+
+def test_a_send_to_two_queues_that_fails_halfway_is_not_repeated_by_kombu(site, monkeypatch):
+    topics = Exchange("topics", "topic")
+    site.configure(task_queues=[Queue(name, topics, routing_key="#") for name in ("celery", "later")])
+    push = Broker.push
+
+    def push_only_to_the_first(broker, queue, item):
+        if queue != site.queue:
+            raise Unreachable("no replica answers")
+        push(broker, queue, item)
+
+    monkeypatch.setattr(Broker, "push", push_only_to_the_first)
+    with pytest.raises(OperationalError) as raised:
+        site.send("note", "once", exchange="topics", routing_key="any")
+    assert site.counts() == {"ready": 1}
+    assert "stored only in celery" in str(raised.value)
 
 
 def test_addresses_can_be_separated_by_semicolons(site):

@@ -51,7 +51,7 @@ def _renew(client: Client, held: dict[int, _Lease], parent: int) -> None:
         for number, lease in held.copy().items()
         if now >= lease.began + lease.length / 3 and now < (lease.until or math.inf)
     }
-    if not due or _is_stopped(parent):
+    if not due or is_stopped(parent):
         return
     # Short leases cannot wait until a ping has found a paused replica.
     timeout = min(max(min(lease.length for lease in due.values()) / 2, 1), 10)
@@ -64,7 +64,7 @@ def _renew(client: Client, held: dict[int, _Lease], parent: int) -> None:
         _tell(lost=lost)
 
 
-def _is_stopped(process: int) -> bool:
+def is_stopped(process: int) -> bool:
     """Whether a signal has stopped the worker. Its items should then go to others. Only Linux tells."""
     try:
         return Path(f"/proc/{process}/stat").read_bytes().rpartition(b") ")[2].startswith(b"T")

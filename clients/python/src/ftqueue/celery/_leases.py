@@ -1,6 +1,7 @@
 """Receiving, renewing and acking for one consumer."""
 
 import math
+import os
 import threading
 import time
 from collections import defaultdict
@@ -9,6 +10,7 @@ from typing import NamedTuple
 
 from kombu.exceptions import OperationalError
 
+from .._renewer import is_stopped
 from ..errors import Error
 from ..values import Item
 from ._broker import Broker, Fate, Unreachable
@@ -165,6 +167,9 @@ class Leases:
         due = 0.0
         while True:
             time.sleep(max(due - time.monotonic(), 0))
+            if is_stopped(os.getppid()):
+                time.sleep(0.1)
+                continue
             due = time.monotonic() + self._broker.lease / 3
             with self._lock:
                 leases = self._held.keys() - self._lost

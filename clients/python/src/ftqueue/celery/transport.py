@@ -56,8 +56,16 @@ class Channel(virtual.Channel):
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str, **_: Any) -> None:
         queues = self._route(exchange, routing_key, "task" in message["headers"]) if exchange else [routing_key]
         message["properties"]["delivery_info"].update(exchange=exchange, routing_key=routing_key)
-        for queue in queues:
-            self._call("push", self._name(queue), _envelope.pack(message))
+        for stored, queue in enumerate(queues):
+            try:
+                self._call("push", self._name(queue), _envelope.pack(message))
+            except Unreachable as error:
+                if not stored:
+                    raise
+                # kombu would send it to all queues again.
+                raise OperationalError(
+                    f"the message is stored only in {', '.join(queues[:stored])}: {error}"
+                ) from error
 
     def _route(self, exchange: str, routing_key: str, is_task: bool) -> list[str]:
         if is_task and exchange not in self._routed_exchanges:
