@@ -10,7 +10,9 @@ import pytest
 from support import Fake, Refusal, counts, forward, refuse, status_bytes, until
 
 import ftqueue
-from ftqueue._plain import failure, pb
+from ftqueue._plain import failure, pb, search
+from ftqueue._plain.link import Link
+from ftqueue._plain.settings import Settings
 
 # After recent traffic, gRPC's pings for flow control would find a paused replica too.
 QUIET = 2
@@ -118,6 +120,18 @@ def test_a_forgotten_name_is_replaced_only_if_no_try_can_have_counted():
         client.send("q", "x")
     assert [request.request.number for request in fake.requests] == [1, 2, 1, 2, 2, 1]
     assert len({request.request.client for request in fake.requests}) == 3
+
+
+@pytest.mark.parametrize("token", [None, "ftq_secret"])
+def test_a_token_without_tls_goes_only_to_the_given_endpoints(token):
+    def status(_):
+        place = {"replica": 1, "incarnation": 5, "endpoint": other.endpoint}
+        return pb.StatusResponse(replica=1, incarnation=5, configuration={"number": 2, "places": [place]})
+
+    with Fake(Status=status) as given, Fake(Status=status) as other:
+        settings = Settings.of(given.endpoint, {"token": token, "failover_after": 30})
+        learned = search.present_endpoints(Link(given.endpoint, settings), settings.endpoints, settings)
+    assert (learned, len(other.requests)) == (([], 0) if token else ([other.endpoint], 1))
 
 
 def old_replica():

@@ -119,6 +119,22 @@ def test_failures_are_recorded(app, client):
     ]
 
 
+def test_an_exception_that_is_false_fails_its_job(app, client):
+    app.queue("default", max_attempts=1)
+
+    class Problems(Exception):
+        def __len__(self):
+            return 0
+
+    @app.task
+    def check(job):
+        raise Problems
+
+    check.send()
+    app.run(until_empty=True)
+    assert counts(client, "default") == (0, 0, 0, 1)
+
+
 def test_concurrency_is_reached_and_never_passed(app, client):
     together, leased = threading.Barrier(4, timeout=PATIENCE), []
 
@@ -211,6 +227,19 @@ def test_follow_ups_wait_for_room_and_the_job_runs_once(app, client, caplog):
     first.send()
     work_during(app, scenario, queues=["default"])
     assert (runs, counts(client, "small")[0]) == ([1], 1)
+
+
+def test_a_worker_whose_jobs_all_wait_for_room_makes_room(app):
+    app.queue("b", max_items=1)
+    app.queue("c", max_items=1)
+    done = []
+    third = app.task(lambda job, n: done.append(n), name="third", queue="c")
+    second = app.task(lambda job, n: job.then(third, n), name="second", queue="b")
+    first = app.task(lambda job, n: job.then(second, n), name="first", queue="a")
+    for n, task in enumerate((third, second, first)):
+        task.send(n)
+    work_during(app, lambda: until(lambda: len(done) == 3), queues=["a", "b", "c"], concurrency=1)
+    assert done == [0, 1, 2]
 
 
 def test_a_worker_whose_jobs_fail_slows_down(app):

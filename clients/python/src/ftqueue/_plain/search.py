@@ -69,6 +69,9 @@ def present_endpoints(link: Link, known: list[str], settings: Settings) -> list[
 
 def _is_there(place: dict[str, Any], settings: Settings) -> bool:
     """Seen from here, an endpoint such as 127.0.0.1:7001 may belong to another cluster."""
+    if (settings.token or settings.token_file) and not settings.tls_ca:
+        # The given endpoints may be proxies that encrypt. Any other would get the token unencrypted.
+        return False
     try:
         status = _status(Link(place["endpoint"], settings), settings)
     except (OSError, ValueError):

@@ -26,6 +26,8 @@ class Settler:
         self._warned = -math.inf
         self._acking = asyncio.Lock()
         self._next_acks: tuple[list[int], asyncio.Task[list[int]]] | None = None
+        # By lease, the jobs that wait for room: the item's queue, and the queue that is full.
+        self.waiting: dict[int, tuple[str, str]] = {}
 
     async def persist(self, call: Callable[[], Awaitable[T]]) -> T:
         """Repeats a call while its error is temporary."""
@@ -43,8 +45,7 @@ class Settler:
     async def succeeded(self, job: Job) -> None:
         try:
             if job.follow_ups:
-                # After a try that was executed the lease is gone, so a repeated call cannot push again.
-                await self.persist(lambda: self._client.commit([job.item], job.follow_ups))
+                await self._commit(job)
                 return
             if job.item.lease not in await self._ack(job.item.lease):
                 return
@@ -66,6 +67,20 @@ class Settler:
             await self.persist(lambda: self._client.release([job.item], error=why, **how))
         except Error as error:
             log.error("%r returns only when its lease ends: %s", job, error)
+
+    async def _commit(self, job: Job) -> None:
+        async def commit() -> None:
+            try:
+                await self._client.commit([job.item], job.follow_ups)
+            except Full as error:
+                self.waiting[job.item.lease] = (job.item.queue, error.metadata.get("queue", ""))
+                raise
+
+        try:
+            # After a try that was executed the lease is gone, so a repeated call cannot push again.
+            await self.persist(commit)
+        finally:
+            self.waiting.pop(job.item.lease, None)
 
     async def _ack(self, lease: int) -> list[int]:
         """Jobs that end while an Ack is in flight share the next one."""

@@ -73,7 +73,7 @@ class Threads:
             call.stop()
             await call.ended.wait()
         self._busy -= 1
-        if call.error:
+        if call.error is not None:
             raise call.error
         return call.result
 

@@ -118,7 +118,8 @@ class Worker:
             self._runner.changed.clear()
             free = min(self._concurrency - len(self._runner), 1 if self._pace.pause else MAX_ITEMS)
             if free <= 0 or self._pace.rest():
-                await self._changed(self._pace.rest() or None)
+                if self._pace.rest() or not await self._make_room():
+                    await self._changed(self._pace.rest() or _POLL)
                 continue
             was_idle = not self._runner.running
             items = await self._settler.persist(functools.partial(self._receive, free))
@@ -129,7 +130,19 @@ class Worker:
                     return
                 await self._changed(_POLL)
 
-    async def _changed(self, timeout: float | None) -> None:
+    async def _make_room(self) -> bool:
+        """If all jobs wait for room, starts one job of a full queue: this may be that queue's only worker."""
+        waiting = self._settler.waiting.values()
+        # Not of a queue whose own job waits. So there is at most one extra job for each queue.
+        full = {target for _, target in waiting} - {source for source, _ in waiting}
+        queues = [queue for queue in self._queues if queue in full][:_MAX_QUEUES]
+        if not queues or len(waiting) < len(self._runner.running):
+            return False
+        if items := await self._settler.persist(lambda: self._receive_from(queues, 1, 0)):
+            await self._start(items)
+        return bool(items)
+
+    async def _changed(self, timeout: float) -> None:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(timeout):
                 await self._runner.changed.wait()
@@ -140,11 +153,14 @@ class Worker:
         parts = [self._queues[at : at + _MAX_QUEUES] for at in range(0, len(self._queues), _MAX_QUEUES)]
         last_wait = 0 if self._options.get("until_empty") else _WAIT if len(parts) == 1 else _POLL
         for part in parts:
-            self._asked = time.monotonic()
-            wait, lease = last_wait if part is parts[-1] else 0, self._options.get("lease")
-            if items := await self._client.receive(part, max_items=free, lease=lease, wait=wait, worker=self._name):
+            if items := await self._receive_from(part, free, last_wait if part is parts[-1] else 0):
                 return items
         return []
+
+    async def _receive_from(self, queues: list[str], most: int, wait: float) -> list[Item]:
+        self._asked = time.monotonic()
+        lease = self._options.get("lease")
+        return await self._client.receive(queues, max_items=most, lease=lease, wait=wait, worker=self._name)
 
     async def _start(self, items: list[Item]) -> None:
         self._keeper.hold(items)
