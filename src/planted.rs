@@ -241,7 +241,7 @@ pub enum PlantedBug {
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 106] = [
+    pub const ALL: [Self; 112] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -348,6 +348,12 @@ impl PlantedBug {
         Self::SweepUnknownNumbers,
         Self::DeleteBeforeMerged,
         Self::NoMerge,
+        Self::OwnClockAlone,
+        Self::StampWithoutAgreement,
+        Self::FirstMemberKeepsCalendarAlone,
+        Self::HandOutExpired,
+        Self::WakeForgetsAcks,
+        Self::WaitAfterLostAck,
     ];
 }
 

@@ -144,7 +144,7 @@ impl Queues {
     }
 
     /// What the replicated clock shows, in seconds.
-    pub(crate) fn clock(&self) -> u64 {
+    pub fn clock(&self) -> u64 {
         self.clock
     }
 

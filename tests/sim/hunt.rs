@@ -13,6 +13,10 @@ use crate::world::{Report, SCRIPTS, World};
 
 /// How many seeds are run where nobody says otherwise.
 const RUNS: u64 = 2_000;
+/// How many of them are run again with jobs that have options.
+pub(crate) const JOBS: u64 = 200;
+/// How many runs with such jobs have no faults.
+pub(crate) const PUNCTUAL: u64 = 10;
 /// How many runs with seven replicas there are beside those, and as many with nine.
 const LARGE_CLUSTERS: usize = 40;
 /// So many seeds reach every path, and so many of the short ones of hunts; fewer need not.
@@ -230,6 +234,31 @@ fn changing_lists() {
 #[test]
 fn workers() {
     run_all(150, |seed| Some(World::new(Options::of_seed(seed).with_workers(), None).run()));
+}
+
+/// The same with delays, times to live, priorities, groups, keys, policies, commits, schedules, and clocks that are wrong.
+#[test]
+fn jobs() {
+    let total =
+        run_all(JOBS, |seed| Some(World::new(Options::of_seed(seed).with_jobs(), None).run()));
+    for path in [
+        "clocks_differ",
+        "commit_refused",
+        "group_in_order",
+        "group_waited_its_turn",
+        "push_skipped",
+        "rate_reached",
+        "schedule_fired",
+        "schedule_fired_again",
+    ] {
+        assert!(total.seeds < JOBS || total.taken.of(path) > 0, "no seed took this path: {path}");
+    }
+}
+
+/// Without faults, what is due waits for little more than the pace of `Due`.
+#[test]
+fn timers_are_punctual() {
+    run_all(PUNCTUAL, |seed| Some(World::new(Options::punctual(seed), None).run()));
 }
 
 /// Calls go on while replicas are upgraded one by one. The level rises once the last one is. Then half of these clusters change their list.

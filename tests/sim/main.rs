@@ -5,6 +5,7 @@
 mod check;
 mod disk;
 mod hunt;
+mod jobs;
 mod links;
 mod network;
 mod options;

@@ -9,7 +9,7 @@ use std::sync::Mutex;
 
 use ftqueue::testing::PlantedBug;
 
-use crate::hunt::{each_on_all_cores, from_environment, panic_of, run_script};
+use crate::hunt::{JOBS, PUNCTUAL, each_on_all_cores, from_environment, panic_of, run_script};
 use crate::options::{Options, seed_with_changes};
 use crate::story::{changes_list, play_with, quick_stories};
 use crate::world::{SCRIPTS, World};
@@ -29,6 +29,8 @@ enum Run {
     Links(&'static str),
     Seed(u64),
     Changes(u64),
+    Jobs(u64),
+    Punctual(u64),
 }
 
 impl Run {
@@ -43,6 +45,8 @@ impl Run {
             Self::Changes(number) => {
                 drop(world(Options::of_seed(seed_with_changes(*number))).run())
             }
+            Self::Jobs(seed) => drop(world(Options::of_seed(*seed).with_jobs()).run()),
+            Self::Punctual(seed) => drop(world(Options::punctual(*seed)).run()),
             Self::Seed(seed) => drop(world(Options::of_seed(*seed)).run()),
         };
         panic_of(run).err()
@@ -58,13 +62,10 @@ fn every_planted_bug_is_caught() {
     let mut runs: Vec<_> = quick_stories().into_iter().map(Run::Story).collect();
     runs.extend(crate::links::CASES.map(|(name, _)| Run::Links(name)));
     runs.extend((1..=2 * SCRIPTS.len() as u64).map(Run::Backlog));
-    runs.extend(
-        (1..=UPGRADES)
-            .map(Run::Upgrade)
-            .chain((1..=CHANGES).map(Run::Changes))
-            .chain((1..=seeds).map(Run::Seed)),
-    );
-    // And `FTQ_BACKLOG=1` searches only where there is a backlog.
+    runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=CHANGES).map(Run::Changes)));
+    runs.extend((1..=PUNCTUAL).map(Run::Punctual).chain((1..=JOBS).map(Run::Jobs)));
+    runs.extend((1..=seeds).map(Run::Seed));
+    // And `FTQ_BACKLOG=1` searches only where there is a backlog, `FTQ_JOBS=1` only where jobs have options.
     if from_environment("FTQ_BACKLOG") == Some(1) {
         runs.retain(|run| match run {
             Run::Seed(seed) => Options::of_seed(*seed).backlog.is_some(),
@@ -80,6 +81,9 @@ fn every_planted_bug_is_caught() {
             Run::Story(name) => changes_list(name),
             other => matches!(other, Run::Changes(_)),
         });
+    }
+    if from_environment("FTQ_JOBS") == Some(1) {
+        runs.retain(|run| matches!(run, Run::Punctual(_) | Run::Jobs(_)));
     }
 
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sim/planted.txt");

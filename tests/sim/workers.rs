@@ -8,6 +8,7 @@ use ftqueue::testing::work::{
 };
 use ftqueue::testing::{Executed, Reply, RequestName};
 
+use crate::jobs;
 use crate::options::{Backlog, MILLISECOND, SECOND};
 use crate::random::Random;
 use crate::workload::Outcome;
@@ -20,7 +21,7 @@ const WORKERS: usize = 4;
 const LONG_BODY: u64 = 3_000;
 /// The most bytes of such bodies that the producers have in flight.
 pub(crate) const PUSHED_AT_ONCE: u64 = PRODUCERS as u64 * 3 * (LONG_BODY + 100);
-const QUEUES: [&str; 2] = ["mail", "7"];
+pub(crate) const QUEUES: [&str; 2] = ["mail", "7"];
 
 /// One call, or a further try of one.
 #[derive(Clone, Debug)]
@@ -48,7 +49,7 @@ impl WorkCall {
         let Outcome::Executed(Executed { result, .. }) = &self.outcome else {
             return false;
         };
-        !matches!(result, Ok(Reply::Done(Done::Received(items))) if items.is_empty())
+        !matches!(result, Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items))) if items.is_empty())
     }
 }
 
@@ -82,6 +83,8 @@ pub(crate) struct Workers {
     /// How many pushes there will be yet.
     pub(crate) left: usize,
     pub(crate) backlog: Option<Backlog>,
+    /// Whether their jobs have times, priorities, groups and keys.
+    has_options: bool,
     /// Whether the workers ask for no jobs for now.
     pub(crate) are_away: bool,
     /// Whether any of their calls was executed.
@@ -104,10 +107,20 @@ impl Workers {
             actors,
             left: pushes,
             backlog,
+            has_options: false,
             are_away: false,
             began: false,
             calls: Vec::new(),
         }
+    }
+
+    pub(crate) fn with_jobs(self, has_options: bool) -> Self {
+        Self { has_options, ..self }
+    }
+
+    /// Whether the faults must not end yet, although the seven calls have.
+    pub(crate) fn keep_faults_going(&self) -> bool {
+        (self.backlog.is_some() || self.has_options) && self.left > 0
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -163,7 +176,7 @@ impl Workers {
     /// Somebody's next call, as an index into `calls`. `healed`: the faults are gone, and these replicas are whole.
     pub(crate) fn invoke(
         &mut self,
-        now: u64,
+        (now, time_of_day): (u64, u64),
         index: usize,
         healed: Option<&[usize]>,
     ) -> Option<usize> {
@@ -173,6 +186,11 @@ impl Workers {
         let mut name = None;
         let work = match &actor.next {
             Next::Rest => return None,
+            // Beside a replica that is broken for good, the level of these calls may never be reached.
+            Next::Push(_) if self.has_options && healed.is_some() => {
+                actor.next = Next::Rest;
+                return None;
+            }
             Next::Push(again) => {
                 let outlasts = self.backlog.is_some_and(|backlog| backlog.outlasts_faults);
                 if again.is_none() && (self.left == 0 || healed.is_some() && !outlasts) {
@@ -181,26 +199,40 @@ impl Workers {
                 }
                 let work = again.clone().unwrap_or_else(|| {
                     self.left -= 1;
-                    actor.number += 1;
-                    match self.backlog {
+                    let work = match self.backlog {
                         Some(backlog) => push_long(random, now, backlog),
+                        None if self.has_options => jobs::produce(random, time_of_day),
                         None => push(random, now),
-                    }
+                    };
+                    actor.number += u64::from(work.batches().next().is_some());
+                    work
                 });
                 let client = format!("producer {index}.{}", actor.life).into();
-                name = Some(RequestName { client, number: actor.number });
+                name = work.batches().next().map(|_| RequestName { client, number: actor.number });
                 actor.next = Next::Push(Some(work.clone()));
                 work
+            }
+            Next::Finish(leases)
+                if self.has_options && healed.is_none() && random.per_mille(200) =>
+            {
+                jobs::commit(random, time_of_day, leases.clone())
+            }
+            Next::Finish(leases) if self.has_options && random.per_mille(400) => {
+                wait = Some(if healed.is_some() { 0 } else { random.below(SECOND) });
+                let (queues, most) = (QUEUES.map(Into::into).to_vec(), 1 + random.below(3) as u32);
+                let riders = jobs::riders(self.calls.len(), leases.clone());
+                Work::Receive { queues, most, lease: Some(1), riders }
             }
             Next::Receive => {
                 wait = Some(if healed.is_some() { 0 } else { random.below(2 * SECOND) });
                 let lease = Some(1 + random.below(3) as u32);
                 let most = 1 + random.below(5) as u32;
+                let riders = self.has_options.then(|| jobs::riders(self.calls.len(), Vec::new()));
                 Work::Receive {
                     queues: QUEUES.map(Into::into).to_vec(),
                     most,
                     lease,
-                    riders: Default::default(),
+                    riders: riders.unwrap_or_default(),
                 }
             }
             Next::Finish(leases) if self.backlog.is_some_and(|it| random.per_mille(it.dead)) => {
@@ -236,11 +268,15 @@ impl Workers {
         let none_left = |counts: [u64; 4]| counts[..3] == [0; 3];
         actor.next = match (result, std::mem::replace(&mut actor.next, Next::Rest)) {
             (_, Next::Push(_)) => Next::Push(None),
-            (Ok(Reply::Done(Done::Received(items))), _) if items.len() > call.withheld.len() => {
+            (Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items))), _)
+                if items.len() > call.withheld.len() =>
+            {
                 let leases = items.iter().map(|item: &Item| item.lease);
                 Next::Finish(leases.filter(|lease| !call.withheld.contains(lease)).collect())
             }
-            (Ok(Reply::Done(Done::Received(_))), _) if healed => Next::Count(0),
+            (Ok(Reply::Done(Done::Received(_) | Done::Exchanged(..))), _) if healed => {
+                Next::Count(0)
+            }
             (Ok(Reply::Done(Done::Settings(queue))), Next::Count(place)) => {
                 match none_left(queue.counts) {
                     true if place + 1 == QUEUES.len() => Next::Rest,
@@ -258,6 +294,7 @@ impl Workers {
                 5 * MILLISECOND
             }
             _ if healed => 200 * MILLISECOND,
+            (_, Next::Push(_)) if self.has_options => 150 * MILLISECOND,
             _ => 5 * MILLISECOND,
         };
         Some(self.random.below(pause))
@@ -342,7 +379,7 @@ pub(crate) fn check_leases(calls: &[WorkCall]) {
                 _,
                 Outcome::Executed(Executed {
                     sequence,
-                    result: Ok(Reply::Done(Done::Received(items))),
+                    result: Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items))),
                     ..
                 }),
             ) => {

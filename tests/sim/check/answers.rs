@@ -4,14 +4,19 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ftqueue::testing::{
-    Action, Answer, Body, Command, Entry, Executed, Limits, Member, Operation, Rejection, Reply,
+    Action, Answer, Body, Command, Entry, Executed, Member, Operation, Rejection, Reply,
     RequestName, Upkeep, decode_operations, history,
 };
 
+use super::ledger::Ledger;
 use super::model::Model;
+use super::promises::Promises;
 use super::requests::{Asked, Due, Table, is_refusal};
+use super::times::{Receives, answer_due, check_expiries, check_times};
+use crate::options::Options;
 use crate::workers::{WorkCall, check_leases};
 use crate::workload::{Call, Outcome};
+use ftqueue::testing::work::Work;
 
 /// What one of the seven calls was answered.
 pub(super) fn answer_of(executed: &Executed) -> Result<Answer, Rejection> {
@@ -31,10 +36,10 @@ struct Place {
     repeats: Option<u64>,
 }
 
-/// The order, with longer operations put together.
-fn operations(entries: &[Entry]) -> impl Iterator<Item = Operation> {
+/// The order, with longer operations put together. Each comes with its entry.
+fn operations(entries: &[Entry]) -> impl Iterator<Item = (&Entry, Operation)> {
     let mut uploads: HashMap<(Member, u64), Vec<u8>> = HashMap::new();
-    let of_entry = move |entry: &Entry| {
+    let mut of_entry = move |entry: &Entry| {
         let (name, payload) = match &entry.body {
             Body::Message { name, payload } => (name, payload),
             Body::View(members, _) => {
@@ -62,7 +67,7 @@ fn operations(entries: &[Entry]) -> impl Iterator<Item = Operation> {
         });
         whole.collect()
     };
-    entries.iter().flat_map(of_entry)
+    entries.iter().flat_map(move |entry| of_entry(entry).into_iter().map(move |it| (entry, it)))
 }
 
 /// Replays the order.
@@ -70,7 +75,7 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
     let mut model = Model::default();
     let mut places: Vec<Place> = Vec::new();
     let mut named: HashMap<RequestName, u64> = HashMap::new();
-    for operation in operations(entries) {
+    for (_, operation) in operations(entries) {
         let sequence = places.len() as u64 + 1;
         let (asked, name) = (operation.command.clone(), operation.request.clone());
         let (result, repeats) = match &operation.command {
@@ -104,6 +109,19 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
         places.push(Place { asked, name, result, repeats });
     }
     places
+}
+
+fn receives(places: &[Place]) -> Receives<'_> {
+    let mut receives = Receives::new();
+    for (sequence, place) in (1..).zip(places) {
+        if let Command::Work(work) = &place.asked
+            && let Work::Receive { riders, .. } = &**work
+            && let Some(name) = &riders.worker
+        {
+            receives.entry(name).or_default().push((sequence, &riders.acks, &place.result));
+        }
+    }
+    receives
 }
 
 /// The calls as a history, for the checks that users have too: all tries of a name are one call.
@@ -208,15 +226,24 @@ fn take_together(one: &mut history::Call, other: history::Call) {
     }
 }
 
-/// Checks all calls of a run, those of `Queues` too; `entries` is the agreed order. Gives how often rare things happened.
+/// Checks all calls of a run, those of `Queues` too, against the agreed order. Gives how often rare things happened.
 pub(crate) fn check_answers(
     calls: &[Call],
     work: &[WorkCall],
-    entries: &[Entry],
-    limits: Limits,
+    ledger: &Ledger,
+    options: &Options,
 ) -> BTreeMap<&'static str, u64> {
-    let mut table = Table::new(limits);
-    let places = replay(entries, &mut table);
+    let mut table = Table::new(options.limits);
+    let places = replay(ledger.entries(), &mut table);
+    if let Some(jobs) = &options.jobs {
+        let mut promises = Promises::new(options.limits);
+        for (entry, operation) in operations(ledger.entries()) {
+            check_times(&operation, ledger.time_of(entry), options);
+            promises.follow(&operation);
+        }
+        table.seen.extend(promises.seen);
+        check_expiries(work, jobs);
+    }
     let mut named: HashMap<Asked<'_>, usize> = HashMap::new();
     // How often each answer may be repeated.
     let mut repeats: BTreeMap<u64, usize> = BTreeMap::new();
@@ -251,16 +278,14 @@ pub(crate) fn check_answers(
             assert!(known.is_none(), "sequence {sequence} is answered twice");
         }
     }
+    let receives = receives(&places);
     for call in work {
         let Outcome::Executed(executed) = &call.outcome else {
             continue;
         };
         let place = &places[executed.sequence as usize - 1];
-        assert_eq!(
-            executed.result, place.result,
-            "sequence {}: {:?}",
-            executed.sequence, call.work
-        );
+        let due = answer_due(call, (executed.sequence, &place.result), &receives);
+        assert_eq!(executed.result, due, "sequence {}: {:?}", executed.sequence, call.work);
     }
     check_leases(work);
     let mut latest_invocation = 0;

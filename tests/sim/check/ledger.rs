@@ -21,6 +21,8 @@ pub(crate) struct Ledger {
     last_local: BTreeMap<(ReplicaId, Incarnation), u64>,
     /// The queues' digest by delivered number.
     digests: BTreeMap<u64, u64>,
+    /// When each entry was first delivered.
+    times: Vec<u64>,
     /// The voters of the first start, and those of the last view in the order.
     first: ReplicaSet,
     quorum: Quorum,
@@ -29,9 +31,17 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     pub(crate) fn new(first: usize) -> Self {
-        let (entries, last_local, digests, configuration) = Default::default();
+        let (entries, last_local, digests, times, configuration) = Default::default();
         let first = ReplicaSet::below(first);
-        Self { entries, last_local, digests, first, quorum: Quorum::of(first), configuration }
+        Self {
+            entries,
+            last_local,
+            digests,
+            times,
+            first,
+            quorum: Quorum::of(first),
+            configuration,
+        }
     }
 
     /// The voters of the first start.
@@ -52,6 +62,16 @@ impl Ledger {
     /// The order.
     pub(crate) fn entries(&self) -> &[Entry] {
         &self.entries
+    }
+
+    /// The entries that are new were delivered now.
+    pub(crate) fn note_time(&mut self, now: u64) {
+        self.times.resize(self.entries.len(), now);
+    }
+
+    /// When an entry was first delivered.
+    pub(crate) fn time_of(&self, entry: &Entry) -> u64 {
+        self.times[entry.seq.0 as usize - 1]
     }
 
     /// How many numbers were delivered by anybody.

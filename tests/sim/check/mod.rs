@@ -5,9 +5,11 @@ mod bodies;
 mod ledger;
 mod log;
 mod model;
+mod promises;
 mod requests;
 mod said;
 mod spy;
+mod times;
 mod voters;
 
 pub(crate) use answers::check_answers;

@@ -3,6 +3,7 @@
 mod backlog;
 mod changes;
 mod faults;
+mod jobs;
 mod stalls;
 mod swarm;
 
@@ -11,6 +12,7 @@ use ftqueue::testing::{Limits, MAX_TRANSFER};
 pub(crate) use backlog::{Backlog, Keeping};
 pub(crate) use changes::seed_with_changes;
 pub(crate) use faults::{Broken, Cut, Fault, LinkFaults, Loss};
+pub(crate) use jobs::{Jobs, RIGHT_WITHIN};
 use stalls::Stalls;
 use swarm::Swarm;
 
@@ -120,6 +122,8 @@ pub(crate) struct Options {
     /// How they leave a backlog of long bodies, if they do.
     pub(crate) backlog: Option<Backlog>,
     pub(crate) keeping: Keeping,
+    /// Whether the jobs have times, priorities, groups and keys.
+    pub(crate) jobs: Option<Jobs>,
     /// Which replicas are like those of an earlier version: they cannot read what is asked of queues of work.
     pub(crate) earlier: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
@@ -222,6 +226,7 @@ impl Options {
             },
             pushes: 0,
             backlog: None,
+            jobs: None,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
@@ -348,6 +353,7 @@ impl Options {
             limits: Limits::DEFAULT,
             pushes: 0,
             backlog: None,
+            jobs: None,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),

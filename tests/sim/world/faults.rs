@@ -94,6 +94,7 @@ impl World {
             self.spare_slow_minority();
             self.schedule(self.now + OPERATOR_LOOKS, Happening::FirstStart);
         }
+        self.heal_clocks();
         self.slow_sync = self.slowest_sync(all_are_needed);
         for node in 0..self.options.replicas {
             self.nodes[node].paused_until = 0;

@@ -4,6 +4,7 @@ mod accepted;
 mod agenda;
 mod answers;
 mod backlog;
+mod calendar;
 mod clients;
 mod copies;
 mod durable;
@@ -212,6 +213,7 @@ impl World {
             workload: Workload::new(&options, random.fork()),
             workers: (options.pushes > 0).then(|| {
                 Workers::new(options.seed, options.replicas, options.pushes, options.backlog)
+                    .with_jobs(options.jobs.is_some())
             }),
             ledger: Ledger::new(options.first_replicas()),
             list: Operator::new(options.seed),
@@ -268,7 +270,7 @@ impl World {
             if self.hopeless {
                 return self.report();
             }
-            let pushes = |workers: &Workers| workers.backlog.is_some() && workers.left > 0;
+            let pushes = |workers: &Workers| workers.keep_faults_going();
             if self.workload.left == 0 && !self.workers.as_ref().is_some_and(pushes) {
                 self.heal();
             }
@@ -292,6 +294,7 @@ impl World {
                     && self.has_raised()
                     && self.has_no_open_calls()
                     && self.bodies_are_settled()
+                    && self.timers_are_settled()
                 {
                     self.level_at = Some(self.now);
                     self.views_at_watch = self.views.len();
@@ -335,8 +338,7 @@ impl World {
             return self.report();
         }
         let work = self.workers.as_ref().map_or(&[][..], |workers| &workers.calls);
-        let entries = self.ledger.entries();
-        let seen = check_answers(&self.workload.calls, work, entries, self.options.limits);
+        let seen = check_answers(&self.workload.calls, work, &self.ledger, &self.options);
         seen.into_iter().for_each(|(name, count)| self.probes.add(name, count));
         self.report()
     }

@@ -95,6 +95,8 @@ pub(super) struct Node {
     pub(super) working: BTreeSet<usize>,
     /// Since when it has had jobs all the time, and a worker that waits.
     pub(super) has_jobs_since: Option<u64>,
+    /// The first timer and the first schedule that are due, and since when they have been the first.
+    pub(super) due_since: [Option<(u64, u64)>; 2],
     /// What it heard of each replica in this life.
     pub(super) heard: Vec<Said>,
     /// The datagrams that have arrived as they were sent, each once: their seals' last bytes.
@@ -215,6 +217,7 @@ impl Node {
             open: BTreeSet::new(),
             working: BTreeSet::new(),
             has_jobs_since: None,
+            due_since: [None; 2],
             heard: vec![Said::default(); options.replicas],
             genuine: HashSet::default(),
             resent: Budgeted::default(),

@@ -40,7 +40,7 @@ impl World {
             self.step();
         }
         let work = self.workers.as_ref().map_or(&[][..], |workers| &workers.calls);
-        check_answers(&self.workload.calls, work, self.ledger.entries(), self.options.limits);
+        check_answers(&self.workload.calls, work, &self.ledger, &self.options);
         self.story.expect("a story is told")
     }
 

@@ -31,6 +31,7 @@ impl World {
         if self.bodies.any_was_harmed() {
             self.tell_of_damage(index);
         }
+        let wall_clock = self.wall_clock(index);
         let node = &mut self.nodes[index];
         let local = node.local(self.now);
         let mut effects = Vec::new();
@@ -38,6 +39,7 @@ impl World {
         let Some(replica) = &mut node.replica else {
             return;
         };
+        replica.set_wall_clock(local, wall_clock);
         for event in inbox {
             replica.handle(local, event, &mut effects);
         }
@@ -70,6 +72,7 @@ impl World {
         self.check_delivered(index);
         self.check_counters(index);
         self.check_waits(index);
+        self.check_timers(index);
         self.check_resends(index, local);
         self.note_made_good_tail(index);
         let (often, most) = self.options.pause;
@@ -106,6 +109,7 @@ impl World {
             let digest = replica.queues().digest();
             let logs = logs_of(&self.nodes);
             self.ledger.delivered(index, &logs, (before, through), digest);
+            self.ledger.note_time(self.now);
             self.nodes[index].delivered = through;
             self.follow_list();
         }

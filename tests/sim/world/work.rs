@@ -1,7 +1,7 @@
 //! The side of the producers and workers in a run.
 
 use ftqueue::testing::work::{Released, Work};
-use ftqueue::testing::{CallId, Event, Executed, Instant, Name, Operation, Refusal};
+use ftqueue::testing::{CallId, Event, Executed, Instant, Name, Operation, Refusal, Unavailable};
 
 use super::{CALM_ANSWER, Happening, World};
 use crate::options::MILLISECOND;
@@ -12,14 +12,14 @@ use crate::workload::Outcome;
 impl World {
     /// Somebody who uses `Queues` goes on.
     pub(super) fn work(&mut self, actor: usize) {
-        let whole = self.healed_at.map(|_| self.whole());
+        let (whole, time) = (self.healed_at.map(|_| self.whole()), self.time_of_day());
         let Some(workers) = &mut self.workers else {
             return;
         };
         if workers.is_away(actor) {
             return self.schedule(self.now + 100 * MILLISECOND, Happening::Work { actor });
         }
-        if let Some(index) = workers.invoke(self.now, actor, whole.as_deref()) {
+        if let Some(index) = workers.invoke((self.now, time), actor, whole.as_deref()) {
             self.ask_work(index);
         }
     }
@@ -99,6 +99,14 @@ impl World {
             Ok(executed) => return self.end_with_bodies(node, index, executed),
             Err(Refusal::DisksShort { .. }) => {
                 self.probes.hit("push_refused_for_disks");
+                Outcome::NotExecuted
+            }
+            Err(Refusal::Unavailable { reason: Unavailable::ClocksDiffer, .. }) => {
+                self.probes.hit("clocks_differ");
+                assert!(
+                    self.is_refusal_for_clocks_excused(),
+                    "the clocks agree, and a call is refused for them"
+                );
                 Outcome::NotExecuted
             }
             Err(Refusal::Overloaded { .. } | Refusal::Backlogged { .. } | Refusal::StorageFull) => {

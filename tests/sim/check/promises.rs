@@ -1,0 +1,313 @@
+//! What limits, groups, keys, commits and schedules promise. The order is replayed on a state machine, and judged only by what
+//! that one's lists show before and after an operation. So these checks share no rule with it, or with the model.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ftqueue::testing::work::{Done, Item, ItemOptions, Settings, State, Work};
+use ftqueue::testing::{
+    Action, Command, Incarnation, Limits, Member, Operation, Queues, Rejection, ReplicaId, Reply,
+    Upkeep,
+};
+
+use crate::jobs::SCHEDULED;
+use crate::workers::QUEUES;
+
+type Group = Option<Arc<str>>;
+
+/// An item in a list.
+#[derive(PartialEq)]
+struct Listed {
+    item: Item,
+    options: ItemOptions,
+}
+
+impl Listed {
+    fn priority(&self) -> i32 {
+        self.options.priority.unwrap_or(0)
+    }
+
+    /// Whether it is leased, or may wait for a retry.
+    fn is_busy(&self) -> bool {
+        self.item.state == State::Leased || self.item.state == State::Delayed && self.item.lease > 0
+    }
+}
+
+/// What is remembered of a queue since it was made.
+#[derive(Default)]
+struct Watched {
+    settings: Settings,
+    has_kept_keys: bool,
+    /// Hand-outs by the value of the clock, since the rate was changed.
+    handed: BTreeMap<u64, u64>,
+    /// Items that have lost their place in the order of ids.
+    retried: BTreeSet<u64>,
+    /// By group and priority: the items of idle groups that waited when it was last served.
+    passed_over: BTreeMap<(Group, i32), Vec<(Group, u64)>>,
+    /// For each skipped push: the leases that the items with its key had then. One of them must run again.
+    owed: Vec<BTreeSet<u64>>,
+}
+
+/// See the module.
+pub(super) struct Promises {
+    state: Queues,
+    queues: [Watched; QUEUES.len()],
+    /// When each schedule fired last, by queue and name.
+    fired: BTreeMap<(usize, Arc<str>), u64>,
+    pub(super) seen: BTreeMap<&'static str, u64>,
+}
+
+impl Promises {
+    pub(super) fn new(limits: Limits) -> Self {
+        let (queues, fired, seen) = Default::default();
+        Self { state: Queues::new(limits), queues, fired, seen }
+    }
+
+    fn hit(&mut self, name: &'static str) {
+        *self.seen.entry(name).or_default() += 1;
+    }
+
+    fn execute(&mut self, operation: &Operation) -> Option<(bool, Result<Reply, Rejection>)> {
+        let origin = Member { id: ReplicaId(0), incarnation: Incarnation(1) };
+        self.state.deliver(origin, operation).map(|it| (it.duplicate, it.result))
+    }
+
+    fn ask(&mut self, work: Work) -> Option<Done> {
+        match self.execute(&Operation::new(work, None)) {
+            Some((_, Ok(Reply::Done(done)))) => Some(done),
+            _ => None,
+        }
+    }
+
+    fn lists(&mut self) -> [Vec<Listed>; QUEUES.len()] {
+        QUEUES.map(|queue| {
+            let list = Work::ListItems { queue: queue.into(), state: None, after: 0, most: 1_000 };
+            let Some(Done::Items(items, _)) = self.ask(list) else { return Vec::new() };
+            items.into_iter().map(|item| Listed { options: item.content.options(), item }).collect()
+        })
+    }
+
+    /// Takes the next operation of the order.
+    pub(super) fn follow(&mut self, operation: &Operation) {
+        match &operation.command {
+            Command::Work(work) => self.follow_work(operation, work),
+            Command::Upkeep(upkeep) if matches!(**upkeep, Upkeep::Fire { .. }) => {
+                self.follow_firing(operation, upkeep);
+            }
+            other => {
+                self.execute(operation);
+                match other {
+                    // A pop serves a group, and does not say which.
+                    Command::Action(Action::Pop { .. }) => self.queues[1].passed_over.clear(),
+                    Command::Action(Action::Destroy { .. }) => self.forget_if_gone(1),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    fn forget_if_gone(&mut self, queue: usize) {
+        let list = Work::ListSchedules { queue: QUEUES[queue].into(), after: "".into(), most: 9 };
+        if self.ask(list).is_none() {
+            self.queues[queue] = Watched::default();
+            self.fired.retain(|(of, _), _| *of != queue);
+        }
+    }
+
+    fn follow_work(&mut self, operation: &Operation, work: &Work) {
+        let is_judged = matches!(
+            work,
+            Work::Receive { .. } | Work::Renew { .. } | Work::Commit { .. } | Work::Retry { .. }
+        );
+        let before = if is_judged { self.lists() } else { Default::default() };
+        let Some((false, result)) = self.execute(operation) else { return };
+        let Ok(Reply::Done(done)) = result else {
+            if matches!(work, Work::Commit { .. }) {
+                self.hit("commit_refused");
+                assert!(before == self.lists(), "a refused commit changes something: {work:?}");
+            }
+            return;
+        };
+        self.note_acks(work, &done);
+        match (work, &done) {
+            (Work::Set { queue, .. }, Done::Settings(summary)) => {
+                let watched = &mut self.queues[place(queue)];
+                if watched.settings.max_per_hour != summary.settings.max_per_hour {
+                    watched.handed.clear();
+                }
+                watched.settings = summary.settings;
+                watched.has_kept_keys |= summary.settings.keep_keys > 0;
+            }
+            (Work::Delete { queue }, _) => self.forget_if_gone(place(queue)),
+            (Work::DeleteSchedule { queue, name }, _) => {
+                self.fired.remove(&(place(queue), (**name).into()));
+            }
+            (Work::Retry { queue, .. }, _) => {
+                let dead = before[place(queue)].iter().filter(|it| it.item.state == State::Dead);
+                self.queues[place(queue)].retried.extend(dead.map(|it| it.item.id));
+            }
+            (Work::Renew { .. }, _) => {
+                self.queues.iter_mut().for_each(|watched| watched.passed_over.clear());
+                self.check_leases(&before);
+            }
+            (Work::Receive { .. }, _) if !done.handed_out().is_empty() => {
+                let after = self.check_leases(&before);
+                self.check_hand_outs(after, done.handed_out());
+            }
+            (_, Done::Stored(_)) => self.check_skipped(work, &done),
+            _ => {}
+        }
+    }
+
+    /// No new lease exceeds a limit. Gives the lists.
+    fn check_leases(&mut self, before: &[Vec<Listed>; 2]) -> [Vec<Listed>; 2] {
+        let lists = self.lists();
+        for ((before, after), watched) in before.iter().zip(&lists).zip(&self.queues) {
+            let is_leased = |it: &&Listed| it.item.state == State::Leased;
+            let leased = || after.iter().filter(is_leased);
+            let was_leased =
+                |lease| before.iter().filter(is_leased).any(|it| it.item.lease == lease);
+            let is_within = |count: usize, limit: u32| limit == 0 || count <= limit as usize;
+            for new in leased().filter(|it| !was_leased(it.item.lease)) {
+                let Settings { max_leased, max_leased_per_group, .. } = watched.settings;
+                assert!(is_within(leased().count(), max_leased), "too many leases: {:?}", new.item);
+                let group = &new.options.group;
+                let of_group = leased().filter(|it| group.is_some() && it.options.group == *group);
+                let has_room = is_within(of_group.count(), max_leased_per_group);
+                assert!(has_room, "too many leases in {group:?}: {:?}", new.item);
+            }
+        }
+        lists
+    }
+
+    fn check_hand_outs(&mut self, mut lists: [Vec<Listed>; 2], handed: &[Item]) {
+        // As they were before, so that each hand-out is judged at its own moment.
+        let is_handed = |it: &&mut Listed| handed.iter().any(|item| item.lease == it.item.lease);
+        lists.iter_mut().flatten().filter(is_handed).for_each(|it| it.item.state = State::Ready);
+        for item in handed {
+            let queue = place(&item.queue.to_string());
+            let list = &mut lists[queue];
+            let index = list.iter().position(|it| it.item.id == item.id).expect("it is listed");
+            let clock = self.state.clock();
+            let watched = &mut self.queues[queue];
+            let checked = [
+                ("group_in_order", watched.check_order(list, &list[index])),
+                ("group_waited_its_turn", watched.check_turns(list, &list[index])),
+                ("rate_reached", watched.check_rate(clock)),
+            ];
+            list[index].item.state = State::Leased;
+            checked.into_iter().filter(|(_, did)| *did).for_each(|(name, _)| self.hit(name));
+        }
+    }
+
+    /// A push is skipped only for an item that waits.
+    fn check_skipped(&mut self, work: &Work, done: &Done) {
+        let lengths: Vec<_> = work.batches().map(|(_, items)| items.len()).collect();
+        let items =
+            work.batches().flat_map(|(queue, items)| items.iter().map(move |it| (queue, it)));
+        let lists = self.lists();
+        let ids = done.ids(&lengths).expect("it answers a push");
+        for ((queue, item), _) in items.zip(ids).filter(|(_, id)| *id == 0) {
+            let (queue, key) = (place(queue), item.options().key);
+            if !self.queues[queue].has_kept_keys {
+                let waits = |it: &&Listed| matches!(it.item.state, State::Ready | State::Delayed);
+                let holders = lists[queue].iter().filter(waits).filter(|it| it.options.key == key);
+                let leases: BTreeSet<_> = holders.map(|it| it.item.lease).collect();
+                assert!(key.is_some() && !leases.is_empty(), "nothing waits with key {key:?}");
+                self.queues[queue].owed.push(leases);
+                self.hit("push_skipped");
+            }
+        }
+    }
+
+    /// An ack of a lease from before a skipped push does not end the last item that could do its work.
+    fn note_acks(&mut self, work: &Work, done: &Done) {
+        let lost = match (work, done) {
+            (Work::Ack { .. }, Done::Lost(lost)) | (_, Done::Exchanged(lost, _)) => *lost,
+            (Work::Commit { .. }, _) => 0,
+            _ => return,
+        };
+        for (_, lease) in work.leases().iter().enumerate().filter(|(at, _)| lost >> at & 1 == 0) {
+            for leases in self.queues.iter_mut().flat_map(|watched| &mut watched.owed) {
+                leases.remove(lease);
+                assert!(!leases.is_empty(), "no run follows a skipped push: lease {lease}");
+            }
+        }
+    }
+
+    /// A schedule pushes one item at most, and each for a later time than the last.
+    fn follow_firing(&mut self, operation: &Operation, fire: &Upkeep) {
+        let Upkeep::Fire { version, at, .. } = *fire else { return };
+        let schedule = self.state.firings().find(|(_, of, _)| *of == version);
+        let name = schedule.map(|(.., schedule)| schedule.name.clone());
+        let before = self.lists().map(|list| list.last().map_or(0, |last| last.item.id));
+        self.execute(operation);
+        for (queue, list) in self.lists().iter().enumerate() {
+            for new in list.iter().filter(|it| it.item.id > before[queue]) {
+                assert_eq!((new.item.content.body(), new.options.due_time), (SCHEDULED, Some(at)));
+                let name = name.clone().expect("a stale version does not fire");
+                let last = self.fired.insert((queue, name), at).unwrap_or(0);
+                assert!(last < at && at.is_multiple_of(60_000), "{fire:?} fires after {last}");
+                self.hit(if last == 0 { "schedule_fired" } else { "schedule_fired_again" });
+            }
+        }
+    }
+}
+
+/// Each of these judges a hand-out, and says whether there was anything to judge.
+impl Watched {
+    /// At a group limit of 1, equal priorities run in the order of their pushes.
+    fn check_order(&self, list: &[Listed], next: &Listed) -> bool {
+        let is_in_order =
+            |it: &Listed| it.options.due(0).is_none() && !self.retried.contains(&it.item.id);
+        if self.settings.max_leased_per_group != 1 || next.options.group.is_none() {
+            return false;
+        }
+        let earlier = list.iter().take_while(|it| it.item.id < next.item.id).find(|it| {
+            (&it.options.group, it.priority()) == (&next.options.group, next.priority())
+                && it.item.state != State::Dead
+                && is_in_order(it)
+        });
+        assert!(earlier.is_none(), "{:?} overtakes {:?}", next.item, earlier.map(|it| &it.item));
+        true
+    }
+
+    /// At one priority, no group is served twice while an idle one waits.
+    fn check_turns(&mut self, list: &[Listed], next: &Listed) -> bool {
+        let (group, priority) = (&next.options.group, next.priority());
+        let is_idle =
+            |group: &Group| !list.iter().any(|it| it.options.group == *group && it.is_busy());
+        let waiting = list.iter().filter(|it| {
+            (it.item.state, it.priority()) == (State::Ready, priority)
+                && it.options.group != *group
+                && is_idle(&it.options.group)
+        });
+        let waiting: Vec<_> = waiting.map(|it| (it.options.group.clone(), it.item.id)).collect();
+        self.passed_over.values_mut().for_each(|all| all.retain(|(of, _)| of != group));
+        let before = self.passed_over.insert((group.clone(), priority), waiting.clone());
+        let twice = before.iter().flatten().find(|it| waiting.contains(it));
+        assert!(twice.is_none(), "{group:?} is served twice while {twice:?} waits");
+        !waiting.is_empty()
+    }
+
+    /// Any k values of the clock see at most k seconds' share, rounded up.
+    fn check_rate(&mut self, clock: u64) -> bool {
+        let rate = u64::from(self.settings.max_per_hour);
+        *self.handed.entry(clock).or_default() += 1;
+        let (mut sum, mut is_reached) = (0, false);
+        for (since, count) in self.handed.iter().rev().filter(|_| rate > 0) {
+            sum += count;
+            let most = ((clock - since + 1) * rate).div_ceil(3_600);
+            assert!(
+                sum <= most,
+                "{sum} hand-outs from second {since} to {clock} at {rate} an hour"
+            );
+            is_reached |= sum == most;
+        }
+        is_reached
+    }
+}
+
+fn place(queue: &str) -> usize {
+    QUEUES.iter().position(|name| *name == queue).expect("workers use only these")
+}
