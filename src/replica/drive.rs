@@ -119,6 +119,7 @@ impl Replica {
             self.write_delivered(effects);
             self.send_heartbeats(now);
             self.tell_ready();
+            self.look_at_other_addresses(now);
             self.tell_of_list(now, effects);
             self.declare_in_force(now);
             self.ask_if_listed(now, effects);

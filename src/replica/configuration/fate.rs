@@ -91,7 +91,7 @@ impl Replica {
 
     /// Whether it sends no ordinary datagrams.
     pub(in crate::replica) fn is_mute(&self) -> bool {
-        self.is_shut_out() || self.awaits_place()
+        self.is_shut_out() || self.awaits_place() || self.is_lost_at_other_address()
     }
 
     pub(super) fn note_other_cluster(&mut self, now: Instant) {

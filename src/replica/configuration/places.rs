@@ -21,6 +21,11 @@ pub(super) struct Places {
     version: u64,
     /// Whether the runtime has yet to get their addresses.
     are_addresses_new: bool,
+    /// The replicas that it looks for at the addresses of its command line; those that were not connected when it last looked;
+    /// and when it looks again.
+    sought_as_listed: ReplicaSet,
+    missed: ReplicaSet,
+    next_look: Instant,
     /// Whether another replica has spoken to this incarnation.
     pub(super) is_spoken_to: bool,
 }
@@ -34,6 +39,9 @@ impl Places {
             known: listed,
             version,
             are_addresses_new: false,
+            sought_as_listed: ReplicaSet::EMPTY,
+            missed: ReplicaSet::EMPTY,
+            next_look: Instant::default(),
             is_spoken_to: false,
         }
     }
@@ -167,6 +175,8 @@ impl Replica {
         let places = &mut self.listing.places;
         places.are_addresses_new |= std::mem::replace(&mut places.version, version) != version;
         places.known = known;
+        places.missed = ReplicaSet::EMPTY;
+        places.sought_as_listed = places.sought_as_listed & known;
         self.peers.set_known(known);
         self.datagrams.set_replicas(if is_first { known.end() } else { MAX_PLACES });
         for id in (known | before).iter() {
@@ -189,6 +199,8 @@ impl Replica {
 
     /// What was known of a place says nothing about its next machine.
     fn forget_machine(&mut self, now: Instant, id: ReplicaId) {
+        self.listing.places.sought_as_listed =
+            self.listing.places.sought_as_listed - ReplicaSet::of(id);
         self.peers.forget(now, id);
         self.detector.forget(id);
         self.fills.forget(id);
@@ -196,10 +208,48 @@ impl Replica {
         self.listing.telling.forget(id);
     }
 
+    /// With each heartbeat. Machines can be renumbered, and then only the command lines know. So a replica that stays unconnected
+    /// is looked for at both of its addresses in turn. The times vary, or two replicas could miss each other for ever.
+    pub(in crate::replica) fn look_at_other_addresses(&mut self, now: Instant) {
+        if self.configuration().is_first() || now < self.listing.places.next_look {
+            return;
+        }
+        let places = &self.configuration().places;
+        let differs = |id| {
+            address_in(&self.config.list, id)
+                .is_some_and(|it| !it.is_empty() && Some(it) != address_in(places, id))
+        };
+        let missed = (self.known() - self.connected(now)).filter(differs);
+        let places = &mut self.listing.places;
+        let (turning, sought) = (missed & places.missed, places.sought_as_listed);
+        places.sought_as_listed = (sought - turning) | (turning - sought);
+        places.missed = missed - turning;
+        places.are_addresses_new |= !turning.is_empty();
+        let wait = self.config.view_timeout / 2;
+        places.next_look = now + if missed.is_empty() { wait } else { self.jitter.spread(wait) };
+    }
+
+    /// Whether its disk is lost, and the configuration has another address for its place. A new machine gets a place only with a
+    /// tenure, even if others look for it here.
+    pub(super) fn is_lost_at_other_address(&self) -> bool {
+        let (configuration, id) = (self.configuration(), self.me.id);
+        self.own_disk.state() == DiskState::Lost
+            && !configuration.is_first()
+            && address_in(&configuration.places, id) != address_in(&self.config.list, id)
+    }
+
     /// Gives the runtime the addresses of the others, if they may have changed.
     pub(in crate::replica) fn give_addresses(&mut self, effects: &mut Vec<Effect>) {
         if std::mem::take(&mut self.listing.places.are_addresses_new) {
             let mut list = self.addresses();
+            for (id, address) in &mut list {
+                let listed = address_in(&self.config.list, *id);
+                if let Some(listed) =
+                    listed.filter(|_| self.listing.places.sought_as_listed.contains(*id))
+                {
+                    listed.clone_into(address);
+                }
+            }
             list.retain(|(id, address)| *id != self.me.id && !address.is_empty());
             effects.push(Effect::Addresses(list));
         }

@@ -1,8 +1,10 @@
 //! What a replica makes of a configuration that it is told, where the simulator never goes.
 
+use std::time::Duration;
+
 use crate::config::Config;
 use crate::entry::{Body, Configuration, DiskState, Entry, Record};
-use crate::replica::{Event, Fate, Replica};
+use crate::replica::{Effect, Event, Fate, Replica};
 use crate::types::{DiskId, Incarnation, Instant, List, ReplicaId, ReplicaSet, Seq, ViewNumber};
 use crate::wire::{ClusterId, ClusterKey};
 
@@ -76,4 +78,44 @@ fn a_list_that_cannot_be_the_first_never_says_who_votes() {
     let replica = started(&[0, 1, 4], Record::Formatted(vec![DiskId(9); 5]));
     assert!(replica.takes_part());
     assert_eq!(replica.quorum().voters, ReplicaSet::below(5));
+}
+
+/// r0 was once the only voter, and has lost all since. Its own promise must not do.
+#[test]
+fn an_accepted_disk_from_before_a_change_forms_no_view_alone() {
+    let proposed = |is_told: bool, after: u64| {
+        let mut replica = started(&[0], Record::Lost);
+        replica.replay(Record::Accepted);
+        if is_told {
+            replica
+                .on_configuration(NOW, Configuration { tenures: Default::default(), ..told(6, 9) });
+        }
+        for step in 0..after {
+            let now = NOW + Duration::from_millis(step);
+            replica.handle(now, Event::Timeout, &mut Vec::new());
+            replica.settle(now, &mut Vec::new());
+        }
+        replica.counters().views_proposed > 0
+    };
+    assert!(!proposed(false, 250), "the others have had no time to tell it");
+    assert!(proposed(false, 1_000) && !proposed(true, 1_000));
+}
+
+#[test]
+fn a_silent_replica_is_looked_for_at_both_of_its_addresses() {
+    let mut replica = started(&[0, 1, 2], Record::Recovered);
+    let mut renumbered = Configuration { tenures: Default::default(), ..told(5, 9) };
+    renumbered.places[1].1 = "old:7100".to_owned();
+    replica.on_configuration(NOW, renumbered);
+    let mut effects = Vec::new();
+    for step in 0..160 {
+        let now = NOW + Duration::from_millis(25 * step);
+        replica.handle(now, Event::Timeout, &mut effects);
+        replica.send(now, &mut effects);
+    }
+    let tried = effects.iter().filter_map(|effect| match effect {
+        Effect::Addresses(list) => Some(list[0].1.as_str()),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(tried.take(3)), ["old:7100", "host1:7100", "old:7100"]);
 }

@@ -158,7 +158,9 @@ impl Replica {
     pub(in crate::replica) fn disk_is_checked(&self, now: Instant) -> bool {
         let all = self.quorum().all().iter().all(|id| id == self.me.id || self.disk_checked_by(id));
         let waited = |began: &Began| now.since(began.at) > self.config.silence;
-        all || self.own_disk.began.as_ref().is_some_and(waited)
+        // What is left of a lost disk may not know all voters. They need the time to tell it the configuration.
+        all && self.own_disk.state != DiskState::Accepted
+            || self.own_disk.began.as_ref().is_some_and(waited)
     }
 }
 

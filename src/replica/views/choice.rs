@@ -148,6 +148,30 @@ mod tests {
         assert_eq!(chosen_with(6), None, "one promise is no majority");
     }
 
+    /// After an accepted loss, r0's log can be from when it was the only voter.
+    #[test]
+    fn a_log_from_before_the_latest_configuration_needs_a_majority_of_that() {
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        let config = Config::new(ReplicaId(0), 1).unwrap();
+        let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+        let number = ViewNumber { round: 9, proposer: ReplicaId(0) };
+        let mut proposal = Proposal::new(ReplicaSet::EMPTY, ReplicaSet::EMPTY);
+        proposal.add_promise(replica.me, replica.log_end());
+        assert!(replica.choose(Instant(2), number, &proposal).is_some());
+        let (first, voters) = (ReplicaSet::below(1), ReplicaSet::below(3));
+        let view = ViewNumber { round: 2, ..number };
+        let grown = crate::entry::Configuration {
+            number: 2,
+            view,
+            first,
+            voters,
+            wanted: voters,
+            ..Default::default()
+        };
+        replica.on_configuration(Instant(2), grown);
+        assert!(replica.choose(Instant(2), number, &proposal).is_none());
+    }
+
     #[test]
     fn every_allowed_number_of_replicas_makes_a_view() {
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));

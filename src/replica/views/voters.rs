@@ -54,11 +54,10 @@ impl Replica {
         let quorum = of_view
             .map(|(_, other)| self.or_first(other.quorum))
             .min_by_key(|it| it.before.len())?;
-        self.suffices(logs().map(|(id, _)| id).collect(), quorum).then_some(Chosen {
-            source,
-            log,
-            quorum,
-        })
+        // Only after an accepted loss can a log from before the latest configuration suffice by its own voters.
+        let (promised, latest) = (logs().map(|(id, _)| id).collect(), self.configuration());
+        let is_outdated = log.last_view < latest.view && !latest.voters.has_majority_in(promised);
+        (!is_outdated && self.suffices(promised, quorum)).then_some(Chosen { source, log, quorum })
     }
 
     /// Whether so many have promised that a view could be formed, unless some turn out to be fenced.
