@@ -11,7 +11,7 @@ use crate::types::Instant;
 
 /// How many schedules fire together. Other calls wait for them, about a millisecond in all.
 const BATCH: usize = 128;
-/// How long a replica rests, in milliseconds, if it can read none of the schedules that are due.
+/// How long a replica rests, in milliseconds, if it can fire none of the schedules that are due.
 const REST: u64 = 1_000;
 /// How often it warns of those.
 const WARN_EVERY: Duration = Duration::from_secs(600);
@@ -45,7 +45,9 @@ impl Replica {
         if now < at {
             return Some(at);
         }
-        let fires = self.due_firings(now, time);
+        // Many schedules could use up the room that acks and purges need. They stay due, as through an outage.
+        let has_room = self.refusal_for_disks(now, true).is_none();
+        let fires = if has_room { self.due_firings(now, time) } else { Vec::new() };
         let firings = &mut self.calendar.firings;
         if let Some(last @ Upkeep::Fire { version, .. }) = fires.last() {
             // While nothing can be multicast, no more pile up.
