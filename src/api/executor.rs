@@ -64,11 +64,11 @@ impl Executor {
         let mut operation = Operation::new(command, request);
         let screen = self.authorize(pass.as_ref(), &mut operation)?;
         let deadline = screen.as_ref().map(|_| Instant::now() + patience);
-        match (self.submit(operation, patience, wait, screen).await, pass.zip(deadline)) {
+        match (self.submit(operation, patience, wait.clone(), screen).await, pass.zip(deadline)) {
             (Ok(executed), _) => Ok(executed),
             // Boxed, so that the future of every other call stays small.
             (Err(Stopped::Held(held)), Some((pass, deadline))) => {
-                Box::pin(self.go_on(*held, &pass, deadline)).await
+                Box::pin(self.go_on(*held, &pass, deadline, wait)).await
             }
             (Err(stopped), _) => Err(Failure::Refused(stopped.unscreened())),
         }
@@ -121,6 +121,7 @@ impl Executor {
         (mut operation, mut held): (Operation, Held),
         pass: &Pass,
         deadline: Instant,
+        wait: Option<Wait>,
     ) -> Result<Executed, Failure> {
         let left = || deadline.saturating_duration_since(Instant::now());
         let needs = needs(&operation.command);
@@ -146,7 +147,8 @@ impl Executor {
                     None
                 }
             };
-            match self.submit(operation, left(), None, screen).await {
+            let wait = wait.clone().map(|it| Wait { most: it.most.min(left() * 9 / 10), ..it });
+            match self.submit(operation, left(), wait, screen).await {
                 Ok(executed) => break executed,
                 Err(Stopped::Refused(refusal)) => return Err(Failure::Refused(refusal)),
                 Err(Stopped::Held(again)) => (operation, held) = *again,
