@@ -39,6 +39,10 @@ def test_a_limited_token_over_https(start, page, look, tmp_path, pytestconfig):
         cluster.receive(queue, worker=f"worker of {queue}")
     cluster.call("SetQueue", queue="salaries", paused=True)
 
+    page.goto(cluster.url().replace("https:", "http:"))
+    expect(page.locator("body")).to_contain_text("requires TLS")
+    expect(page.get_by_label("Token")).to_have_count(0)
+
     page.goto(cluster.url())
     expect(page.locator("h1")).to_have_text("This cluster needs a token")
     expect(page.get_by_label("Token")).to_be_focused()

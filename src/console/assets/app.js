@@ -58,8 +58,9 @@ function open() {
   void poll();
 }
 
+/** Not if the replica wants TLS: the token would travel unencrypted. */
 function needsToken() {
-  return problem instanceof Failure && problem.status === 401;
+  return problem instanceof Failure && problem.status === 401 && problem.reason !== "TLS_REQUIRED";
 }
 
 async function poll() {
