@@ -30,7 +30,7 @@ mod workers;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::history::Slowest;
@@ -67,9 +67,10 @@ impl Monitor {
     ///
     /// # Errors
     /// If the replica stops.
-    pub(crate) async fn look(&self) -> Result<MutexGuard<'_, Watch>, Refusal> {
-        let mut watch = self.0.lock().await;
-        watch.catch_up().await?;
-        Ok(watch)
+    pub(crate) async fn look(&self) -> Result<OwnedMutexGuard<Watch>, Refusal> {
+        let mut watch = Arc::clone(&self.0).lock_owned().await;
+        // In a task, because a caller that gives up must not take the replica's counts with it.
+        let caught_up = tokio::spawn(async move { watch.catch_up().await.map(|()| watch) });
+        caught_up.await.expect("it does not panic")
     }
 }

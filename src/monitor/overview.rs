@@ -134,6 +134,9 @@ impl Watch {
         if let Some((names, _)) = self.leaders.as_ref().filter(|(_, until)| begun < *until) {
             return Ok(names.clone());
         }
+        // Callers that give up during the search must not start it again and again.
+        let known = self.leaders.take().map(|(names, _)| names).unwrap_or_default();
+        self.leaders = Some((known, begun + SEARCH_EVERY.0));
         let stats = self.replica.queue_stats().await?;
         let names: Vec<_> = stats.named().map(|queue| queue.name.clone()).collect();
         let pause = (begun.elapsed() * SEARCH_SHARE).clamp(SEARCH_EVERY.0, SEARCH_EVERY.1);

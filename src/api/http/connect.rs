@@ -124,7 +124,12 @@ pub(super) async fn call(
         return Err(malformed(&"Connect-Protocol-Version must be 1").into());
     }
     let has_items = ["Push", "Commit"].contains(&method.name());
-    let limit = if has_items { LONGEST_PUSH } else { LONGEST_OTHER };
+    let limit = match method.parent_service().name() {
+        // Strangers can call it, so it must not take room.
+        "Health" => crate::api::MAX_REQUEST,
+        _ if has_items => LONGEST_PUSH,
+        _ => LONGEST_OTHER,
+    };
     let (room, kind, is_json) =
         (bridge.room.clone(), method.input(), matches!(format, Format::Json(_)));
     let message = async move {
