@@ -37,6 +37,10 @@ impl Replicas {
 
     /// A host that is called with the same credentials; none if the endpoint is known already.
     pub(super) fn new_host(&self, endpoint: Endpoint) -> Option<Arc<Host>> {
+        // The given endpoints may be proxies that encrypt. On the way to any other, the token would be readable.
+        if self.credentials.token.is_some() && self.credentials.ca.is_none() {
+            return None;
+        }
         let is_known = self.all_hosts().iter().any(|host| *host.endpoint() == endpoint);
         let host = || Host::new(endpoint, self.resolve.clone(), self.credentials.clone());
         (!is_known).then(host).map(Arc::new)
