@@ -150,7 +150,7 @@ impl Queues {
             queue.set(queue.settings().with(changes), clock);
             queue.report(id)
         });
-        report.map(Done::Settings).ok_or(Rejection::NameNotFound)
+        report.map(Box::new).map(Done::Settings).ok_or(Rejection::NameNotFound)
     }
 
     pub(super) fn remove(&mut self, name: &str, which: &Which) -> Result<Done, Rejection> {

@@ -24,7 +24,7 @@ pub enum Done {
     /// Ack, renew, release: which of the leases do not count any more, a bit each, the first one's the lowest.
     Lost(u128),
     /// Set.
-    Settings(QueueSummary),
+    Settings(Box<QueueSummary>),
     /// Delete, of a queue or a schedule.
     Deleted,
     /// List queues: a page, and whether more may follow its last one.

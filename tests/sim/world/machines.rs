@@ -103,7 +103,7 @@ impl World {
     pub(super) fn machines_in(&self, places: ReplicaSet) -> Vec<usize> {
         let list = &self.list.seen.places;
         let machine =
-            |id: ReplicaId| address_in(list, id).map_or(id.index(), |it| machine_at(it).0);
+            |id: ReplicaId| address_in(list, id).map_or_else(|| id.index(), |it| machine_at(it).0);
         places.iter().map(machine).collect()
     }
 

@@ -88,7 +88,7 @@ impl Model {
                 let id = self.make(queue);
                 let line = self.line(queue)?;
                 line.set(changed(line.settings, changes), clock);
-                Done::Settings(line.report(id))
+                Done::Settings(Box::new(line.report(id)))
             }
             Work::Delete { queue } => {
                 self.delete(self.find(queue).ok_or(Rejection::NameNotFound)?);
