@@ -36,17 +36,15 @@ pub(super) struct Learner {
 }
 
 impl Learner {
-    /// Starts the task unless it runs. It can have ended with the runtime of an earlier call.
-    pub(super) fn follow(&self, replicas: &Arc<Replicas>) {
+    /// Starts the task unless it runs. It can have ended with the runtime of an earlier call. With `at_once` it asks now.
+    pub(super) fn follow(&self, replicas: &Arc<Replicas>, at_once: bool) {
         let mut task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
         if task.as_ref().is_none_or(JoinHandle::is_finished) {
             *task = Some(tokio::spawn(follow(Arc::downgrade(replicas), self.hurry.clone())));
         }
-    }
-
-    /// Has it ask now.
-    pub(super) fn hurry(&self) {
-        self.hurry.notify_one();
+        if at_once {
+            self.hurry.notify_one();
+        }
     }
 }
 

@@ -43,6 +43,7 @@ use tokio::time::{Instant, timeout_at};
 
 use self::asking::{AnyAsking, Asking};
 use self::host::{Resolve, resolve};
+use self::learn::Learner;
 use self::names::{Ended, Names};
 use self::replica::Connected;
 use self::replicas::Replicas;
@@ -155,6 +156,7 @@ type Unreached = Arc<dyn Fn(&str) + Send + Sync>;
 
 struct Inner {
     replicas: Arc<Replicas>,
+    learner: Learner,
     timeout: Duration,
     names: Names,
 }
@@ -180,7 +182,7 @@ impl Client {
         let given = |(client, next)| Names::given(client, next, timeout);
         let names = name.map_or_else(Names::random, given);
         let replicas = Arc::new(Replicas::new(endpoints, resolve, credentials));
-        let inner = Inner { replicas, timeout, names };
+        let inner = Inner { replicas, learner: Learner::default(), timeout, names };
         Self { inner: Arc::new(inner), unreached: None }
     }
 
@@ -397,7 +399,7 @@ impl Inner {
         stop: impl Future<Output = ()>,
         unreached: impl FnOnce(&Failure),
     ) -> Tried<()> {
-        let calls = Calls { replicas: &self.replicas, ask, request };
+        let calls = Calls { replicas: &self.replicas, learner: &self.learner, ask, request };
         retry::call(&calls, bounds, stop, unreached).await
     }
 }
@@ -410,6 +412,7 @@ fn called<T>(tried: Tried<T>, request: Option<RequestName>) -> Called<T> {
 /// One call at any of the replicas.
 struct Calls<'a> {
     replicas: &'a Arc<Replicas>,
+    learner: &'a Learner,
     ask: &'a dyn AnyAsking,
     request: Option<&'a RequestName>,
 }
@@ -437,9 +440,11 @@ impl Cluster for Calls<'_> {
     async fn call(&self, line: Connected, patience: Duration) -> Result<Answered<()>, Failure> {
         let result = line.call(self.ask, self.request, patience).await;
         if ended(&result) == Ended::Executed {
-            self.replicas.answered(line.replica());
+            // The one that answered before may be gone for good.
+            let has_moved = self.replicas.answered(line.replica());
+            self.learner.follow(self.replicas, has_moved);
         } else if result.as_ref().is_err_and(|failure| failure.reason == learn::REMOVED) {
-            self.replicas.was_removed();
+            self.learner.follow(self.replicas, true);
         }
         result
     }

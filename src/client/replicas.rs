@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::host::{Host, Resolve};
-use super::learn::Learner;
 use super::replica::{Connected, Replica};
 use super::retry::{Reached, Step};
 use super::{Credentials, Endpoint, Location};
@@ -13,7 +12,6 @@ pub(super) struct Replicas {
     hosts: Vec<Arc<Host>>,
     /// Those that the replicas have named since. They are tried after the given ones.
     learned: Mutex<Vec<Arc<Host>>>,
-    learner: Learner,
     resolve: Resolve,
     credentials: Credentials,
     /// The one that answered last, which is tried first.
@@ -32,7 +30,7 @@ impl Replicas {
         let hosts: Vec<_> = endpoints.into_iter().map(host).collect();
         assert!(!hosts.is_empty(), "a client needs an endpoint");
         let (learned, last) = Default::default();
-        Self { hosts, learned, learner: Learner::default(), resolve, credentials, last }
+        Self { hosts, learned, resolve, credentials, last }
     }
 
     /// A host that is called with the same credentials; none if the endpoint is known already.
@@ -64,20 +62,9 @@ impl Replicas {
         last.unwrap_or_else(|| self.hosts[0].endpoint().clone().into())
     }
 
-    /// This replica answered.
-    pub(super) fn answered(self: &Arc<Self>, replica: &Arc<Replica>) {
-        let before = self.last().replace(replica.clone());
-        self.learner.follow(self);
-        if before.is_some_and(|before| !Arc::ptr_eq(&before, replica)) {
-            // The one before may be gone for good.
-            self.learner.hurry();
-        }
-    }
-
-    /// A replica has said that it was removed from the list.
-    pub(super) fn was_removed(self: &Arc<Self>) {
-        self.learner.follow(self);
-        self.learner.hurry();
+    /// This replica answered. Says whether another one had answered last.
+    pub(super) fn answered(&self, replica: &Arc<Replica>) -> bool {
+        self.last().replace(replica.clone()).is_some_and(|before| !Arc::ptr_eq(&before, replica))
     }
 
     /// The steps of a round of tries.
