@@ -42,7 +42,7 @@ impl Random {
             Kind::Bool => [false, true].map(Value::Bool).into(),
             Kind::Int64 => long.map(Value::I64).collect(),
             Kind::Uint64 => long.map(|it| Value::U64(it.cast_unsigned())).collect(),
-            Kind::Int32 => short.map(Value::I32).collect(),
+            Kind::Int32 | Kind::Sint32 => short.map(Value::I32).collect(),
             Kind::Uint32 => short.map(|it| Value::U32(it.cast_unsigned())).collect(),
             Kind::Enum(_) => short.map(Value::EnumNumber).collect(),
             Kind::Bytes => [0, 1, 70_000, (1 << 20) + 1]
@@ -130,11 +130,15 @@ fn usual_value(kind: &Kind, number: u64) -> Value {
 /// A valid message about the queue `q`.
 fn usual(kind: &MessageDescriptor) -> DynamicMessage {
     let mut message = DynamicMessage::new(kind.clone());
+    let optional = ["page_token", "key", "group", "acks", "time_zone"];
     for field in kind
         .fields()
-        .filter(|it| !it.is_map() && !it.supports_presence() && it.name() != "page_token")
+        .filter(|it| !it.is_map() && !it.supports_presence() && !optional.contains(&it.name()))
     {
-        let value = usual_value(&field.kind(), 1);
+        let value = match field.name() {
+            "cron" => Value::String("0 0 1 1 *".to_owned()),
+            _ => usual_value(&field.kind(), 1),
+        };
         message.set_field(&field, if field.is_list() { Value::List(vec![value]) } else { value });
     }
     message

@@ -113,9 +113,13 @@ mod tests {
 
     #[test]
     fn all_that_deploy_uses_is_known() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy");
-        let files = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
-        let text: String = files.map(|file| std::fs::read_to_string(file).unwrap()).collect();
+        fn text_of(path: &std::path::Path) -> String {
+            match std::fs::read_dir(path) {
+                Ok(files) => files.map(|file| text_of(&file.unwrap().path())).collect(),
+                Err(_) => std::fs::read_to_string(path).unwrap(),
+            }
+        }
+        let text = text_of(concat!(env!("CARGO_MANIFEST_DIR"), "/deploy").as_ref());
         let part_of_name = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
         let names: Vec<_> =
             text.split(|c| !part_of_name(c)).filter(|word| word.starts_with(PREFIX)).collect();

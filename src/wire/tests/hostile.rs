@@ -133,7 +133,7 @@ fn a_chunk_that_breaks_a_limit_is_not_written() {
         data(name(0, 1, 1), 0),
         data(name(0, 1, 1), MAX_PAYLOAD + 1),
         data(name(0, 1, 0), 1),
-        data(name(9, 1, 1), 1),
+        data(name(12, 1, 1), 1),
         data(name(0, MAX_NUMBER + 1, 1), 1),
         Chunk::Sequence { first: Seq(1), names: names(0) },
         Chunk::Sequence { first: Seq(1), names: names(MAX_NAMES + 1) },
