@@ -249,8 +249,13 @@ async fn what_a_replica_catches_up_on_is_no_traffic() {
         let said = ports[0].post("Queues/Push", &request.to_string());
         if said.status == 200 { Ok(()) } else { Err(said) }
     });
+    // A replica joins the view once it lacks at most 4 MiB. It executes that rest as present traffic.
+    push(&ports[0], "mail", 100, json!({}));
+    for _ in 0..8 {
+        push(&ports[0], "mail", 1, json!({ "body": "A".repeat(1 << 20) }));
+    }
     cluster.replicas[2].start_with(&[("FTQUEUE_HTTP", &ports[2].address)]);
     assert!(cluster.all_serve().await);
-    let status = until(&ports[2], "/status.json", |it| it["totals"]["ready"] == 2);
-    assert_eq!(status["totals"]["in_per_second"], 0.0);
+    let status = until(&ports[2], "/status.json", |it| it["totals"]["ready"] == 110);
+    assert!(status["totals"]["in_per_second"].as_f64().unwrap() <= 8.0, "{status}");
 }
