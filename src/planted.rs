@@ -139,7 +139,7 @@ pub enum PlantedBug {
     TrustOldCopy,
     /// A new disk takes part at once, though the cluster may have been started with another, whatever others know of that.
     TrustEmptyDisk,
-    /// A log that is written anew lacks what was not delivered.
+    /// A log that is rewritten lacks what was not delivered.
     RewriteDeliveredOnly,
     /// What is set aside of a disk that is not trusted goes piece by piece, and nothing says so meanwhile.
     DistrustNotMarked,

@@ -32,7 +32,7 @@ pub(super) struct Record {
 /// Where a record's item stands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stand {
-    /// In the line. Where its lease ended by itself, whoever has it may still ack or renew it.
+    /// In the line. If its lease ended by itself, its worker can still ack or renew it.
     Ready { claimed: bool },
     /// With a worker, until the clock shows `until`. Renewals keep `since`, the [`short`] time of the hand-out. That is
     /// for the metrics alone: it is in no snapshot or digest, so replicas can differ in it.

@@ -29,7 +29,7 @@ pub(super) struct Log {
     wanted: u64,
     /// When one that found no room is tried again.
     again_at: Option<Instant>,
-    /// Whether a snapshot met what cannot be read: none is made until the log is written anew.
+    /// Whether a snapshot met what cannot be read: none is made until the log is rewritten.
     damaged: bool,
     /// Whether nobody was told of that yet.
     unreadable: bool,

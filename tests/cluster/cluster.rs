@@ -303,7 +303,7 @@ impl Drop for Replica {
     }
 }
 
-/// The command under test, without settings of whoever runs the tests.
+/// The command under test, without the settings in the tests' own environment.
 pub(crate) fn ftqueue() -> Command {
     bare_command(program())
 }
@@ -318,7 +318,7 @@ fn program() -> PathBuf {
     env::var_os("FTQUEUE_BINARY").map_or_else(built, PathBuf::from)
 }
 
-/// Any program, without settings of whoever runs the tests.
+/// Any program, without the settings in the tests' own environment.
 pub(crate) fn bare_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("RUST_BACKTRACE", "1");

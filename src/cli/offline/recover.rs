@@ -85,7 +85,7 @@ enum Recovered {
     OwnerUnwritten,
     /// What can be read is all that counts from now on.
     Accepted { held: Box<Snapshot> },
-    /// The log is sound; the file that says whose it is was not, and is written anew.
+    /// The log is sound; the file that says whose it is was not, and is rewritten.
     OwnerWritten,
     /// There is nothing to do.
     NotLost(DiskState),

@@ -40,7 +40,7 @@ impl DiskLog {
 
     /// All that was written takes its own place: what was durable is that before this is.
     pub(crate) fn rewrite(&mut self, replacement: Arc<Replacement>) {
-        assert_eq!(replacement.last.0, self.last(), "all of it is written anew");
+        assert_eq!(replacement.last.0, self.last(), "all of it is rewritten");
         let entries = self.entries.iter().map(|(entry, _)| entry.clone()).collect();
         self.records.push(Written::Replacement(replacement, entries));
     }

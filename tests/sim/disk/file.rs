@@ -19,7 +19,7 @@ pub(super) struct File {
     lengths: Vec<usize>,
     /// The sectors that a sync writes.
     pub(super) dirty: BTreeSet<usize>,
-    /// The sectors that cannot be read until they are written anew.
+    /// The sectors that cannot be read until they are rewritten.
     pub(super) unreadable: BTreeSet<usize>,
 }
 

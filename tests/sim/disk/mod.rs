@@ -27,7 +27,7 @@ pub(crate) struct SimDisk {
     state: Rc<RefCell<State>>,
     /// What the paths of its files begin with; nothing for the folder of the log.
     folder: &'static str,
-    /// A bug to see caught: what whoever uses the folder forgets to do.
+    /// A bug to see caught: what the user of the folder forgets to do.
     forgets: Option<PlantedBug>,
 }
 
