@@ -120,6 +120,8 @@ impl Random {
 fn usual_value(kind: &Kind, number: u64) -> Value {
     match kind {
         Kind::String => Value::String("q".to_owned()),
+        // An integer, so that QPop and QTop can answer it.
+        Kind::Bytes => Value::Bytes("1".into()),
         Kind::Int64 => Value::I64(1),
         Kind::Uint64 => Value::U64(number),
         Kind::Message(message) => Value::Message(usual(message)),

@@ -82,6 +82,10 @@ pub(super) fn history(seed: u64, kind: Kind, bug: Option<Bug>) -> (History, bool
         next: 0,
         label: 0,
     };
+    if bug.is_some() {
+        // Without the first sequence, a policy from before the history could explain an empty answer.
+        service.call(Work::ListQueues { prefix: "".into(), after: None, most: 9 }, false);
+    }
     if kind.integers {
         service.create();
     }
