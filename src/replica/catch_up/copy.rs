@@ -285,9 +285,9 @@ impl Replica {
     }
 
     /// Whether entries that are lacking can only be copied: a member said that it holds none below `held_from`. A
-    /// short disk copies too: the entries have every push that it missed, and would fill it before their acks come.
+    /// replica that lacked room copies too: the entries have every push that it missed, and would fill it before their acks come.
     pub(super) fn must_copy(&self, through: Seq, held_from: Seq) -> bool {
         let next = self.log.ordered_through().next();
-        next <= through && (next < held_from || self.learns_to_free())
+        next <= through && (next < held_from || self.missed_too_much())
     }
 }

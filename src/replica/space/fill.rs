@@ -92,9 +92,9 @@ impl Replica {
             || is_stuck
     }
 
-    /// Whether it catches up although its disk is short, because the others have drained much of what it holds.
-    pub(in crate::replica) fn learns_to_free(&self) -> bool {
-        self.fills.learns_to_free
+    /// Whether the entries that it missed while it stood aside hold more than it has room for.
+    pub(in crate::replica) fn missed_too_much(&self) -> bool {
+        self.fills.learns_to_free || self.fills.outgrown_at == Some(self.log.ordered_through())
     }
 
     /// The refusal of a push, if disks are too full for one. A push that also acks can use some of the reserve: otherwise, the
@@ -147,6 +147,9 @@ impl Replica {
         let held = |fill: Fill| fill.state + fill.bodies;
         self.fills.learns_to_free =
             aside == Some(Reason::StorageFull) && held(cluster) < held(own) / 4 * 3;
+        if aside == Some(Reason::MemoryFull) {
+            self.fills.outgrown_at = Some(self.log.ordered_through());
+        }
         self.view_attention |= std::mem::replace(&mut self.fills.aside, aside) != aside;
     }
 

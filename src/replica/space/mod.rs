@@ -12,7 +12,7 @@ pub(super) mod usage;
 
 use self::snapshots::Snapshots;
 use super::event::{Reason, Space};
-use crate::types::{Instant, MAX_PLACES, ReplicaId};
+use crate::types::{Instant, MAX_PLACES, ReplicaId, Seq};
 use crate::wire::Fill;
 
 /// What this replica knows about its room, and that of the others.
@@ -27,6 +27,8 @@ pub(crate) struct Fills {
     aside: Option<Reason>,
     /// Whether it catches up all the same, because that frees its disk.
     learns_to_free: bool,
+    /// Where its log ended when it last stood aside for lack of memory.
+    outgrown_at: Option<Seq>,
     /// When it can send a limit next.
     next_limit: Instant,
     snapshots: Snapshots,
