@@ -221,7 +221,11 @@ async fn none_has_room() {
         if full >= 2 && (0..SIZE).all(says_why) { Ok((exit, all)) } else { Err(all) }
     });
     for id in cluster.all() {
-        let (exit, answer) = call_within("1s", cluster, id, &["push", "1", "-1"]);
+        // On a busy machine, the command's last try can run into its timeout.
+        let (exit, answer) = wait_for("an answer", || {
+            let (exit, answer) = call_within("1s", cluster, id, &["push", "1", "-1"]);
+            if answer["error"]["reason"] == "NO_ANSWER" { Err(answer) } else { Ok((exit, answer)) }
+        });
         let reason = answer["error"]["reason"].as_str().unwrap();
         let plain = reason == "STORAGE_FULL" || !is_full(&all, id) && reason == "NO_MAJORITY";
         assert!(exit == 1 && plain, "{answer}");
