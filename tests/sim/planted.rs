@@ -4,6 +4,7 @@
 //! `planted.txt` names the run that caught each bug last, which is tried first. `UPDATE=1` writes that file again.
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 use std::path::Path;
 use std::sync::Mutex;
 
@@ -97,7 +98,11 @@ fn every_planted_bug_is_caught() {
             return true;
         }
         let last = runs.iter().find(|run| known.get(&*name) == Some(&&*format!("{run:?}")));
-        let by = last.into_iter().chain(&runs).find_map(|run| {
+        // A change of the protocol moves the seeds. Another run of the same kind is then the quickest way.
+        let is_alike =
+            |run: &&Run| last.is_some_and(|last| discriminant(last) == discriminant(run));
+        let (alike, others): (Vec<_>, Vec<_>) = runs.iter().partition(is_alike);
+        let by = last.into_iter().chain(alike).chain(others).find_map(|run| {
             println!("{name}: caught by {run:?}: {:.100}", run.catches(bug)?);
             Some(format!("{run:?}"))
         });
