@@ -1,0 +1,199 @@
+//! Starting the tasks of a replica, and ending them in order.
+
+use std::time::Duration;
+
+use bytesize::ByteSize;
+use tokio::sync::watch;
+use tokio::task::{JoinError, JoinHandle};
+use tracing::{debug, info, warn};
+
+use super::failure::{Failure, no_signals};
+use super::logs;
+use super::sockets::{Socket, Sockets, listen};
+use crate::api::{self, Security};
+use crate::cli::memory::Memory;
+use crate::cli::stop::signals::Signals;
+use crate::cli::stop::stdin;
+use crate::metrics;
+use crate::monitor::Monitor;
+use crate::runtime::{self, Backups, DRAIN_TIME, Durability, NotStarted, Start};
+use crate::wire::ClusterKey;
+
+/// How long connections may take to close once all calls are answered.
+const CLOSE_TIME: Duration = Duration::from_secs(1);
+/// The exit code of a process that panicked, as Rust has it.
+const PANICKED: i32 = 101;
+
+/// Runs the replica and its API until a signal comes, and then ends both: calls first, connections after.
+pub(super) async fn run_until_told(
+    start: Start,
+    sockets: Sockets,
+    backups: Backups,
+    mut security: Security,
+    key: watch::Receiver<ClusterKey>,
+    memory: Memory,
+    stop_with_stdin: bool,
+) -> Result<(), Failure> {
+    let mut signals = Signals::new().map_err(no_signals)?;
+    let http = sockets.http.as_ref().map(|(socket, _)| socket);
+    info!(
+        replica = %start.config.id, version = %env!("FTQUEUE_VERSION"), incarnation = %start.incarnation,
+        grpc = %sockets.grpc.local(), metrics = sockets.metrics.as_ref().map(|metrics| display(metrics.local())),
+        http = http.map(|http| display(http.local())),
+        data = %start.directory.display(), memory = ByteSize(memory.bytes).to_string(), memory_from = memory.source,
+        "replica starting"
+    );
+    let (stop, stopping) = watch::channel(false);
+    let durability = start.durability;
+    let settings = api::Settings { durability, memory: memory.bytes };
+    let started = tokio::select! {
+        started = runtime::start(start, stopping.clone()) => started,
+        signal = signals.next() => {
+            info!(signal, "stopped before the log was read");
+            logs::end();
+            // At once, with the lock on the directory: the log is still being read, and tidied up, which may end anywhere.
+            std::process::exit(0);
+        }
+    };
+    let (handle, event_loop) = match started {
+        Ok(started) => started,
+        Err(NotStarted::Other(why)) => return Err(Failure::Start(why)),
+        Err(NotStarted::Storage(error)) => return Err(error.into()),
+    };
+    security.ring_exposed = !event_loop.address().to_canonical().is_loopback();
+    security.ports_exposed =
+        sockets.metrics.iter().chain(http).chain([&sockets.grpc]).any(Socket::is_exposed);
+    security.open_doors().for_each(|warning| warn!("{warning}"));
+    tokio::spawn(handle.clone().follow(key));
+    let http = sockets
+        .http
+        .map(|(it, hosts)| listen(it).map(|listener| api::HttpPort { listener, hosts }));
+    let ports = api::Ports { grpc: listen(sockets.grpc)?, http: http.transpose()? };
+    let metrics = sockets.metrics.map(listen).transpose()?;
+    let mut ring = tokio::spawn(event_loop.run());
+    let calls = api::CallStats::new();
+    let monitor =
+        Monitor::new(handle.clone(), calls.slowest.clone(), sockets.cluster, sockets.history_step);
+    tokio::spawn(monitor.clone().run());
+    let observers = api::Observers { calls, monitor };
+    if let Some(listener) = metrics {
+        tokio::spawn(metrics::serve(
+            listener,
+            handle.clone(),
+            observers.clone(),
+            durability,
+            security.clone(),
+        ));
+    }
+    let api =
+        api::serve(ports, observers, handle, backups, settings, security, told_to_stop(stopping));
+    let mut api = tokio::spawn(api);
+
+    tokio::select! {
+        signal = signals.next() => info!(signal, "stopping"),
+        () = stdin_ended(stop_with_stdin) => info!("stopping: standard input has ended"),
+        ended = &mut ring => return match joined(ended) {
+            Ok(()) => Err(Failure::Running("the event loop ended".to_owned())),
+            Err(failure) => Err(failure.into()),
+        },
+        ended = &mut api => return Err(ended_early("the gRPC server", ended)),
+    }
+    stop.send_replace(true);
+    tokio::select! {
+        ended = end(ring, api, durability) => ended,
+        signal = signals.next() => {
+            match durability {
+                Durability::Fsync => warn!(signal, "stopped at once by a second signal"),
+                Durability::Async => warn!(
+                    signal,
+                    "stopped at once by a second signal, perhaps before all writes were on disk (--durability async): the \
+                     next start may have to recover from the other replicas"
+                ),
+            }
+            logs::end();
+            std::process::exit(128 + signal);
+        }
+    }
+}
+
+/// Waits for the event loop, which bounds its own end but for the disk's, and a little for the connections.
+async fn end<A>(
+    mut ring: JoinHandle<Result<(), runtime::Failure>>,
+    api: JoinHandle<A>,
+    durability: Durability,
+) -> Result<(), Failure> {
+    // The bound is the event loop's; this one holds if that fails to keep it.
+    match (tokio::time::timeout(DRAIN_TIME + CLOSE_TIME, &mut ring).await, durability) {
+        (Ok(ended), _) => joined(ended)?,
+        (Err(_), Durability::Fsync) => {
+            return Err(Failure::Running("the replica did not stop".to_owned()));
+        }
+        (Err(_), Durability::Async) => {
+            warn!(
+                "waiting until all writes are on disk (--durability async): stop it now, by a second signal, and its next \
+                 start has to recover from the other replicas"
+            );
+            joined(ring.await)?;
+        }
+    }
+    if tokio::time::timeout(CLOSE_TIME, api).await.is_err() {
+        debug!("connections cut off");
+    }
+    Ok(())
+}
+
+fn ended_early<E: std::fmt::Display>(
+    what: &str,
+    ended: Result<Result<(), E>, JoinError>,
+) -> Failure {
+    match joined(ended) {
+        Ok(()) => Failure::Running(format!("{what} ended")),
+        Err(error) => Failure::Running(format!("{what} failed: {error}")),
+    }
+}
+
+/// A task's result. A panic in a task is a broken invariant: it ends the process, at once. To unwind from here would wait for
+/// all that still runs, such as a look-up of a name that hangs, and those who watch the process would take it for well.
+fn joined<T>(ended: Result<T, JoinError>) -> T {
+    ended.unwrap_or_else(|_| {
+        logs::end();
+        std::process::exit(PANICKED);
+    })
+}
+
+/// The end of standard input; never, where it is not to be watched.
+async fn stdin_ended(watched: bool) {
+    if watched {
+        // An error means that nothing more comes: the end too.
+        stdin::ended().await.unwrap_or_default();
+    } else {
+        std::future::pending().await
+    }
+}
+
+async fn told_to_stop(mut stopping: watch::Receiver<bool>) {
+    // An error means that nobody is left to tell: that is a stop too.
+    stopping.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An event loop that waits for its disk as long as this, and connections that are closed.
+    async fn end_with_disk_that_takes(time: Duration, durability: Durability) -> bool {
+        let ring = tokio::spawn(async move {
+            tokio::time::sleep(time).await;
+            Ok(())
+        });
+        end(ring, tokio::spawn(async {}), durability).await.is_ok()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_disk_that_acks_ran_ahead_of_is_waited_for() {
+        let (soon, late) = (Duration::from_secs(4), Duration::from_secs(600));
+        assert!(end_with_disk_that_takes(soon, Durability::Fsync).await);
+        assert!(!end_with_disk_that_takes(late, Durability::Fsync).await);
+        assert!(end_with_disk_that_takes(late, Durability::Async).await);
+    }
+}

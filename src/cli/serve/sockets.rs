@@ -1,0 +1,74 @@
+//! The TCP ports of a replica. They are taken at the start, and listen only once it can answer.
+
+use std::io;
+use std::net::SocketAddr;
+
+use tokio::net::{TcpListener, TcpSocket};
+
+use super::failure::Failure;
+use crate::runtime::Address;
+
+/// How many connections may wait to be accepted.
+const BACKLOG: u32 = 1_024;
+
+/// Where the process is called. Until it can answer, those who connect are refused, and try another replica at once.
+pub(super) struct Sockets {
+    /// For the monitor: the cluster's name, and the seconds between two values of a history.
+    pub(super) cluster: String,
+    pub(super) history_step: u32,
+    pub(super) grpc: Socket,
+    /// With the names by which it is called.
+    pub(super) http: Option<(Socket, Vec<String>)>,
+    pub(super) metrics: Option<Socket>,
+}
+
+/// An address that was taken, and what is to be served on it.
+pub(super) struct Socket {
+    what: &'static str,
+    address: Address,
+    pub(super) bound: TcpSocket,
+}
+
+impl Socket {
+    /// Whether other machines may be able to connect.
+    pub(super) fn is_exposed(&self) -> bool {
+        !self.bound.local_addr().is_ok_and(|local| local.ip().to_canonical().is_loopback())
+    }
+
+    /// The address as it is, with the port that the system chose if it was left to it.
+    pub(super) fn local(&self) -> String {
+        self.bound.local_addr().map_or_else(|_| self.address.to_string(), |local| local.to_string())
+    }
+}
+
+/// Takes the first address that can be taken, IPv4 ones first, as most callers do.
+pub(super) async fn bind(what: &'static str, address: &Address) -> Result<Socket, Failure> {
+    let cannot = |error| cannot_serve(what, address, &error);
+    let mut found = address.resolve().await.map_err(cannot)?;
+    found.sort_by_key(SocketAddr::is_ipv6);
+    let mut result = Err(io::ErrorKind::AddrNotAvailable.into());
+    for one in found {
+        result = bind_to(one);
+        if result.is_ok() {
+            break;
+        }
+    }
+    Ok(Socket { what, address: address.clone(), bound: result.map_err(cannot)? })
+}
+
+fn bind_to(address: SocketAddr) -> io::Result<TcpSocket> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    // What is left of an earlier process's connections does not matter.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    Ok(socket)
+}
+
+fn cannot_serve(what: &str, address: &Address, error: &io::Error) -> Failure {
+    Failure::Start(format!("{what} cannot be served on {address}: {error}"))
+}
+
+/// From now on those who connect are heard. Somebody else may have begun that on the same address meanwhile.
+pub(super) fn listen(Socket { what, address, bound }: Socket) -> Result<TcpListener, Failure> {
+    bound.listen(BACKLOG).map_err(|error| cannot_serve(what, &address, &error))
+}

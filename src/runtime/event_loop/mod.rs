@@ -1,0 +1,231 @@
+//! The task that owns the replica: waits for something to happen, hands over all that happened in one bounded batch,
+//! lets the replica send once, and carries out what it asks for.
+
+mod effects;
+mod failure;
+mod intake;
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tracing::{debug, info};
+
+pub(crate) use self::failure::Failure;
+use super::body_thread::BodyThread;
+use super::calls::Calls;
+use super::clock::Clock;
+use super::copies::CopyThread;
+use super::counters::Counters;
+use super::disk_thread::DiskThread;
+use super::handle::{Query, Submission};
+use super::life::{NextIncarnation, Recipe};
+use super::links::Links;
+use super::peers::Peers;
+use super::service_log::ServiceLog;
+use super::shared::Shared;
+use super::socket::RingSocket;
+use super::timer::Timer;
+use crate::entry::Record;
+use crate::replica::{Effect, Event, Readiness, Reason, Replica, Space};
+use crate::storage::Append;
+use crate::types::Instant;
+
+/// How long the stop may take: calls go on at first, then the others go on without this replica.
+pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
+/// How much of that is for leaving.
+const LEAVE_TIME: Duration = Duration::from_secs(2);
+
+/// All that the task owns.
+pub(crate) struct EventLoop {
+    pub(super) replica: Replica,
+    pub(super) clock: Clock,
+    pub(super) timer: Timer,
+    pub(super) socket: RingSocket,
+    pub(super) links: Links,
+    pub(super) peers: Peers,
+    pub(super) disk: DiskThread,
+    pub(super) copies: CopyThread,
+    pub(super) bodies: BodyThread,
+    /// See [`super::life::Life::threads`].
+    pub(super) threads: mpsc::Receiver<Infallible>,
+    pub(super) recipe: Recipe,
+    pub(super) next_incarnation: NextIncarnation,
+    pub(super) shared: Shared,
+    /// The room on the disk, as the replica was told last.
+    pub(super) space: Option<Space>,
+    /// How many writes are known to be durable, and whether storage is known to be full.
+    pub(super) durable: u64,
+    pub(super) full: bool,
+    /// How often the replica was told that its log cannot be read back.
+    pub(super) unreadable: u64,
+    /// What is to be written, in order.
+    pub(super) records: Vec<Record>,
+    /// When those go to the disk at the latest.
+    pub(super) write_by: Option<Instant>,
+    pub(super) submissions: mpsc::Receiver<Submission>,
+    /// Who wants to know how the replica is.
+    pub(super) queries: mpsc::Receiver<Query>,
+    pub(super) readiness: watch::Sender<Readiness>,
+    /// True once the replica is to stop.
+    pub(super) stop: watch::Receiver<bool>,
+    pub(super) service_log: ServiceLog,
+    pub(super) calls: Calls,
+    pub(super) effects: Vec<Effect>,
+    pub(super) counters: Counters,
+    /// When the stop ends at the latest; none before it.
+    pub(super) stopped_by: Option<Instant>,
+    /// Whether the replica was told to leave.
+    pub(super) leaving: bool,
+    /// When the process ends because the replica was removed from the list.
+    pub(super) removed_until: Option<Instant>,
+}
+
+impl EventLoop {
+    /// The address at which the ring listens.
+    pub(crate) fn address(&self) -> IpAddr {
+        self.socket.local().ip()
+    }
+
+    /// Runs until the stop was asked for, the calls that waited then are answered or given up, and the replica has left
+    /// its view, or cannot.
+    ///
+    /// # Errors
+    /// See [`Failure`]: nothing works then.
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.settle();
+        while !self.done() {
+            if let Some(unreadable) = self.replica.unreadable() {
+                self.disk.end().await.map_err(Failure::Storage)?;
+                return Err(Failure::Unreadable(unreadable));
+            }
+            self.timer.set(self.clock.now(), self.next_deadline())?;
+            let woken = self.wait().await?;
+            let more = self.take_in(woken)?;
+            self.settle();
+            if let Some(life) = self.replica.outlived_by() {
+                self.disk.end().await.map_err(Failure::Storage)?;
+                return Err(Failure::Outlived(life));
+            }
+            if let Some(fate) = self.due_fate() {
+                self = Box::pin(self.meet(fate)).await?;
+                self.settle();
+            }
+            if more {
+                // The callers' connections share this thread.
+                tokio::task::yield_now().await;
+            }
+        }
+        let unanswered = self.calls.waiting.len();
+        info!(unanswered, "replica stopped");
+        debug!(counters = ?self.counters, ring = ?self.replica.counters(), "counted");
+        self.disk.end().await.map_err(Failure::Storage)
+    }
+
+    /// Whether the stop has ended. Once all calls are answered, or late, the replica is told to leave.
+    fn done(&mut self) -> bool {
+        let Some(by) = self.stopped_by else {
+            return false;
+        };
+        let now = self.clock.now();
+        let drained = self.calls.waiting.is_empty() && self.submissions.is_empty();
+        if !self.leaving && (drained || now + LEAVE_TIME >= by) {
+            self.leaving = true;
+            self.replica.handle(now, Event::Leave, &mut self.effects);
+            self.replica.handle(now, Event::Timeout, &mut self.effects);
+            self.settle();
+        }
+        self.leaving && self.replica.has_left(now) || now >= by
+    }
+
+    fn next_deadline(&self) -> Instant {
+        let replica = self.replica.next_timeout().min(self.peers.next_look_up());
+        let leave = self.stopped_by.map(|by| if self.leaving { by } else { by - LEAVE_TIME });
+        [leave, self.write_by, self.removed_until].into_iter().flatten().fold(replica, Instant::min)
+    }
+
+    /// Waits until there is something to do. What can be counted off later stays where it is, for `take_in`.
+    async fn wait(&mut self) -> Result<Option<Submission>, Failure> {
+        let running = self.stopped_by.is_none();
+        // What is rare goes first, so that a flood of the others does not hide it.
+        tokio::select! {
+            biased;
+            () = stopped(&mut self.stop), if running => self.begin_to_stop(),
+            look_up = self.peers.looked_up() => self.peers.take(look_up),
+            query = self.queries.recv(), if running => self.answer_query(query),
+            peer = self.links.refused() => self.refused(peer),
+            () = self.disk.progressed() => {}
+            stored = self.bodies.stored() => {
+                let stored = stored.map_err(|error| Failure::Storage(error.to_string()))?;
+                let event = Event::BodiesStored(stored == Append::Written);
+                self.replica.handle(self.clock.now(), event, &mut self.effects);
+            }
+            done = self.copies.done() => self.take_copy(done),
+            expired = self.timer.expired() => expired?,
+            readable = self.socket.readable() => readable?,
+            submission = self.submissions.recv(), if running || !self.submissions.is_empty() => {
+                if submission.is_none() && running {
+                    self.begin_to_stop();
+                }
+                return Ok(submission);
+            }
+        }
+        Ok(None)
+    }
+
+    /// From now on nothing is taken from callers; what waits may end.
+    fn begin_to_stop(&mut self) {
+        self.submissions.close();
+        let now = self.clock.now();
+        self.stopped_by = Some(now + DRAIN_TIME);
+        self.replica.handle(now, Event::EndWaits, &mut self.effects);
+        debug!(waiting = self.calls.waiting.len(), "answering the last calls");
+    }
+
+    /// Lets the replica do what follows from what was taken in, and carries it out; then lets it send, once. What is to
+    /// be written is handed to the disk before anything is sent: the disk takes longer.
+    fn settle(&mut self) {
+        let now = self.clock.now();
+        self.replica.settle(now, &mut self.effects);
+        if self.replica.unreadable().is_some() {
+            return self.effects.clear();
+        }
+        self.carry_out();
+        self.replica.send(now, &mut self.effects);
+        self.carry_out();
+        self.publish_readiness();
+    }
+
+    fn publish_readiness(&mut self) {
+        let stopping =
+            self.stopped_by.map(|_| Readiness::NotReady(Reason::Stopping, "stopping".to_owned()));
+        let readiness = stopping.as_ref().unwrap_or_else(|| self.replica.readiness());
+        let mut was_behind = false;
+        self.readiness.send_if_modified(|published| {
+            let changed = published != readiness;
+            if changed {
+                was_behind = !keeps_pace(published);
+                published.clone_from(readiness);
+            }
+            changed
+        });
+        if was_behind {
+            self.replica.take_activity();
+        }
+        if stopping.is_none() {
+            self.service_log.tell(self.clock.now(), &self.replica);
+        }
+    }
+}
+
+/// Whether what a replica executes has only just happened. One that catches up executes hours in seconds, and the monitor must
+/// not take that for the present traffic.
+fn keeps_pace(readiness: &Readiness) -> bool {
+    matches!(readiness, Readiness::Ready | Readiness::NotReady(Reason::ChangingView, _))
+}
+
+async fn stopped(stop: &mut watch::Receiver<bool>) {
+    // An error means that nobody is left who could ask for it.
+    stop.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
+}
