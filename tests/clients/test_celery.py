@@ -308,6 +308,10 @@ def test_what_cannot_work_is_an_error(site):
     with pytest.raises(OperationalError, match="outcome not_executed"):
         site.send("note", "x" * 2**20)
 
+    for misspelt in ("tls_ca_file", "tsl_ca", "TLS-CA", "tokenfile"):
+        with pytest.raises(ValueError, match=f"has no '{misspelt}'"):
+            site.app.connection_for_write(transport_options={misspelt: "ca.pem"}).connect()
+
     site.configure(broker_use_ssl=True)
     with pytest.raises(ValueError, match="set tls_ca"):
         site.app.connection_for_write().connect()

@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import dataclass
+from difflib import get_close_matches
 from typing import Any, Self
 from urllib.parse import unquote
 
@@ -10,6 +11,7 @@ from .._plain.settings import ClientOptions, Settings
 
 _URL = re.compile(r"ftqueue://(?P<endpoints>[^/?#@]*)(?:/(?P<name>[^?#@]*))?")
 _EXAMPLE = "ftqueue://q0:7001,q1:7001,q2:7001"
+_SECURING = ("tls_ca", "tls_name", "tls_cert", "tls_key", "token", "token_file")
 
 
 @dataclass(frozen=True)
@@ -26,7 +28,7 @@ class Options:
 
     @classmethod
     def of(cls, urls: list[str], given: dict[str, Any], wants_tls: bool) -> Self:
-        """Ignores unknown options: kombu adds its own, and those of the former broker may still be there."""
+        """Ignores most unknown options: kombu adds its own, and those of the former broker may still be there."""
         endpoints: list[str] = []
         names = set()
         for url in urls:
@@ -41,6 +43,12 @@ class Options:
         if len(names) > 1:
             raise ValueError("the broker's addresses must all have the same path")
 
+        for key in given.keys() - ClientOptions.__annotations__.keys():
+            # If a misspelt tls_ca were ignored, the token would travel unencrypted.
+            if str(key).lower().startswith(("tls", "ssl")) or get_close_matches(
+                str(key).lower(), _SECURING, cutoff=0.8
+            ):
+                raise ValueError(f"broker_transport_options has no {key!r}: expected one of {', '.join(_SECURING)}")
         known: Any = {key: value for key, value in given.items() if key in ClientOptions.__annotations__}
         client = Settings.of(endpoints or None, known)
         if wants_tls and not client.tls_ca:
