@@ -242,6 +242,27 @@ def test_a_worker_whose_jobs_all_wait_for_room_makes_room(app):
     assert done == [0, 1, 2]
 
 
+def test_the_next_stage_makes_room_in_a_full_cluster(cluster, client, app):
+    cluster.kill(0)
+    cluster.start(0, "--memory", "64MiB")
+    cluster.wait()
+    second = app.task(lambda job, text: None, name="second", queue="b")
+
+    @app.task(queue="a")
+    def first(job):
+        for _ in range(100):
+            job.then(second, "x" * 100)
+
+    first.send()
+    with pytest.raises(ftqueue.Full, match="ITEMS_FULL"):
+        second.send_many([{"text": "x" * 100}] * 200_000)
+
+    def scenario():
+        until(lambda: counts(client, "a") == (0, 0, 0, 0))
+
+    work_during(app, scenario, queues=["a", "b"], concurrency=1)
+
+
 def test_a_worker_whose_jobs_fail_slows_down(app):
     starts = []
 

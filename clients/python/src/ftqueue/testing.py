@@ -83,10 +83,12 @@ class Cluster:
         data.mkdir(exist_ok=True)
         ring = ",".join(f"{id}={address}" for id, address in enumerate(self._ring))
         command = [self.program, "serve", "--id", str(replica), "--cluster", ring, "--listen", self.endpoints[replica]]
-        command += ["--data", str(data), "--memory", "256MiB", "--stop-with-stdin", *self._flags, *flags]
+        command += ["--data", str(data), "--stop-with-stdin", *self._flags, *flags]
+        # As a variable, so that a flag can replace it.
+        variables = _without_settings() | {"FTQUEUE_MEMORY": "256MiB"}
         with data.with_suffix(".log").open("ab") as log:
             self._processes[replica] = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=_without_settings(), start_new_session=True
+                command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=variables, start_new_session=True
             )
 
     def kill(self, replica: int) -> None:

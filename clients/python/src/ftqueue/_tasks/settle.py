@@ -26,8 +26,8 @@ class Settler:
         self._warned = -math.inf
         self._acking = asyncio.Lock()
         self._next_acks: tuple[list[int], asyncio.Task[list[int]]] | None = None
-        # By lease, the jobs that wait for room: the item's queue, and the queue that is full.
-        self.waiting: dict[int, tuple[str, str]] = {}
+        # By lease, the jobs that wait for room: the item's queue, and the queues whose jobs can make room.
+        self.waiting: dict[int, tuple[str, list[str]]] = {}
 
     async def persist(self, call: Callable[[], Awaitable[T]]) -> T:
         """Repeats a call while its error is temporary."""
@@ -73,7 +73,9 @@ class Settler:
             try:
                 await self._client.commit([job.item], job.follow_ups)
             except Full as error:
-                self.waiting[job.item.lease] = (job.item.queue, error.metadata.get("queue", ""))
+                # Without a queue, the cluster is full. The next stages can then make room.
+                full = [error.metadata["queue"]] if "queue" in error.metadata else list(job.follow_ups)
+                self.waiting[job.item.lease] = (job.item.queue, full)
                 raise
 
         try:

@@ -134,7 +134,7 @@ class Worker:
         """If all jobs wait for room, starts one job of a full queue: this may be that queue's only worker."""
         waiting = self._settler.waiting.values()
         # Not of a queue whose own job waits. So there is at most one extra job for each queue.
-        full = {target for _, target in waiting} - {source for source, _ in waiting}
+        full = {target for _, targets in waiting for target in targets} - {source for source, _ in waiting}
         queues = [queue for queue in self._queues if queue in full][:_MAX_QUEUES]
         if not queues or len(waiting) < len(self._runner.running):
             return False
