@@ -81,8 +81,8 @@ async fn one_small_memory_does_not_stop_the_others() {
     site.caps[..2].fill(16 * MEMORY);
     let (mut site, jobs) = with_short_jobs(site).await;
     let large = jobs.through(site.calls_at(&[0, 1]));
-    // Twice as many as a cluster of small replicas would accept.
-    large.push(TOO_MANY * 2 / 5).await.unwrap();
+    // The small replica would die of catching up by way of this backlog.
+    large.push(TOO_MANY).await.unwrap();
     site.until_steps_aside(2).await;
     large.drain(NONE_FAILS).await;
 

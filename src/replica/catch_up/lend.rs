@@ -11,11 +11,14 @@ impl Replica {
     /// A replica copies what storage holds here. Any replica answers: what was delivered anywhere is the cluster's. One piece tells
     /// the asker how long the file is, and it asks for the rest in fragments.
     pub(in crate::replica) fn on_copy_request(
-        &self,
+        &mut self,
         to: ReplicaId,
         at: CopyPlace,
         effects: &mut Vec<Effect>,
     ) {
+        if !self.shrink_for_copy(to, effects) {
+            return;
+        }
         let count = if self.transfers_with(to) { 1 } else { PIECES };
         let length = max_payload(self.config.max_datagram);
         effects.push(Effect::Lend { to, loan: Loan::Pieces { at, count, length } });

@@ -14,6 +14,11 @@ use crate::wire::Fill;
 /// How soon a limit is sent again: it can get lost with a view.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Machines of one size differ by some megabytes. So a state can be this much too large for a memory, without consequences.
+pub(super) fn slack(memory: u64) -> u64 {
+    memory / 32
+}
+
 impl Replica {
     /// How full this replica is.
     pub(in crate::replica) fn fill(&self) -> Fill {
@@ -94,7 +99,7 @@ impl Replica {
 
     /// Whether the entries that it missed while it stood aside hold more than it has room for.
     pub(in crate::replica) fn missed_too_much(&self) -> bool {
-        self.fills.learns_to_free || self.fills.outgrown_at == Some(self.log.ordered_through())
+        self.fills.learns_to_free || self.fills.was_outgrown
     }
 
     /// The refusal of a push, if disks are too full for one. A push that also acks can use some of the reserve: otherwise, the
@@ -115,6 +120,7 @@ impl Replica {
     /// With each heartbeat.
     pub(in crate::replica) fn watch_room(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         self.judge_disk();
+        self.note_peak();
         self.consider_stepping_aside(now);
         self.send_limit(now);
         self.ask_for_snapshot(now, effects);
@@ -133,9 +139,12 @@ impl Replica {
         let has_room = |fill: Fill| !fill.is_short && holds(fill.memory, 0);
         let others = self.able(now) - ReplicaSet::of(self.me.id);
         let others = others.filter(|id| self.fill_of(id).is_some_and(has_room));
-        // Machines of one size differ by some megabytes, and that is no reason to leave.
-        let slack = if self.fills.aside.is_some() { 0 } else { own.memory / 32 };
-        let lack = match holds(own.memory, slack) {
+        let slack = if self.fills.aside.is_some() { 0 } else { slack(own.memory) };
+        // A copy is held twice, decoded and encoded, beside the state that it replaces.
+        let largest = Queues::largest_state(own.memory);
+        let is_crowded =
+            !self.status.is_member() && own.state > largest && cluster.state > largest / 2;
+        let lack = match holds(own.memory, slack) && !is_crowded {
             true => own.is_short.then_some(Reason::StorageFull),
             false => Some(Reason::MemoryFull),
         };
@@ -147,9 +156,8 @@ impl Replica {
         let held = |fill: Fill| fill.state + fill.bodies;
         self.fills.learns_to_free =
             aside == Some(Reason::StorageFull) && held(cluster) < held(own) / 4 * 3;
-        if aside == Some(Reason::MemoryFull) {
-            self.fills.outgrown_at = Some(self.log.ordered_through());
-        }
+        self.fills.was_outgrown = aside == Some(Reason::MemoryFull)
+            || self.fills.was_outgrown && !self.status.is_member();
         self.view_attention |= std::mem::replace(&mut self.fills.aside, aside) != aside;
     }
 

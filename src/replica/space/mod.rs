@@ -12,7 +12,7 @@ pub(super) mod usage;
 
 use self::snapshots::Snapshots;
 use super::event::{Reason, Space};
-use crate::types::{Instant, MAX_PLACES, ReplicaId, Seq};
+use crate::types::{Instant, MAX_PLACES, ReplicaId};
 use crate::wire::Fill;
 
 /// What this replica knows about its room, and that of the others.
@@ -27,14 +27,19 @@ pub(crate) struct Fills {
     aside: Option<Reason>,
     /// Whether it catches up all the same, because that frees its disk.
     learns_to_free: bool,
-    /// Where its log ended when it last stood aside for lack of memory.
-    outgrown_at: Option<Seq>,
+    /// Whether it has stood aside for lack of memory since it was last a member, or took a copy.
+    was_outgrown: bool,
     /// When it can send a limit next.
     next_limit: Instant,
     snapshots: Snapshots,
 }
 
 impl Fills {
+    /// A copy has replaced the state.
+    pub(crate) fn note_copy(&mut self) {
+        self.was_outgrown = false;
+    }
+
     /// A place has another machine, or none.
     pub(crate) fn forget(&mut self, id: ReplicaId) {
         self.told[id.index()] = None;

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use super::fill::slack;
 use crate::planted::planted;
+use crate::queue::Queues;
 use crate::replica::Replica;
 use crate::replica::event::{Effect, Space};
-use crate::types::{Instant, Seq};
+use crate::types::{Instant, ReplicaId, Seq};
+use crate::wire::Fill;
 
 /// How often a snapshot is made at most, only to give space back.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -23,6 +26,10 @@ pub(super) struct Snapshots {
     copy_failed: bool,
     /// Whether the log, as it was read at the start, passes through a state that does not fit the memory twice.
     is_oversized: bool,
+    /// The log's files pass through no state that takes more than about this, in bytes.
+    peak: u64,
+    /// The write that last shrank them for a copy.
+    shrinking: u64,
 }
 
 impl Replica {
@@ -36,6 +43,31 @@ impl Replica {
     pub(in crate::replica) fn note_replayed_state(&mut self) {
         self.fills.snapshots.is_oversized |=
             self.queues.state_memory() > self.config.memory / 5 * 2;
+        self.note_peak();
+    }
+
+    pub(super) fn note_peak(&mut self) {
+        self.fills.snapshots.peak = self.fills.snapshots.peak.max(self.queues.state_memory());
+    }
+
+    /// A copy passes through every state since the last snapshot. If `taker` has memory for the present state but not for an
+    /// earlier one, the log is written again. Returns whether its files can be lent now.
+    pub(in crate::replica) fn shrink_for_copy(
+        &mut self,
+        taker: ReplicaId,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        let state = self.queues.state_memory();
+        if let Some(Fill { memory, .. }) = self.fill_of(taker)
+            && state <= Queues::largest_state(memory)
+            && self.fills.snapshots.peak > Queues::largest_state(memory) + slack(memory)
+        {
+            tracing::info!(replica = %self.me.id, peer = %taker, "writing the log again, so that a copy fits the memory of that replica");
+            self.write_log_again(effects);
+            (self.fills.snapshots.peak, self.fills.snapshots.shrinking) =
+                (state, self.writes.last());
+        }
+        self.writes.durable() >= self.fills.snapshots.shrinking
     }
 
     pub(in crate::replica) fn note_failed_copy(&mut self) {

@@ -46,7 +46,7 @@ impl World {
 
     /// The same with a replica that has less memory than the others.
     fn one_memory_is_small(&mut self) {
-        self.options.keeping.memory[0] = 64 << 10;
+        self.options.keeping.memory[0] = 256 << 10;
         self.step_aside_and_return(Reason::MemoryFull);
     }
 
