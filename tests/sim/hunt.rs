@@ -255,6 +255,14 @@ fn jobs() {
     }
 }
 
+/// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, and a retried dead item.
+#[test]
+fn jobs_that_once_failed() {
+    for seed in [202_612_260_000_023, 202_612_260_000_128, 202_612_260_000_581] {
+        World::new(Options::of_seed(seed).with_jobs(), None).run();
+    }
+}
+
 /// Without faults, what is due waits for little more than the pace of `Due`.
 #[test]
 fn timers_are_punctual() {

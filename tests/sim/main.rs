@@ -61,17 +61,22 @@ fn an_idle_cluster_saves_heartbeats_unless_some_are_lost() {
 }
 
 /// Repeats the run of `FTQ_SEED`, twice, and sees that both are the same; without one, the runs of some seeds.
+/// `FTQ_JOBS=1` gives their jobs options, as `hunt::jobs` does.
 #[test]
 fn replay() {
     let told = from_environment("FTQ_SEED");
+    let options = |seed| match from_environment("FTQ_JOBS") {
+        Some(1) => Options::of_seed(seed).with_jobs(),
+        _ => Options::of_seed(seed),
+    };
     for seed in told.map_or(1..=10, |seed| seed..=seed) {
         if told.is_some() {
             // What the replicas log, too.
             tracing_subscriber::fmt().without_time().with_writer(std::io::stdout).try_init().ok();
-            println!("{:#?}", Options::of_seed(seed));
+            println!("{:#?}", options(seed));
         }
-        let one = World::new(Options::of_seed(seed), None).run();
-        let other = World::new(Options::of_seed(seed), None).run();
+        let one = World::new(options(seed), None).run();
+        let other = World::new(options(seed), None).run();
         assert_eq!(one.trace, other.trace, "seed {seed} gives one run");
         println!("seed {seed}: trace {:016x}, {} operations executed", one.trace, one.executed);
     }

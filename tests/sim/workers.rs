@@ -246,7 +246,9 @@ impl Workers {
         };
         let all: Vec<usize> = (0..self.replicas).collect();
         let node = random.pick(healed.unwrap_or(&all));
-        Some(self.add(index, node, (work, name), now, (3 * SECOND, wait)))
+        // A disk can stay so slow that a sync takes 3 s, and the jobs must still end.
+        let patience = if self.has_options && healed.is_some() { 15 } else { 3 } * SECOND;
+        Some(self.add(index, node, (work, name), now, (patience, wait)))
     }
 
     /// A call has ended. Gives after how long its caller goes on, if that one does by himself.

@@ -28,7 +28,9 @@ impl Replica {
         }
         let impossible = !self.suffices(view.set(), view.quorum)
             || boundaries.last().is_some_and(|last| last.view >= view.number);
-        self.counters.impossible_views += u64::from(impossible);
+        // A joiner's list need not be that of the first start, so it cannot judge a view that names no voters.
+        let can_judge = new_view.names_voters || !self.is_joining();
+        self.counters.impossible_views += u64::from(impossible && can_judge);
         impossible
     }
 

@@ -144,7 +144,14 @@ impl Promises {
             }
             (Work::Retry { queue, .. }, _) => {
                 let dead = before[place(queue)].iter().filter(|it| it.item.state == State::Dead);
-                self.queues[place(queue)].retried.extend(dead.map(|it| it.item.id));
+                let (dead, watched) =
+                    (Vec::from_iter(dead.map(|it| it.item.id)), &mut self.queues[place(queue)]);
+                // They have not waited all the time.
+                watched
+                    .passed_over
+                    .values_mut()
+                    .for_each(|all| all.retain(|(_, id)| !dead.contains(id)));
+                watched.retried.extend(dead);
             }
             (Work::Renew { .. }, _) => {
                 self.queues.iter_mut().for_each(|watched| watched.passed_over.clear());
