@@ -86,7 +86,7 @@ impl Replica {
             Some(reason @ Reason::MemoryFull) => {
                 return because(
                     reason,
-                    "its memory is too small for the queues: give it as much as the other replicas",
+                    "its memory is too small for the queues: give it more, or let workers drain them",
                 );
             }
             Some(reason) => return because(reason, "its disk is nearly full"),

@@ -109,6 +109,30 @@ async fn directories_with_more_than_the_memory_admits_open_whole_and_drain() {
     site.kill_all().await;
 }
 
+#[tokio::test]
+async fn a_backlog_that_only_a_stale_replica_holds_stops_nobody() {
+    let mut site = Site::small(3);
+    site.caps.fill(8 * MEMORY);
+    let (mut site, jobs) = with_short_jobs(site).await;
+    jobs.push(TOO_MANY * 2 / 5).await.unwrap();
+    site.kill(2).await;
+    let others = jobs.through(site.calls_at(&[0, 1]));
+    others.drain(NONE_FAILS).await;
+    site.kill(0).await;
+    site.kill(1).await;
+
+    site.settings.push(("FTQUEUE_MEMORY", "67108864"));
+    // Without replica 1, replica 0 is sure to hear of the backlog before there is a view.
+    site.start(2);
+    site.start(0);
+    site.until_serves(0).await;
+    site.start(1);
+    site.until_serves(1).await;
+    site.until_serves(2).await;
+    jobs.pass(1_000).await.unwrap();
+    site.kill_all().await;
+}
+
 /// A backup builds the queues a second time, which would end the process here.
 #[tokio::test]
 async fn queues_that_do_not_fit_twice_are_backed_up_once_they_are_drained() {

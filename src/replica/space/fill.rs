@@ -127,13 +127,24 @@ impl Replica {
         self.rewrite_if_shrunk(effects);
     }
 
+    /// The fullest state that this replica may have to catch up with. None for a member.
+    fn fill_ahead(&self, now: Instant) -> Option<Fill> {
+        if self.status.is_member() {
+            return None;
+        }
+        let mut sources: ReplicaSet =
+            self.peers.members_heard(now, self.config.silence).into_iter().collect();
+        if sources.is_empty() {
+            // A replica that is behind may still hold a backlog that the others have drained.
+            let is_ahead = |id| self.peers.delivered_by(id) >= self.log.delivered_through();
+            sources = self.connected(now).filter(|id| id == self.me.id || is_ahead(id));
+        }
+        sources.iter().filter_map(|id| self.fill_of(id)).max_by_key(|fill| fill.state)
+    }
+
     fn consider_stepping_aside(&mut self, now: Instant) {
         let own = self.fill();
-        let members: ReplicaSet =
-            self.peers.members_heard(now, self.config.silence).into_iter().collect();
-        let sources = if members.is_empty() { self.connected(now) } else { members };
-        let told = sources.iter().filter_map(|id| self.fill_of(id)).max_by_key(|fill| fill.state);
-        let cluster = told.filter(|_| !self.status.is_member()).unwrap_or(own);
+        let cluster = self.fill_ahead(now).unwrap_or(own);
         let holds =
             |memory: u64, slack: u64| cluster.state <= Queues::largest_state(memory) + slack;
         let has_room = |fill: Fill| !fill.is_short && holds(fill.memory, 0);
@@ -143,7 +154,7 @@ impl Replica {
         // A copy is held twice, decoded and encoded, beside the state that it replaces.
         let largest = Queues::largest_state(own.memory);
         let is_crowded =
-            !self.status.is_member() && own.state > largest && cluster.state > largest / 2;
+            !self.status.is_member() && own.state > largest + slack && cluster.state > largest / 2;
         let lack = match holds(own.memory, slack) && !is_crowded {
             true => own.is_short.then_some(Reason::StorageFull),
             false => Some(Reason::MemoryFull),

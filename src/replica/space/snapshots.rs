@@ -8,7 +8,6 @@ use crate::queue::Queues;
 use crate::replica::Replica;
 use crate::replica::event::{Effect, Space};
 use crate::types::{Instant, ReplicaId, Seq};
-use crate::wire::Fill;
 
 /// How often a snapshot is made at most, only to give space back.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -58,10 +57,13 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) -> bool {
         let state = self.queues.state_memory();
-        if let Some(Fill { memory, .. }) = self.fill_of(taker)
-            && state <= Queues::largest_state(memory)
-            && self.fills.snapshots.peak > Queues::largest_state(memory) + slack(memory)
-        {
+        let most =
+            self.fill_of(taker).map(|it| Queues::largest_state(it.memory) + slack(it.memory));
+        if most.is_some_and(|most| state <= most && most < self.fills.snapshots.peak) {
+            if self.fill().is_tight {
+                // The new files would take the room that acks need.
+                return false;
+            }
             tracing::info!(replica = %self.me.id, peer = %taker, "writing the log again, so that a copy fits the memory of that replica");
             self.write_log_again(effects);
             (self.fills.snapshots.peak, self.fills.snapshots.shrinking) =
