@@ -4,8 +4,9 @@ use std::io;
 
 use crate::cli::exit::Exit;
 use crate::replica::Fate;
+use crate::runtime;
+use crate::storage;
 use crate::types::Incarnation;
-use crate::{runtime, storage};
 
 /// Why the replica did not run, or did not end well.
 #[derive(Debug)]
