@@ -77,6 +77,8 @@ async fn one_small_disk_does_not_stop_the_others() {
     site.until_steps_aside(2).await;
     large.drain(NONE_FAILS).await;
 
+    // It can return during the drain, before a snapshot has swept its files. Until then, a few pushes fill its disk again.
+    site.until_bodies_take(2, DISK as u64 / 4).await;
     site.until_serves(2).await;
     jobs.through(site.calls_at(&[2])).pass(100).await.unwrap();
     site.kill_all().await;
