@@ -77,6 +77,14 @@ groups:
         expr: max(ftqueue_lost_bodies) > 0
         annotations:
           summary: "no replica has the bodies of {{ $value }} items"
+      # Each replica sees a wrong clock as an offset. Only the wrong one differs from most of its peers.
+      - alert: FTQueueClockOff
+        expr: >
+          count without (peer) (abs(ftqueue_peer_clock_offset_seconds) > 2)
+          > count without (peer) (ftqueue_peer_clock_offset_seconds) / 2
+        for: 5m
+        annotations:
+          summary: "the clock of {{ $labels.instance }} differs from most others by more than 2 s"
       - alert: FTQueueCallsFail
         expr: sum by (reason) (rate(ftqueue_calls_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 0.1
         for: 5m

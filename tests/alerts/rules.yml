@@ -252,3 +252,19 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="FTQueueBodiesLost"}', value: 1}
+
+  - name: one clock is a minute behind, and another one second ahead
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q0", peer="1"}', values: 1+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q0", peer="2"}', values: -60+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q1", peer="0"}', values: -1+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q1", peer="2"}', values: -61+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q2", peer="0"}', values: 60+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q2", peer="1"}', values: 61+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueClockOff", instance="q2"}', value: 1}
