@@ -255,10 +255,12 @@ fn jobs() {
     }
 }
 
-/// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, and a retried dead item.
+/// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and
+/// a worker at a replica that knows no calendar.
 #[test]
 fn jobs_that_once_failed() {
-    for seed in [202_612_260_000_023, 202_612_260_000_128, 202_612_260_000_581] {
+    for seed in [202_612_260_000_023, 202_612_260_000_128, 202_612_260_000_581, 202_612_260_002_889]
+    {
         World::new(Options::of_seed(seed).with_jobs(), None).run();
     }
 }

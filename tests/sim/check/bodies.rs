@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ftqueue::testing::work::Content;
 use ftqueue::testing::{
-    BodyFiles, Entry, Limits, Record, Replay as _, Salvage as _, Seq, Snapshot, Storage, Stub,
+    BodyFiles, Disk as _, Entry, Limits, Record, Replay as _, Salvage as _, Seq, Snapshot, Storage,
+    Stub,
 };
 
 use crate::disk::SimDisk;
@@ -107,7 +108,7 @@ impl Bodies {
 }
 
 /// Those of some bodies that a start would not find in the body files of a disk. It changes the disk as a start does.
-pub(crate) fn in_no_file(disk: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
+fn in_no_file(disk: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
     let mut folder = disk.bodies();
     let files = BodyFiles::open(&mut folder).expect("the disk works");
     let read = files.read(&folder, stubs).expect("the disk works");
@@ -115,6 +116,29 @@ pub(crate) fn in_no_file(disk: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
         body.is_none_or(|body| !stub.matches(&body)).then_some(*stub)
     };
     stubs.iter().zip(read).filter_map(lacks).collect()
+}
+
+/// Those of some bodies that a file of a disk had before damage, and has no more. Another file may still have one, but a running
+/// replica knows only one place for each body.
+pub(crate) fn harmed_between(before: &SimDisk, after: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
+    let names = before.bodies().list().expect("the disk works");
+    let not_in = |disk: &SimDisk, name: &String| {
+        let alone = disk.durable();
+        for other in names.iter().filter(|other| *other != name) {
+            alone.bodies().remove(other).expect("the disk works");
+        }
+        in_no_file(&alone, stubs)
+    };
+    let may_differ = |name: &&String| match (before.bodies().read(name), after.bodies().read(name))
+    {
+        (Ok(before), Ok(after)) => before != after,
+        _ => true,
+    };
+    let harmed = |name| {
+        let never_had = not_in(before, name);
+        not_in(after, name).into_iter().filter(move |stub| !never_had.contains(stub))
+    };
+    names.iter().filter(may_differ).flat_map(harmed).collect()
 }
 
 /// Those of some live bodies that the worst crash would leave neither in the files nor in the log of a replica's disk. Also

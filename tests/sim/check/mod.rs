@@ -13,7 +13,7 @@ mod times;
 mod voters;
 
 pub(crate) use answers::check_answers;
-pub(crate) use bodies::{Bodies, in_no_file, on_no_disk};
+pub(crate) use bodies::{Bodies, harmed_between, on_no_disk};
 pub(crate) use ledger::Ledger;
 pub(crate) use log::DiskLog;
 pub(crate) use model::Model;

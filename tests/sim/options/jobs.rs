@@ -31,7 +31,7 @@ pub(crate) struct WallClock {
     /// In thousandths.
     drift: i64,
     /// Whether it is also a day behind, and steps all the time: its replica then seldom knows a calendar.
-    flaps: bool,
+    pub(crate) flaps: bool,
     pub(crate) is_wrong: bool,
 }
 

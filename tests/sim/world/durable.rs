@@ -7,7 +7,7 @@ use ftqueue::testing::{Disk as _, ReplicaSet, Stub};
 
 use super::World;
 use super::node::Node;
-use crate::check::{in_no_file, on_no_disk};
+use crate::check::{harmed_between, on_no_disk};
 use crate::options::MILLISECOND;
 
 /// How often the world looks whether the bodies have come to rest.
@@ -136,7 +136,7 @@ impl World {
     pub(super) fn damage_bodies(&mut self, index: usize) {
         self.bodies.follow(self.ledger.entries());
         let (node, all) = (&mut self.nodes[index], self.bodies.all());
-        let before = in_no_file(&node.disk.durable(), &all);
+        let before = node.disk.durable();
         for _ in 0..self.body_random.between(1, 4) {
             if self.body_random.per_mille(500) {
                 node.disk.bodies().flip(&mut self.body_random);
@@ -145,8 +145,7 @@ impl World {
             }
         }
         node.has_damaged_bodies = true;
-        let after = in_no_file(&node.disk.durable(), &all);
-        self.bodies.excuse(index, after.into_iter().filter(|stub| !before.contains(stub)));
+        self.bodies.excuse(index, harmed_between(&before, &node.disk.durable(), &all));
     }
 
     /// Whether each whole replica has the bodies that any has, and has given back the space of the others.

@@ -94,6 +94,16 @@ impl World {
         (self.nodes[index].machine.port == port).then_some(index)
     }
 
+    /// Whether all send to each other's true addresses. One that has just turned to an outdated address is a member for a moment more.
+    pub(super) fn addresses_are_settled(&self) -> bool {
+        let whole = self.whole();
+        let finds = |from: usize, to: usize| {
+            from == to || self.receiver(from, self.nodes[to].machine.id) == Some(to)
+        };
+        !self.options.broken.is_empty()
+            || whole.iter().all(|from| whole.iter().all(|to| finds(*from, *to)))
+    }
+
     /// The address at which a machine listens.
     pub(super) fn address(&self, index: usize) -> String {
         address_of(index, self.nodes[index].machine.port)

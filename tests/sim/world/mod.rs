@@ -291,6 +291,7 @@ impl World {
                 if self.workload.waiting == 0
                     && worked
                     && self.is_level()
+                    && self.addresses_are_settled()
                     && self.has_raised()
                     && self.has_no_open_calls()
                     && self.bodies_are_settled()

@@ -142,6 +142,10 @@ impl World {
         let (Some(workers), true) = (&self.workers, self.calm) else {
             return;
         };
+        // Such a replica may never know a calendar. It then holds back receives that could get expired items.
+        if self.options.jobs.as_ref().is_some_and(|jobs| jobs.clocks[index].flaps) {
+            return;
+        }
         let node = &mut self.nodes[index];
         let Some(replica) = &node.replica else {
             return;
