@@ -60,3 +60,17 @@ async fn an_advertised_address_that_leads_to_another_cluster_is_not_used() {
     assert!(error.reason() == "REMOVED" && error.to_string().contains(&*stranger), "{error}");
     assert_eq!(other.run(&[0], &["id", "7"]).await.out, "-1\n");
 }
+
+#[tokio::test]
+async fn a_token_without_tls_goes_only_to_the_given_addresses() {
+    let mut pool = Pool::of(2).begin(1).await;
+    let without = client(&pool, &[0], LIMIT);
+    let options = ClientOptions::default().timeout(Duration::from_secs(3)).token("ftq_secret");
+    let with = Client::new([pool.cluster.replicas[0].grpc.into()], options);
+    with.create(7).await.unwrap();
+    pool.start(&[1], &[1], true);
+    pool.set(&[0], &[1]).await;
+    without.create(8).await.unwrap();
+    with.create(9).await.unwrap_err();
+    assert_eq!(pool.run(&[1], &["id", "9"]).await.out, "-1\n");
+}

@@ -301,3 +301,20 @@ fn a_commit_that_acks_can_use_some_of_the_reserve() {
         assert_eq!(calls.map(is_refused), expected);
     }
 }
+
+#[test]
+fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
+    let mut alone = Alone::start();
+    alone.replica.config.log_bytes = 100 << 20;
+    let set = alone.schedule("nightly", "UTC");
+    alone.end(set);
+    let room = |free: u64| Event::Space(Space { size: 1 << 40, free: free << 20, stored: 0 });
+    alone.tell(room(49));
+    alone.offset += HOUR;
+    alone.pass(3_000);
+    assert_eq!(alone.count(State::Ready), 0);
+    // The disk is still short.
+    alone.tell(room(99));
+    alone.pass(1_100);
+    assert_eq!(alone.count(State::Ready), 1);
+}

@@ -114,3 +114,47 @@ impl Replica {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::types::Incarnation;
+    use crate::wire::{ClusterId, ClusterKey, Fill};
+
+    const TAKER: ReplicaId = ReplicaId(1);
+    const MEMORY: u64 = 64 << 20;
+
+    /// A drained replica whose state was once so much too large for the taker.
+    fn source(excess: u64) -> Replica {
+        let (config, key) =
+            (Config::new(ReplicaId(0), 3).unwrap(), ClusterKey::new(0, &[1; 32], ClusterId(1)));
+        let mut source = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
+        source.fills.told[TAKER.index()] = Some(Fill { memory: MEMORY, ..source.fill() });
+        source.fills.snapshots.peak = Queues::largest_state(MEMORY) + excess;
+        source
+    }
+
+    /// Whether it lends its files, and whether it writes its log again.
+    fn asked(source: &mut Replica) -> (bool, bool) {
+        let mut effects = Vec::new();
+        let lends = source.shrink_for_copy(TAKER, &mut effects);
+        (lends, effects.iter().any(|effect| matches!(effect, Effect::Rewrite(_))))
+    }
+
+    #[test]
+    fn a_slightly_smaller_memory_costs_no_rewrite() {
+        assert_eq!(asked(&mut source(1 << 20)), (true, false));
+        assert_eq!(asked(&mut source(4 << 20)), (false, true));
+    }
+
+    #[test]
+    fn a_source_with_a_tight_disk_lends_nothing_until_it_has_room_for_one_rewrite() {
+        let mut source = source(MEMORY);
+        source.on_space(Space { size: 1 << 40, free: 0, stored: 0 });
+        assert_eq!(asked(&mut source), (false, false));
+        source.on_space(Space { size: 1 << 40, free: 1 << 39, stored: 0 });
+        assert_eq!(asked(&mut source), (false, true));
+        assert_eq!(asked(&mut source), (false, false));
+    }
+}
