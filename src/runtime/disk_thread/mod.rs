@@ -317,6 +317,8 @@ impl<S: Store> Writer<S> {
         }
         if self.retry_at.take().is_some() {
             info!("the disk has room again");
+            // A snapshot that was asked for meanwhile lacks the writes that waited, so its sweep has left their garbage.
+            self.wants_snapshot = true;
         }
         let writes = self.written;
         let unreadable = self.store.cannot_be_read_back();

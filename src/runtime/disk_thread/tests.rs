@@ -17,6 +17,8 @@ struct State {
     /// There is no room, and only a sync finds out.
     full_at_sync: bool,
     unreadable: bool,
+    /// For each snapshot that was wanted, whether the last writes were durable by then.
+    snapshots: Vec<bool>,
     /// Syncs wait as long as someone holds this.
     gate: Arc<Mutex<()>>,
 }
@@ -77,7 +79,10 @@ impl Store for TestStore {
         Ok(())
     }
 
-    fn look_after(&mut self, _: bool) -> Result<Space, String> {
+    fn look_after(&mut self, snapshot: bool) -> Result<Space, String> {
+        let mut state = self.state();
+        let is_synced = state.done.last().is_some_and(|last| last == "sync");
+        state.snapshots.extend(snapshot.then_some(is_synced));
         Ok(Space::default())
     }
 
@@ -164,6 +169,26 @@ async fn a_full_disk_is_told_once_and_tried_until_there_is_room() {
     let room = until(&mut disk, |progress| !progress.full).await;
     assert_eq!(room.writes, 3);
     disk.end().await.unwrap();
+}
+
+/// A replica that stands aside delivers nothing more, so it would never ask again.
+#[tokio::test]
+async fn a_snapshot_that_overtook_waiting_writes_is_made_again() {
+    let store = TestStore::default();
+    store.fill(true);
+    let mut disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
+    disk.write(records(2));
+    disk.snapshot();
+    let wanted = async {
+        while store.state().snapshots.is_empty() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(LONG, wanted).await.unwrap();
+    store.fill(false);
+    until(&mut disk, |progress| progress.writes == 2).await;
+    disk.end().await.unwrap();
+    assert_eq!(store.state().snapshots, [false, true]);
 }
 
 /// Nothing is told to be durable, nor written twice; and what comes meanwhile shares the sync that finds room.
