@@ -7,7 +7,11 @@ use super::{LONG, Site, until};
 use crate::load::tell;
 use crate::operator::tmpfs::Tmpfs;
 
-const DISK: usize = 32 << 20;
+const DISK: usize = 64 << 20;
+/// With these, an eighth of the disk is in the reserve.
+const SEGMENTS: (&str, &str) = ("FTQUEUE_SEGMENT_LENGTH", "2097152");
+/// The pushes that are under way must fit into the reserve, as they do on a disk of real size.
+const BATCH_BYTES: usize = 200_000;
 /// So many jobs take all of a disk.
 const TOO_MANY: usize = DISK / LONG;
 
@@ -25,6 +29,7 @@ impl Small {
     async fn start(with_small_disks: &[usize]) -> Option<Self> {
         let (directory, mut disks) = (tempfile::tempdir().unwrap(), Vec::new());
         let mut site = Site::small(3);
+        site.settings.push(SEGMENTS);
         for &id in with_small_disks {
             let disk = Tmpfs::mount(&directory.path().join(id.to_string()), &DISK.to_string());
             let not_run = |why| tell(&format!("NOT RUN: no small disk can be mounted here: {why}"));
@@ -33,7 +38,8 @@ impl Small {
             disks.push(disk);
         }
         site.start_all().await;
-        let jobs = Jobs::new(site.calls(), "backlog", LONG);
+        let mut jobs = Jobs::new(site.calls(), "backlog", LONG);
+        jobs.batch_bytes = BATCH_BYTES;
         Some(Self { site, jobs, _disks: disks, _directory: directory })
     }
 }
