@@ -96,6 +96,7 @@ enum Batch {
     Records(Vec<Record>),
     Replacement(Arc<Replacement>),
     Snapshot,
+    Look,
 }
 
 /// The event loop's side of the thread. Once it is dropped, the thread writes down what it was given and ends.
@@ -128,6 +129,8 @@ impl DiskThread {
             retry_at: None,
             marked: false,
             wants_snapshot: false,
+            repeats_snapshot: false,
+            wants_look: false,
             looked_at: Instant::now(),
         };
         let thread = thread::Builder::new().name("disk".to_owned()).spawn(|| writer.run())?;
@@ -153,6 +156,13 @@ impl DiskThread {
     pub(super) fn snapshot(&self) {
         if let Some(batches) = &self.batches {
             batches.send(Batch::Snapshot).ok();
+        }
+    }
+
+    /// Asks for a look at the room, because another thread has taken some.
+    pub(super) fn look(&self) {
+        if let Some(batches) = &self.batches {
+            batches.send(Batch::Look).ok();
         }
     }
 
@@ -211,6 +221,9 @@ struct Writer<S> {
     /// Whether storage says that acks run ahead of the disk.
     marked: bool,
     wants_snapshot: bool,
+    /// Whether a snapshot was asked for while writes waited for room. It lacks them, so its sweep leaves their garbage.
+    repeats_snapshot: bool,
+    wants_look: bool,
     looked_at: Instant,
 }
 
@@ -232,7 +245,8 @@ impl<S: Store> Writer<S> {
             {
                 self.write_down(now)?;
             }
-            if more && (self.wants_snapshot || self.looked_at.elapsed() >= LOOK_INTERVAL) {
+            let is_asked = self.wants_snapshot || self.wants_look;
+            if more && (is_asked || self.looked_at.elapsed() >= LOOK_INTERVAL) {
                 self.look_after()?;
             }
         }
@@ -240,8 +254,9 @@ impl<S: Store> Writer<S> {
     }
 
     fn look_after(&mut self) -> Result<(), String> {
+        self.repeats_snapshot |= self.wants_snapshot && self.retry_at.is_some();
         let space = self.store.look_after(std::mem::take(&mut self.wants_snapshot))?;
-        self.looked_at = Instant::now();
+        (self.looked_at, self.wants_look) = (Instant::now(), false);
         let unreadable = self.store.cannot_be_read_back();
         self.report.send_if_modified(|progress| {
             progress.unreadable += u64::from(unreadable);
@@ -294,6 +309,10 @@ impl<S: Store> Writer<S> {
                 self.wants_snapshot = true;
                 0
             }
+            Batch::Look => {
+                self.wants_look = true;
+                0
+            }
         }
     }
 
@@ -317,8 +336,7 @@ impl<S: Store> Writer<S> {
         }
         if self.retry_at.take().is_some() {
             info!("the disk has room again");
-            // A snapshot that was asked for meanwhile lacks the writes that waited, so its sweep has left their garbage.
-            self.wants_snapshot = true;
+            self.wants_snapshot |= std::mem::take(&mut self.repeats_snapshot);
         }
         let writes = self.written;
         let unreadable = self.store.cannot_be_read_back();

@@ -19,6 +19,7 @@ struct State {
     unreadable: bool,
     /// For each snapshot that was wanted, whether the last writes were durable by then.
     snapshots: Vec<bool>,
+    space: Space,
     /// Syncs wait as long as someone holds this.
     gate: Arc<Mutex<()>>,
 }
@@ -83,7 +84,7 @@ impl Store for TestStore {
         let mut state = self.state();
         let is_synced = state.done.last().is_some_and(|last| last == "sync");
         state.snapshots.extend(snapshot.then_some(is_synced));
-        Ok(Space::default())
+        Ok(state.space)
     }
 
     fn cannot_be_read_back(&mut self) -> bool {
@@ -169,6 +170,7 @@ async fn a_full_disk_is_told_once_and_tried_until_there_is_room() {
     let room = until(&mut disk, |progress| !progress.full).await;
     assert_eq!(room.writes, 3);
     disk.end().await.unwrap();
+    assert!(store.state().snapshots.is_empty(), "a snapshot could fill the disk again");
 }
 
 /// A replica that stands aside delivers nothing more, so it would never ask again.
@@ -189,6 +191,21 @@ async fn a_snapshot_that_overtook_waiting_writes_is_made_again() {
     until(&mut disk, |progress| progress.writes == 2).await;
     disk.end().await.unwrap();
     assert_eq!(store.state().snapshots, [false, true]);
+}
+
+/// An idle thread would take a second for each look.
+#[tokio::test]
+async fn room_that_another_thread_has_taken_is_told_at_once() {
+    let store = TestStore::default();
+    let mut disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
+    let files = async {
+        for free in (0..100).rev() {
+            store.state().space.free = free;
+            disk.look();
+            until(&mut disk, |progress| progress.space.is_some_and(|it| it.free == free)).await;
+        }
+    };
+    tokio::time::timeout(LONG, files).await.unwrap();
 }
 
 /// Nothing is told to be durable, nor written twice; and what comes meanwhile shares the sync that finds room.

@@ -158,6 +158,8 @@ impl EventLoop {
             () = self.disk.progressed() => {}
             stored = self.bodies.stored() => {
                 let stored = stored.map_err(|error| Failure::Storage(error.to_string()))?;
+                // Healing fills the disk without a write to the log, and must stop at the reserve.
+                self.disk.look();
                 let event = Event::BodiesStored(stored == Append::Written);
                 self.replica.handle(self.clock.now(), event, &mut self.effects);
             }
