@@ -43,7 +43,7 @@ fn a_cluster_serves_what_it_says_and_stops_when_told() {
 
 #[test]
 fn a_replica_that_ends_is_reported_and_started_again_and_the_rest_goes_on() {
-    // Whoever kills one knows why; where it ends by itself there is something to look at.
+    // A kill is deliberate. Only a crash gives exit code 1, and keeps the logs.
     for (signal, what, code) in [
         (Signal::KILL, "replica 1 was killed", 0),
         (Signal::TERM, "replica 1 was stopped", 0),

@@ -64,7 +64,7 @@ fn process_one_of_a_container_is_ended_by_signals() {
     let pipe_name = pipe.to_str().unwrap();
     let data = directory.path().join("data");
     let data = data.to_str().unwrap();
-    // Each waits in vain for what is in the pipe.
+    // Each command blocks on the pipe, which gets no data.
     for words in [
         &["check-history", pipe_name][..],
         &["restore", pipe_name, "--id", "0", "--data", data, "--cluster-name", "new"],
