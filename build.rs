@@ -54,15 +54,21 @@ fn generate_grpc() -> Result<(), Box<dyn Error>> {
 fn choose_system_calls() {
     println!("cargo:rustc-check-cfg=cfg(linux_calls)");
     println!("cargo:rerun-if-env-changed=FTQ_PORTABLE");
-    let is = |name, value| env::var(name).is_ok_and(|set| set == value);
-    if is("CARGO_CFG_TARGET_OS", "linux") && !is("FTQ_PORTABLE", "1") {
+    if is_set("CARGO_CFG_TARGET_OS", "linux") && !is_set("FTQ_PORTABLE", "1") {
         println!("cargo:rustc-cfg=linux_calls");
     }
 }
 
+fn is_set(variable: &str, value: &str) -> bool {
+    env::var(variable).is_ok_and(|set| set == value)
+}
+
+/// Only a release build names its commit, or one with `FTQ_NAME_COMMIT=1`. Otherwise each commit would compile the crate again.
 fn set_version() {
+    println!("cargo:rerun-if-env-changed=FTQ_NAME_COMMIT");
     let version = env!("CARGO_PKG_VERSION");
-    match commit() {
+    let names_commit = is_set("PROFILE", "release") || is_set("FTQ_NAME_COMMIT", "1");
+    match names_commit.then(commit).flatten() {
         Some(commit) => println!("cargo:rustc-env=FTQUEUE_VERSION={version} ({commit})"),
         None => println!("cargo:rustc-env=FTQUEUE_VERSION={version}"),
     }
