@@ -9,12 +9,13 @@ use serde_json::Value;
 use super::{Cluster, ftqueue, outcome, run};
 
 #[test]
-fn version_names_the_commit() {
+fn the_version_of_a_release_build_names_the_commit() {
     let (exit, version, err) = run(&["--version"]);
     assert_eq!((exit, err.as_str()), (0, ""));
     let number = concat!("ftqueue ", env!("CARGO_PKG_VERSION"));
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    if !root.join(".git").exists() {
+    let is_named = !cfg!(debug_assertions) || option_env!("FTQ_NAME_COMMIT") == Some("1");
+    if !is_named || !root.join(".git").exists() {
         assert_eq!(version, format!("{number}\n"));
         return;
     }
