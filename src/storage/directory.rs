@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FlockOperation, flock};
 
 use super::disk::{Folder, patiently};
-use super::error::Error;
+use super::error::{Error, is_full};
 
 /// The file that one process at a time holds.
 pub(super) const LOCK: &str = "lock";
@@ -104,6 +104,31 @@ impl DataDirectory {
         file.sync_all().map_err(failed("syncing", &temporary))?;
         fs::rename(&temporary, &path).map_err(failed("renaming to", &path))?;
         sync_names(&self.path).map_err(failed("syncing", &self.path))
+    }
+
+    /// The same for a file that has a checksum and fits into a sector, also on a full disk. There it is overwritten in its
+    /// place, which needs no room. Disks write a sector as a whole, and the checksum finds one that did not.
+    ///
+    /// # Errors
+    /// [`Error::Failed`].
+    pub(super) fn replace_sector(&self, name: &str, contents: &[u8]) -> Result<(), Error> {
+        let path = self.path.join(name);
+        match self.replace(name, contents) {
+            Err(Error::Failed { source, .. }) if is_full(&source) && path.exists() => {
+                // It may not have been created.
+                fs::remove_file(self.path.join(format!("{name}.new"))).ok();
+                let overwrite = || {
+                    let mut file = File::options().write(true).open(&path)?;
+                    file.write_all(contents)?;
+                    file.set_len(contents.len() as u64)?;
+                    file.sync_all()?;
+                    // An earlier start may have ended between its rename and the sync.
+                    sync_names(&self.path)
+                };
+                overwrite().map_err(|source| Error::Failed { doing: "writing", path, source })
+            }
+            replaced => replaced,
+        }
     }
 
     /// Where it is.

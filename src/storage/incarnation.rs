@@ -164,7 +164,7 @@ impl DataDirectory {
         })?;
         let by_clock = Incarnation::first_of(last.tenure()).0 + unix_milliseconds.min(LATEST);
         let incarnation = Incarnation(if by_clock > last.0 { by_clock } else { next });
-        self.replace(FILE, print(owner, incarnation).as_bytes())?;
+        self.replace_sector(FILE, print(owner, incarnation).as_bytes())?;
         Ok(incarnation)
     }
 }

@@ -9,7 +9,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::tmpfs::Tmpfs;
 use crate::calls::Call;
-use crate::cluster::{Cluster, Replica, STORAGE_FAILED};
+use crate::cluster::{Cluster, Replica};
 use crate::load::{Load, now, tell};
 use crate::tool::{call, call_within, endpoints, run, serving, status, until_status, wait_for};
 
@@ -171,19 +171,15 @@ async fn one_without_room_refuses_and_the_others_go_on() {
     until_logged(&cluster.replicas[1], "the disk is no longer nearly full");
     push(cluster, 1, 6);
 
-    // A replica cannot begin a life without room, and says why.
+    // It starts without room, and waits for some.
     disk.fill();
     until_refused(cluster, 1);
     cluster.replicas[1].signal(Signal::TERM);
     assert_eq!(cluster.replicas[1].exit_code().await, Some(0));
     push(cluster, 0, 7);
     cluster.replicas[1].start();
-    assert_eq!(cluster.replicas[1].exit_code().await, Some(STORAGE_FAILED));
-    let log = cluster.replicas[1].log();
-    let last = log.lines().last().unwrap();
-    assert!(last.starts_with("error: writing ") && last.contains("No space left"), "{last}");
+    until_status(cluster, "a start without room", |all| all[1]["reason"] == "STORAGE_FULL");
     disk.make_room();
-    cluster.replicas[1].start();
     cluster.replicas[1].until(ServingStatus::Serving).await;
     pop_all(cluster, 1, 7);
 }
