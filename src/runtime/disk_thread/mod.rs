@@ -26,6 +26,8 @@ const SYNC_INTERVAL: Duration = Duration::from_millis(100);
 /// How often the room on the disk is looked at while there are writes, and without any.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 const IDLE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// A write of so many bytes is followed by a look at once. A fast disk takes megabytes between two regular ones.
+const LARGE_WRITE: usize = 128 << 10;
 
 /// About so many bytes share a sync at most. On a slow disk, more would hold up the acks for too long.
 const MAX_GROUP: usize = 4 << 20;
@@ -112,9 +114,12 @@ impl DiskThread {
     ///
     /// # Errors
     /// When the system has no thread left.
-    pub(super) fn start(store: impl Store, durability: Durability) -> io::Result<Self> {
+    pub(super) fn start(mut store: impl Store, durability: Durability) -> io::Result<Self> {
         let (batches, given) = mpsc::channel();
-        let (report, progress) = watch::channel(Progress::default());
+        // Otherwise its first heartbeats would claim room, and replicas with short disks would step aside for it. If this look
+        // fails, so does the next, which ends the thread.
+        let space = store.look_after(false).ok();
+        let (report, progress) = watch::channel(Progress { space, ..Progress::default() });
         let writer = Writer {
             store,
             durability,
@@ -283,6 +288,7 @@ impl<S: Store> Writer<S> {
                 {
                     bytes += self.take_batch(batch);
                 }
+                self.wants_look |= bytes >= LARGE_WRITE;
                 true
             }
             Err(RecvTimeoutError::Timeout) => true,

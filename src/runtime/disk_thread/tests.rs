@@ -193,6 +193,15 @@ async fn a_snapshot_that_overtook_waiting_writes_is_made_again() {
     assert_eq!(store.state().snapshots, [false, true]);
 }
 
+/// Otherwise the replica's first heartbeats claim room that it lacks.
+#[tokio::test]
+async fn the_room_is_known_from_the_start() {
+    let store = TestStore::default();
+    store.state().space.free = 7;
+    let mut disk = DiskThread::start(store, Durability::Fsync).unwrap();
+    assert_eq!(disk.progress().space.map(|space| space.free), Some(7));
+}
+
 /// An idle thread would take a second for each look.
 #[tokio::test]
 async fn room_that_another_thread_has_taken_is_told_at_once() {
