@@ -102,7 +102,8 @@ pub mod testing {
     pub use crate::codec::Malformed;
     pub use crate::config::Config;
     pub use crate::entry::{
-        Body, Configuration, DiskState, Entry, Fold, Record, Replacement, Replay, Salvage,
+        Body, Configuration, DiskState, Entry, Fold, LooseBodies, Record, Replacement, Replay,
+        Salvage,
     };
     pub use crate::operation::*;
     pub use crate::planted::PlantedBug;
@@ -110,8 +111,8 @@ pub mod testing {
     pub use crate::replica::*;
     pub use crate::storage::{
         Append, BodyFiles, DISTRUSTED, Disk, Error as StorageError, Folder, Found, Hold, Loss,
-        Made, Piece, Recovered, SEGMENT_LENGTH, Storage, Tidying, find_loss, keep_piece,
-        make_snapshot, read_copy, read_piece, remove_set_aside,
+        Made, Piece, Recovered, SEGMENT_LENGTH, SpillLimits, Spilling, Storage, Tidying, find_loss,
+        keep_piece, make_snapshot, read_copy, read_piece, remove_set_aside,
     };
     pub use crate::types::*;
     pub use crate::wire::*;

@@ -207,6 +207,10 @@ pub enum PlantedBug {
     RewriteDropsLoose,
     /// A lost disk counts as recovered while bodies are missing.
     RecoveredWithoutBodies,
+    /// A lost disk recovers before the body files that are left on it were read.
+    RecoveredUnchecked,
+    /// A replica with a full disk does not ask which of its bodies are garbage.
+    KeepGarbageWhenFull,
     /// Pushes go on until the disk is full.
     NoReserve,
     /// A replica without room stays a member, though the others have room.
@@ -241,7 +245,7 @@ pub enum PlantedBug {
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 112] = [
+    pub const ALL: [Self; 114] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -339,6 +343,8 @@ impl PlantedBug {
         Self::CopyDropsOwnBodies,
         Self::RewriteDropsLoose,
         Self::RecoveredWithoutBodies,
+        Self::RecoveredUnchecked,
+        Self::KeepGarbageWhenFull,
         Self::NoReserve,
         Self::NeverStepAside,
         Self::NoSnapshotOnDrain,

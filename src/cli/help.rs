@@ -7,7 +7,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Send jobs and work on them", "send schedule work receive ack release"),
     ("Manage queues", "queues workers peek set pause resume retry purge delete"),
     ("Run a cluster", "cluster serve status health replicas"),
-    ("Back up and recover", "backup restore inspect recover"),
+    ("Back up and recover", "backup restore inspect check-bodies recover"),
     ("Secure a cluster", "certs token callers"),
     ("Measure and check", "bench check-history"),
     ("Queues of integers", "create destroy id push pop top size shell"),

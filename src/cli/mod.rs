@@ -3,6 +3,7 @@
 mod backup;
 mod bench;
 mod call;
+mod check_bodies;
 mod cluster;
 mod echo_server;
 mod exit;
@@ -96,6 +97,9 @@ enum Command {
     /// Show what a replica's files or a backup hold, without changing them
     Inspect(inspect::InspectArguments),
 
+    /// Have the replicas read all bodies on their disks now, and repair damaged ones
+    CheckBodies(check_bodies::CheckBodiesArguments),
+
     /// Write all queues of a running cluster to a file
     Backup(backup::BackupArguments),
 
@@ -161,6 +165,7 @@ pub fn run() -> ExitCode {
         Command::Status(arguments) => block_on(Box::pin(status::run(arguments))),
         Command::Replicas(arguments) => block_on(Box::pin(replicas::run(arguments))),
         Command::Inspect(arguments) => inspect::run(&arguments),
+        Command::CheckBodies(arguments) => block_on(Box::pin(check_bodies::run(arguments))),
         Command::Backup(arguments) => block_on(Box::pin(backup::run(arguments))),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),

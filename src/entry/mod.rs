@@ -22,7 +22,7 @@ pub(crate) use self::encoding::{
 };
 pub use self::record::Record;
 pub(crate) use self::replay::MAX_PART;
-pub use self::replay::{Fold, Replacement, Replay, Salvage};
+pub use self::replay::{Fold, LooseBodies, Replacement, Replay, Salvage};
 use crate::types::{Level, Member, MessageName, Quorum, Seq, ViewNumber};
 
 /// One position of the log.

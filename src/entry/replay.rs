@@ -1,8 +1,10 @@
 //! Records given back: to whoever takes them in, and as what they come to.
 
+use bytes::Bytes;
+
 use super::{DiskState, Record};
 use crate::codec::Malformed;
-use crate::types::{Boundary, Incarnation, Seq, ViewNumber};
+use crate::types::{Boundary, Incarnation, Seq, Stub, ViewNumber};
 
 /// Who takes in what storage holds: first a snapshot's parts, where there is one, then every record after it, in order.
 pub trait Replay {
@@ -63,6 +65,18 @@ pub trait Fold: Replay {
     /// # Errors
     /// Those of `each`.
     fn encode(&self, each: &mut dyn FnMut(&[u8]) -> std::io::Result<()>) -> std::io::Result<()>;
+}
+
+/// A state whose long bodies can leave the memory.
+pub trait LooseBodies {
+    /// The bytes of the bodies in memory.
+    fn loose_bytes(&self) -> u64;
+
+    /// The oldest of them, until they have so many bytes.
+    fn oldest_loose(&self, bytes: u64) -> Vec<(Stub, Bytes)>;
+
+    /// Frees the memory of one.
+    fn drop_loose(&mut self, stub: Stub);
 }
 
 /// What is made of the records of a disk, as far as they can be read.

@@ -58,10 +58,11 @@ pub(super) fn of_usage(usage: &Usage, families: &mut Families<'_>) -> fmt::Resul
         ("copy", usage.copy_percent),
         ("snapshot", usage.snapshot_percent),
         ("backup", usage.backup_percent),
+        ("check", usage.check_percent),
     ];
     families.ratios(
         "progress_ratio",
-        "How far a copy, a snapshot or a backup is, from 0 to 1; absent unless it is in progress",
+        "How far a copy, a snapshot, a backup or a check of bodies is, from 0 to 1; absent unless it is in progress",
         tasks
             .into_iter()
             .filter_map(|(task, percent)| Some(([("task", task)], f64::from(percent?) / 100.0))),

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -114,6 +115,17 @@ impl Bodies {
     /// Whether the item of this number has left for good. A higher number can be of a push that this state has yet to reach.
     pub fn is_garbage(&self, number: u64) -> bool {
         number <= self.last && !self.is_live(number)
+    }
+
+    /// All runs of numbers from `from` on that are garbage, in order.
+    pub(crate) fn garbage_from(&self, from: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
+        let live = self.live.range(from / 64..).flat_map(|(index, word)| runs_in(*index, *word));
+        let (end, mut next) = (self.last + 1, from);
+        live.chain(std::iter::once(end..end)).filter_map(move |live| {
+            let first = next;
+            next = next.max(live.end);
+            (first < live.start).then(|| first..=live.start - 1)
+        })
     }
 
     /// The bytes of all live bodies.
@@ -233,6 +245,16 @@ fn bit(number: u64) -> u64 {
     1 << (number % 64)
 }
 
+/// The runs of numbers whose bits are set in a word.
+fn runs_in(index: u64, mut word: u64) -> impl Iterator<Item = Range<u64>> {
+    std::iter::from_fn(move || {
+        let first = word.trailing_zeros();
+        let end = first + word.checked_shr(first)?.trailing_ones();
+        word &= u64::MAX.checked_shl(end).unwrap_or(0);
+        Some(index * 64 + u64::from(first)..index * 64 + u64::from(end))
+    })
+}
+
 impl Queues {
     /// What is known about the long bodies.
     pub fn bodies(&self) -> &Bodies {
@@ -275,5 +297,30 @@ impl Queues {
         let left: Vec<Stub> = loose.filter(|stub| !bodies.is_live(stub.number)).collect();
         left.into_iter().for_each(|stub| bodies.drop_loose(stub));
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_tools::Random;
+
+    #[test]
+    fn the_runs_of_garbage_have_all_garbage_and_nothing_else() {
+        let mut random = Random::new(1);
+        for round in 0..200 {
+            let mut bodies = Bodies { last: 300, ..Bodies::default() };
+            // Long runs of both kinds, and short ones.
+            let (mut is_live, change) = (round % 2 == 0, [2, 20, 200][round % 3]);
+            for number in 1..=bodies.last {
+                is_live ^= random.below(change) == 0;
+                if is_live {
+                    bodies.note_live(Stub { number, length: 1, check: 0 });
+                }
+            }
+            let from = 1 + random.below(320);
+            let expected = (from..400).filter(|number| bodies.is_garbage(*number));
+            assert!(bodies.garbage_from(from).flatten().eq(expected), "round {round}");
+        }
     }
 }

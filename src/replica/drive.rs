@@ -44,6 +44,7 @@ impl Replica {
             Event::BodiesStored(had_room) => self.on_bodies_stored(now, had_room, effects),
             Event::BodyRead { to, nack, body } => self.on_body_read(to, nack, body),
             Event::BodiesDamaged(stubs) => self.on_bodies_damaged(&stubs),
+            Event::BodiesChecked => self.on_bodies_checked(),
             Event::Space(space) => self.on_space(space),
             Event::Refused(replica) => self.on_refused(now, replica),
             Event::Leave => self.on_leave(now),

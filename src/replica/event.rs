@@ -1,6 +1,7 @@
 //! What goes into a replica and what comes out.
 
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -81,7 +82,9 @@ pub enum Event {
     },
     /// These bodies in the files were found damaged.
     BodiesDamaged(Vec<Stub>),
-    /// How much room the disk has. It is told within a second of a change.
+    /// The check of [`Effect::CheckBodies`] has ended, and all damage that it found was told.
+    BodiesChecked,
+    /// How much room the disk has. It is told before the first timeout, and within a second of a change.
     Space(Space),
     /// A datagram to this replica came back refused: nobody listens there. Evidence, never more.
     Refused(ReplicaId),
@@ -145,6 +148,10 @@ pub enum Effect {
         /// Which fragments of it.
         nack: FragmentNack,
     },
+    /// Read all files of bodies; answer with [`Event::BodiesChecked`].
+    CheckBodies,
+    /// Give back the space of the bodies with these numbers, whose items have left. It can be ignored.
+    DiscardBodies(Vec<RangeInclusive<u64>>),
     /// Make a snapshot of all writes so far, and sweep the body files, to give space back.
     Snapshot,
     /// Read what was copied of another replica's storage; answer by [`super::Replica::take_over`] or with

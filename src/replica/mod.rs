@@ -73,7 +73,8 @@ pub use event::{
     CallId, Copied, Effect, Event, Readiness, Reason, Refusal, Space, Unavailable, Whereabouts,
 };
 pub use loan::Loan;
-pub use log::snapshot::{Recovery, Snapshot};
+pub use log::recovery::Recovery;
+pub use log::snapshot::Snapshot;
 pub use report::{Marks, PeerReport, Report};
 pub use ring::deliver::Unreadable;
 pub use space::usage::Usage;

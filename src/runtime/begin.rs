@@ -42,11 +42,11 @@ pub(super) fn begin(
     let opened = match distrusted {
         Some(damage) => Err(damage),
         None => {
-            let mut recovery = Recovery::new(&mut replica, shared.stored());
-            let opened =
-                Storage::open(Folder::new(directory), owner, segment_length, &mut recovery);
+            let mut reader = shared.spilling_start(Recovery::new(&mut replica, shared.stored()));
+            let opened = Storage::open(Folder::new(directory), owner, segment_length, &mut reader);
+            let (recovery, has_bodies) = reader.finish();
             recovery.finish();
-            opened
+            opened.and_then(|opened| has_bodies.map(|()| opened))
         }
     };
     // The cluster may have grown since --cluster was written.
@@ -81,7 +81,7 @@ pub(super) fn begin(
         Err(damage @ Error::Damaged { .. }) if !alone => {
             error!(%damage, "local data cannot be trusted: it is set aside, and recovered from the other replicas");
             replica = new_replica();
-            // The body files stay: their stubs check them, and they spare most of the copy.
+            // The body files stay, and spare most of the copy. The replica checks them before it has recovered.
             Recovery::new(&mut replica, shared.stored()).record(Record::Lost);
             let storage = Storage::begin_lost(Folder::new(directory), owner, segment_length)?;
             Ok((replica, storage))

@@ -1,23 +1,15 @@
-//! The thread that writes files of bodies. When it has nothing to write, it checks the old files, each at least once a day.
+//! The thread that writes files of bodies.
 
-use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::sync::mpsc::{self as std_mpsc, Receiver, RecvTimeoutError, Sender};
+use std::sync::mpsc::{self as std_mpsc, Receiver, Sender};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
-use tracing::warn;
 
 use super::shared::Shared;
 use crate::storage::{Append, Error};
 use crate::types::Stub;
-
-const DAY: Duration = Duration::from_secs(24 * 3_600);
-/// The longest and the shortest time between the checks of two files.
-const LONGEST_PAUSE: Duration = Duration::from_secs(600);
-const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 
 type Bodies = Vec<(Stub, Bytes)>;
 
@@ -56,29 +48,11 @@ impl BodyThread {
 
 fn run(shared: &Shared, given: &Receiver<Bodies>, tell: &mpsc::Sender<Result<Append, Error>>) {
     let mut disk = shared.bodies();
-    // Otherwise a replica that restarts every day would never reach its last files.
-    let first = shared.files.any_file(RandomState::new().hash_one(0) as usize);
-    let (mut checked, mut check_at) = (first, Instant::now() + LONGEST_PAUSE);
-    loop {
-        match given.recv_timeout(check_at.saturating_duration_since(Instant::now())) {
-            Ok(bodies) => {
-                let stored = shared.files.store(&mut disk, &bodies);
-                drop(bodies);
-                if tell.blocking_send(stored).is_err() {
-                    return;
-                }
-            }
-            Err(RecvTimeoutError::Timeout) => {
-                let files;
-                (checked, files) =
-                    shared.files.verify_next(&disk, checked).unwrap_or_else(|error| {
-                        warn!(%error, "cannot check a file of bodies");
-                        (checked + 1, 0)
-                    });
-                let pause = DAY / u32::try_from(files.max(1)).unwrap_or(u32::MAX);
-                check_at = Instant::now() + pause.clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
-            }
-            Err(RecvTimeoutError::Disconnected) => return,
+    for bodies in given {
+        let stored = shared.files.store(&mut disk, &bodies);
+        drop(bodies);
+        if tell.blocking_send(stored).is_err() {
+            return;
         }
     }
 }

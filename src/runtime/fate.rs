@@ -65,12 +65,12 @@ impl EventLoop {
         self.readiness.send_replace(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
         self.calls.give_up_all();
         // Memory holds only one state, and the files must have only one writer.
-        drop((self.replica, self.copies, self.bodies));
+        drop((self.replica, self.copies, self.bodies, self.scrubber));
         self.threads.recv().await;
         let incarnation = (self.next_incarnation)(Incarnation::first_of(tenure))
             .map_err(|error| Failure::Storage(error.to_string()))?;
         info!(%incarnation, "this machine is in the list of replicas now: it copies the queues from the others");
-        let Life { replica, disk, copies, bodies, threads } =
+        let Life { replica, disk, copies, bodies, scrubber, threads } =
             self.recipe.begin(incarnation, None).await.map_err(|why| match why {
                 NotStarted::Other(why) => Failure::System(std::io::Error::other(why)),
                 NotStarted::Storage(error) => Failure::Storage(error.to_string()),
@@ -80,6 +80,7 @@ impl EventLoop {
             disk,
             copies,
             bodies,
+            scrubber,
             threads,
             space: None,
             durable: 0,

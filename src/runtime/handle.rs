@@ -101,6 +101,8 @@ pub(crate) enum Query {
     GiveBack(Vec<u64>),
     /// What became of bodies that are not in the files.
     Bodies(Vec<Stub>, oneshot::Sender<Vec<Whereabouts>>),
+    /// To begin a check of all body files; how many bytes it will read.
+    CheckBodies(oneshot::Sender<u64>),
 }
 
 /// Whether a caller has gone before its answer. Until one does, workers that wait cost the event loop nothing.
@@ -165,6 +167,14 @@ impl Handle {
     /// As [`Self::report`].
     pub(crate) async fn report_and_counters(&self) -> Result<(Report, Counters), Refusal> {
         self.ask(Query::Report).await
+    }
+
+    /// Begins a check of all bodies in files, and returns their bytes. [`Self::report`] tells how far it is.
+    ///
+    /// # Errors
+    /// As [`Self::report`].
+    pub(crate) async fn check_bodies(&self) -> Result<u64, Refusal> {
+        self.ask(Query::CheckBodies).await
     }
 
     /// What is in the queues. Other work of the replica goes on meanwhile, so this is no state of any one moment.

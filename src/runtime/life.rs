@@ -11,6 +11,7 @@ use super::clock::Clock;
 use super::copies::CopyThread;
 use super::disk_thread::DiskThread;
 use super::log_store::Log;
+use super::scrubber::Scrubber;
 use super::shared::Shared;
 use super::snapshots::SnapshotThread;
 use super::{Durability, NotStarted, begin};
@@ -44,6 +45,7 @@ pub(super) struct Life {
     pub(super) disk: DiskThread,
     pub(super) copies: CopyThread,
     pub(super) bodies: BodyThread,
+    pub(super) scrubber: Scrubber,
     /// Closes once all its threads have ended, and so touch no file any more.
     pub(super) threads: mpsc::Receiver<Infallible>,
 }
@@ -75,8 +77,10 @@ impl Recipe {
             .map_err(|error| format!("no thread for snapshots: {error}"))?;
         let bodies = BodyThread::start(shared.clone())
             .map_err(|error| format!("no thread for bodies: {error}"))?;
+        let scrubber = Scrubber::start(shared.clone(), self.config.body_file_bytes())
+            .map_err(|error| format!("no thread for checks of bodies: {error}"))?;
         let disk = DiskThread::start(Log::new(storage, snapshots, shared), self.durability)
             .map_err(|error| format!("no thread for the disk: {error}"))?;
-        Ok(Life { replica, disk, copies, bodies, threads })
+        Ok(Life { replica, disk, copies, bodies, scrubber, threads })
     }
 }

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use tracing::error;
 
 use super::disk_thread::{NotWritten, Store};
-use super::shared::Shared;
+use super::shared::{LENGTHS_INTERVAL, Shared};
 use super::snapshots::{SnapshotThread, Wanted};
 use crate::entry::{DiskState, Record, Replacement};
 use crate::replica::Space;
-use crate::storage::{Append, Disk as _, Error, Folder, Made, Storage, remove_set_aside};
+use crate::storage::{Append, Error, Folder, Made, Storage, remove_set_aside};
 
 /// How soon a snapshot is tried again that found no room.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -29,7 +29,9 @@ pub(super) struct Log {
     wanted: u64,
     /// When one that found no room is tried again.
     again_at: Option<Instant>,
-    /// Whether a snapshot met what cannot be read: none is made until the log is rewritten.
+    /// When the lengths of the files were compared last.
+    checked_at: Instant,
+    /// Whether a file is damaged: no snapshot is made until the log is rewritten.
     damaged: bool,
     /// Whether nobody was told of that yet.
     unreadable: bool,
@@ -46,6 +48,7 @@ impl Log {
             is_asked: false,
             wanted: 0,
             again_at: None,
+            checked_at: Instant::now(),
             damaged: false,
             unreadable: false,
             recovers: false,
@@ -60,11 +63,7 @@ impl Log {
             }
             Some(Ok(Made::Full)) => self.again_at = Some(Instant::now() + RETRY_INTERVAL),
             None => {}
-            Some(Err(damage @ Error::Damaged { .. })) => {
-                error!(%damage, "the log on disk is damaged: check the disk");
-                (self.damaged, self.unreadable) = (true, true);
-            }
-            Some(Err(failure)) => return Err(failure.to_string()),
+            Some(Err(error)) => self.note_damage(error)?,
         }
         if self.snapshots.is_busy() || self.damaged || self.shared.is_oversized.load(Relaxed) {
             return Ok(());
@@ -74,13 +73,13 @@ impl Log {
         let below = if self.is_asked && self.end_segment()? {
             Some(self.storage.segment())
         } else if again || self.storage.segment() > self.wanted {
-            self.storage.snapshot_due_with(self.room().1)
+            self.storage.snapshot_due_with(self.shared.disk_space().1)
         } else {
             None
         };
         if let Some(below) = below {
             (self.wanted, self.again_at, self.is_asked) = (below, None, false);
-            let (size, free) = self.room();
+            let (size, free) = self.shared.disk_space();
             self.snapshots.want(Wanted { below, is_short: free < size / SHORT });
         }
         Ok(())
@@ -99,21 +98,21 @@ impl Log {
         written
     }
 
-    /// The size of the disk, and what is free on it for this process, in bytes; plenty if nobody says.
-    fn room(&self) -> (u64, u64) {
-        let found = rustix::fs::statvfs(self.storage.disk().path("")).ok();
-        // Some network and FUSE file systems answer with zeros.
-        found.filter(|found| found.f_blocks > 0).map_or((u64::MAX, u64::MAX), |found| {
-            let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-            // What only root can use is neither taken nor free.
-            let taken = found.f_blocks.saturating_sub(found.f_bfree);
-            (bytes(taken.saturating_add(found.f_bavail)), bytes(found.f_bavail))
-        })
+    /// Has the log written again if the error is damage, and fails otherwise.
+    fn note_damage(&mut self, error: Error) -> Result<(), String> {
+        let Error::Damaged { .. } = error else { return Err(error.to_string()) };
+        if !std::mem::replace(&mut self.damaged, true) {
+            error!(damage = %error, "the log on disk is damaged: check the disk");
+            self.unreadable = true;
+        }
+        Ok(())
     }
 }
 
 impl Store for Log {
     fn append(&mut self, records: &[Record]) -> Result<(), NotWritten> {
+        let checked = self.storage.check_last_length();
+        checked.or_else(|error| self.note_damage(error)).map_err(NotWritten::Failed)?;
         let appended = self.storage.append(records);
         self.make_room(written(appended))?;
         self.recovers |= records.contains(&Record::Recovered);
@@ -156,9 +155,13 @@ impl Store for Log {
     }
 
     fn look_after(&mut self, snapshot: bool) -> Result<Space, String> {
+        if !self.snapshots.is_busy() && self.checked_at.elapsed() >= LENGTHS_INTERVAL {
+            self.checked_at = Instant::now();
+            self.storage.check_lengths().or_else(|error| self.note_damage(error))?;
+        }
         self.is_asked |= snapshot;
         self.watch_snapshots()?;
-        let (size, free) = self.room();
+        let (size, free) = self.shared.disk_space();
         Ok(Space { size, free, stored: self.shared.files.sweepable_bytes() })
     }
 

@@ -13,6 +13,7 @@ mod calls;
 mod clock;
 mod copies;
 mod counters;
+mod disk_space;
 mod disk_thread;
 mod durability;
 mod event_loop;
@@ -24,6 +25,7 @@ mod log_store;
 mod offload;
 mod peers;
 mod progress;
+mod scrubber;
 mod service_log;
 mod shared;
 mod snapshots;
@@ -78,6 +80,8 @@ pub(crate) struct Start {
     pub next_incarnation: NextIncarnation,
     /// Where the replica's log is: for the threads that write it, make snapshots of it, and lend it.
     pub directory: PathBuf,
+    /// How many bytes that directory may take, if that is less than the file system says.
+    pub disk_quota: Option<u64>,
     /// Why what is there is not to be trusted, if so.
     pub distrusted: Option<storage::Error>,
     /// A hash of whose log it is.
@@ -135,6 +139,7 @@ pub(crate) async fn start(
         incarnation,
         next_incarnation,
         directory,
+        disk_quota,
         distrusted,
         owner,
         segment_length,
@@ -160,7 +165,9 @@ pub(crate) async fn start(
     let (submit, submissions) = mpsc::channel(config.max_waiting);
     let (ask, queries) = mpsc::channel(QUERIES);
     config.log_bytes = storage::SEGMENTS_PER_SNAPSHOT * segment_length;
-    let shared = match tokio::task::spawn_blocking(move || Shared::open(&directory)).await {
+    let spill_limits = storage::SpillLimits::of_start(&config);
+    let open = move || Shared::open(&directory, disk_quota, spill_limits);
+    let shared = match tokio::task::spawn_blocking(open).await {
         Ok(opened) => opened?,
         Err(panic) => std::panic::resume_unwind(panic.into_panic()),
     };
@@ -174,7 +181,7 @@ pub(crate) async fn start(
         durability,
         shared: shared.clone(),
     };
-    let Life { replica, disk, copies, bodies, threads } =
+    let Life { replica, disk, copies, bodies, scrubber, threads } =
         recipe.begin(incarnation, distrusted).await?;
     if durability == Durability::Async {
         warn!("--durability async: a power failure can undo calls that were answered");
@@ -189,6 +196,7 @@ pub(crate) async fn start(
         disk,
         copies,
         bodies,
+        scrubber,
         threads,
         recipe,
         next_incarnation,

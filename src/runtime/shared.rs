@@ -4,19 +4,28 @@ use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::sync::mpsc;
+use tracing::warn;
 
 use super::progress::Percent;
+use crate::entry::LooseBodies;
 use crate::queue::Stored;
 use crate::replica::Snapshot;
-use crate::storage::{BODIES, BodyFiles, Error, Folder};
+use crate::storage::{BODIES, BodyFiles, Error, Folder, SpillLimits, Spilling, Tidying};
+
+/// How often files are looked at, to find those that have shrunk or vanished.
+pub(super) const LENGTHS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Cheap to clone. The default has no files.
 #[derive(Clone, Default)]
 pub(super) struct Shared {
     pub(super) files: BodyFiles,
     pub(super) directory: PathBuf,
+    /// How many bytes that directory may take, if the file system does not tell.
+    pub(super) quota: Option<u64>,
+    spill_limits: SpillLimits,
     folding: Arc<Mutex<()>>,
     /// Whether a fold of the log would not fit the memory, so that snapshots and backups must wait.
     pub(super) is_oversized: Arc<AtomicBool>,
@@ -34,9 +43,13 @@ impl Shared {
     ///
     /// # Errors
     /// [`Error::Failed`].
-    pub(super) fn open(directory: &Path) -> Result<Self, Error> {
+    pub(super) fn open(
+        directory: &Path,
+        quota: Option<u64>,
+        spill_limits: SpillLimits,
+    ) -> Result<Self, Error> {
         let files = BodyFiles::open(&mut Folder::inside(directory, BODIES))?;
-        Ok(Self { files, directory: directory.to_owned(), ..Self::default() })
+        Ok(Self { files, directory: directory.to_owned(), quota, spill_limits, ..Self::default() })
     }
 
     /// The same for threads, and a channel that closes once all clones of it are dropped.
@@ -64,6 +77,23 @@ impl Shared {
     /// A state to fold a log into.
     pub(super) fn empty_state(&self) -> Snapshot {
         Snapshot::default().beside(self.stored())
+    }
+
+    /// The same for a snapshot or a backup, which must keep all bodies.
+    pub(super) fn spilling_state(&self) -> Spilling<Snapshot, Folder> {
+        let limits = self.spill_limits.beside_replica();
+        Spilling::new(self.empty_state(), self.files.clone(), self.bodies(), limits)
+    }
+
+    /// Bounds the bodies that a starting replica holds in memory.
+    pub(super) fn spilling_start<S: LooseBodies>(&self, start: S) -> Spilling<S, Folder> {
+        Spilling::new(start, self.files.clone(), self.bodies(), self.spill_limits)
+    }
+
+    /// Deletes and merges some body files. Returns whether there is more to gain.
+    pub(super) fn tidy(&self, disk: &mut Folder, how: Tidying) -> bool {
+        let warn = |error: &Error| warn!(%error, "cannot give the space of finished bodies back: check the disk");
+        self.files.tidy(disk, how).inspect_err(warn).unwrap_or(false)
     }
 
     /// Waits for the right to build a second state. Snapshots, copies and backups take turns: memory holds no third one.

@@ -89,8 +89,7 @@ impl SnapshotThread {
 /// Deletes and merges body files until there is nothing to gain, or the next snapshot is wanted.
 fn tidy(shared: &Shared, how: Tidying, given: &Receiver<Wanted>) -> Option<Wanted> {
     let mut disk = shared.bodies();
-    let warn = |error: &Error| warn!(%error, "cannot give the space of finished bodies back: check the disk");
-    while shared.files.tidy(&mut disk, how).inspect_err(warn).unwrap_or(false) {
+    while shared.tidy(&mut disk, how) {
         if let Ok(wanted) = given.try_recv() {
             return Some(wanted);
         }
@@ -105,9 +104,10 @@ fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> 
     let lengths =
         disk.list().unwrap_or_default().into_iter().filter_map(|name| disk.length(&name).ok());
     let mut fold =
-        Counted { state: shared.empty_state(), task: shared.snapshot.begin(lengths.sum()) };
+        Counted { state: shared.spilling_state(), task: shared.snapshot.begin(lengths.sum()) };
     let made = make_snapshot(&mut disk, owner, below, &mut fold)?;
-    let state = fold.state;
+    // If bodies found no room, `made` says so too.
+    let (state, _) = fold.state.finish();
     // Also without room for the snapshot: the acks are in the log, and this may make room.
     shared.files.sweep(|number| state.can_sweep(number, made != Made::Full));
     match made {

@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::io;
 
 use super::disk::Disk;
-use super::error::{Error, is_full};
+use super::error::{Error, damaged, is_full};
 use super::foreign::refuse_foreign;
-use super::names::{AHEAD, DISTRUSTED, name_of};
+use super::names::{AHEAD, DISTRUSTED, name_of, snapshot_name};
 use super::rules::Rules;
 use super::scan::{Scan, scan};
 use super::segment::{
@@ -389,6 +389,36 @@ impl<D: Disk> Storage<D> {
             Err(error) if is_full(&error) => Ok(Append::Full),
             Err(source) => Err(self.fail("marking by", AHEAD, source)),
         }
+    }
+
+    /// Checks that the segment which is appended to has not shrunk or vanished. The next append would hide that behind a hole.
+    ///
+    /// # Errors
+    /// [`Error::Damaged`], [`Error::Failed`].
+    pub fn check_last_length(&self) -> Result<(), Error> {
+        let written = if self.incomplete { self.synced } else { self.end };
+        self.check_length(&name_of(written.segment), written.offset)
+    }
+
+    /// The same for all files of the log. No snapshot must be in progress, since that removes some.
+    ///
+    /// # Errors
+    /// [`Error::Damaged`], [`Error::Failed`].
+    pub fn check_lengths(&self) -> Result<(), Error> {
+        let snapshot = self.snapshot.map(|it| (snapshot_name(it.segment), it.bytes));
+        let segments = self.whole.iter().map(|(number, length)| (name_of(*number), *length));
+        segments.chain(snapshot).try_for_each(|(name, length)| self.check_length(&name, length))?;
+        self.check_last_length()
+    }
+
+    fn check_length(&self, name: &str, written: u64) -> Result<(), Error> {
+        let detail = match self.disk.length(name) {
+            Ok(length) if length >= written => return Ok(()),
+            Ok(length) => format!("it has shrunk from {written} to {length} bytes"),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => "it is gone".to_owned(),
+            Err(error) => return Err(Error::of_reading(self.disk.path(name), error)),
+        };
+        Err(damaged(&self.disk.path(name), detail))
     }
 
     /// The disk.

@@ -1,5 +1,7 @@
 //! The chunks that datagrams are made of.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 
 use super::transfer::{Capacity, CopyPlace, Fragment, FragmentNack, Transfer};
@@ -275,6 +277,16 @@ pub enum Chunk {
         /// Whether the sender's disk is sound, and it has executed the body's push. Otherwise it may get the body yet.
         is_sure: bool,
     },
+    /// "My disk is full; which bodies are garbage?"
+    GarbageRequest {
+        /// The lowest number of interest, from 1.
+        from: u64,
+    },
+    /// "The items of these bodies have left."
+    Garbage {
+        /// Their numbers, in order: at most `MAX_RANGES` runs. With that many, more may follow.
+        runs: Vec<RangeInclusive<u64>>,
+    },
     /// "This is how far I am with the list of replicas."
     Attained(Attained),
     /// "Clients reach me here": at most `MAX_ADDRESS` bytes.
@@ -291,6 +303,8 @@ impl Chunk {
                 | Self::FragmentNack(_)
                 | Self::Capacity(_)
                 | Self::NoBody { .. }
+                | Self::GarbageRequest { .. }
+                | Self::Garbage { .. }
                 | Self::NewView { quorum: Some(_), .. }
                 | Self::Recovery { voters: Some(_), .. }
                 | Self::Attained(_)

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use super::chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::encode::{
     ACK, ANNOUNCE, ATTAINED, CAPACITY, COPY, COPY_REQUEST, DATA, ENDPOINT, ENTRY, FETCH, FORMATTED,
-    FRAGMENT, FRAGMENT_NACK, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS, NEW_VIEW,
-    NEW_VIEW_WITH_VOTERS, NO_BODY, NO_PERCENT, PREPARE, PROMISE, PROMISE_WITH_VOTERS, RECOVER,
-    RECOVERY, RECOVERY_WITH_VOTERS, SEQUENCE, SUMMARY,
+    FRAGMENT, FRAGMENT_NACK, GARBAGE, GARBAGE_REQUEST, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS,
+    NEW_VIEW, NEW_VIEW_WITH_VOTERS, NO_BODY, NO_PERCENT, PREPARE, PROMISE, PROMISE_WITH_VOTERS,
+    RECOVER, RECOVERY, RECOVERY_WITH_VOTERS, SEQUENCE, SUMMARY,
 };
 use super::limits::{
     MAX_ASKED, MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES,
@@ -134,6 +134,11 @@ impl<'a> Decoder<'a> {
                 clock: self.number()?,
             }))),
             NO_BODY => Ok(Chunk::NoBody { stub: self.stub()?, is_sure: self.reader.bool()? }),
+            GARBAGE_REQUEST => Ok(Chunk::GarbageRequest { from: self.positive()? }),
+            GARBAGE => {
+                let run = |decoder: &mut Self| decoder.span().map(|(from, to)| from..=to);
+                Ok(Chunk::Garbage { runs: self.list(MAX_RANGES, run)? })
+            }
             ATTAINED => self.attained(),
             ENDPOINT => Ok(Chunk::Endpoint(self.reader.address()?)),
             _ => Err(Malformed("a chunk's tag is unknown")),

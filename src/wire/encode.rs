@@ -36,6 +36,8 @@ pub(super) const FRAGMENT: u8 = 21;
 pub(super) const FRAGMENT_NACK: u8 = 22;
 pub(super) const CAPACITY: u8 = 23;
 pub(super) const NO_BODY: u8 = 24;
+pub(super) const GARBAGE_REQUEST: u8 = 30;
+pub(super) const GARBAGE: u8 = 31;
 pub(super) const ATTAINED: u8 = 32;
 pub(super) const ENDPOINT: u8 = 33;
 // The same as without the suffix, and then who votes. A cluster that never changed its list sends none of these.
@@ -151,6 +153,16 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
             writer.u8(NO_BODY);
             stub.encode(writer);
             writer.bool(*is_sure);
+        }
+        Chunk::GarbageRequest { from } => {
+            writer.u8(GARBAGE_REQUEST);
+            number(*from, writer);
+        }
+        Chunk::Garbage { runs } => {
+            assert!(runs.len() <= MAX_RANGES, "{} runs of garbage", runs.len());
+            writer.u8(GARBAGE);
+            writer.count(runs.len());
+            runs.iter().for_each(|run| span(*run.start(), *run.end(), writer));
         }
         Chunk::Attained(Attained { known, durable, has_bodies, recovers, percent }) => {
             writer.u8(ATTAINED);

@@ -92,6 +92,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Monitor/ListWorkers" => row!("read", Name, ListWorkersRequest { queue }),
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
         "FTQueueAdmin/SetReplicas" => row!("admin", Nothing, SetReplicasRequest {}),
+        "FTQueueAdmin/CheckBodies" => row!("admin", Nothing, CheckBodiesRequest {}),
         "FTQueueAdmin/Backup" => row!("admin", Nothing, BackupRequest {}),
         "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
         | "grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => {

@@ -18,10 +18,11 @@ const NEVER: [&str; 6] = [
 ];
 
 /// What happens to a whole run now and then.
-const OF_WORLDS: [&str; 53] = [
+const OF_WORLDS: [&str; 54] = [
     "answer_waits_for_body",
     "asked_again_elsewhere",
     "asked_again_while_under_way",
+    "bodies_checked",
     "bodies_left_to_others",
     "body_file_cut_short",
     "body_file_without_room",

@@ -30,6 +30,8 @@ pub(crate) fn kind(chunk: &Chunk) -> &'static str {
         Chunk::FragmentNack(_) => "FRAGMENTNACK",
         Chunk::Capacity(_) => "CAPACITY",
         Chunk::NoBody { .. } => "NOBODY",
+        Chunk::GarbageRequest { .. } => "GARBAGEREQUEST",
+        Chunk::Garbage { .. } => "GARBAGE",
         Chunk::Attained(_) => "ATTAINED",
         Chunk::Endpoint(_) => "ENDPOINT",
     }
@@ -83,6 +85,8 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
         Chunk::NoBody { stub, is_sure } => {
             format!("{}{}", stub.number, if *is_sure { "" } else { " so far" })
         }
+        Chunk::GarbageRequest { from } => format!("from {from}"),
+        Chunk::Garbage { runs } => format!("{runs:?}"),
         Chunk::Known { lives } => {
             let known = lives.iter().map(|known| format!("{} {}", known.life.id, known.view));
             known.collect::<Vec<_>>().join(", ")

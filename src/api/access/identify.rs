@@ -72,7 +72,7 @@ fn identify(gate: &Gate, request: &mut Request<Body>) -> Result<(), Denial> {
             "/grpc.reflection.v1.ServerReflection" | "/grpc.reflection.v1alpha.ServerReflection",
             _,
         ) => Purpose::Reflection,
-        // Backup, SetReplicas, and whatever is added without a line here.
+        // Backup, CheckBodies, SetReplicas, and whatever is added without a line here.
         _ => Purpose::AllQueues(Right::Admin),
     };
     let origin = request.extensions().get::<Arc<Origin>>().expect("each connection has one");

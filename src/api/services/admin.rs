@@ -1,4 +1,4 @@
-//! What operators and tools need: how the replica is, backups, and changes of the list of replicas.
+//! What operators and tools need: how the replica is, backups, checks of bodies, and changes of the list of replicas.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use crate::api::errors::Failure;
 use crate::proto;
 use crate::proto::ft_queue_admin_server::FtQueueAdmin;
 use crate::proto::{
-    BackupRequest, SetReplicasRequest, SetReplicasResponse, StatusRequest, StatusResponse,
+    BackupRequest, CheckBodiesRequest, CheckBodiesResponse, SetReplicasRequest,
+    SetReplicasResponse, StatusRequest, StatusResponse,
 };
 use crate::runtime::{Backups, Durability, Handle, PeerReport, Readiness, Report, Usage, View};
 use crate::types::{ReplicaId, ViewNumber};
@@ -58,6 +59,14 @@ impl FtQueueAdmin for Admin {
     ) -> Result<Response<BackupStream>, Status> {
         let pieces = backup::begin(&self.replica, &self.backups, patience_of(&request)).await?;
         Ok(Response::new(backup::stream(pieces)))
+    }
+
+    async fn check_bodies(
+        &self,
+        _request: Request<CheckBodiesRequest>,
+    ) -> Result<Response<CheckBodiesResponse>, Status> {
+        let total_bytes = self.replica.check_bodies().await.map_err(Failure::Refused)?;
+        Ok(Response::new(CheckBodiesResponse { total_bytes }))
     }
 
     async fn set_replicas(
@@ -122,6 +131,8 @@ fn usage(usage: &Usage) -> proto::Usage {
         copy_percent: usage.copy_percent.map(u32::from),
         snapshot_percent: usage.snapshot_percent.map(u32::from),
         backup_percent: usage.backup_percent.map(u32::from),
+        check_percent: usage.check_percent.map(u32::from),
+        damaged_bodies: usage.damaged_bodies,
     }
 }
 

@@ -10,7 +10,7 @@ use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use prost::Message as _;
@@ -31,13 +31,17 @@ use crate::proto::BackupRequest;
 use crate::storage::BackupReader;
 use crate::text::shown;
 
+/// The pause before all replicas are tried again.
+const PAUSE: Duration = Duration::from_millis(200);
+
 /// The arguments of `backup`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 A backup has all queues, and the answers to the latest named requests, as of one place in the order of all operations. It \
 includes every operation that was answered before the backup was requested. The replica reads it from its own files while \
-it serves calls. Neither the replica nor this command holds the bodies in memory. A replica that does not reach a \
-majority refuses. If a replica fails, the next one is tried, unless a part has already gone to standard output.
+it serves calls. Neither the replica nor this command holds the bodies in memory. It checks them first, and fetches damaged \
+ones from the others. A replica that does not reach a majority refuses. If a replica fails, the next one is tried, and all \
+are tried again until --timeout has passed, unless a part has already gone to standard output.
 
 FILE appears once it is complete, durable and checked; until then it is called FILE.ftqueue-unfinished. `-` writes the backup \
 to standard output and the summary to standard error. The other end of a pipe cannot see whether the backup is complete: \
@@ -69,7 +73,7 @@ pub(crate) struct BackupArguments {
     #[command(flatten)]
     credentials: CredentialArguments,
 
-    /// How long each replica may take to start the backup, at most 60s; there is no limit for the rest
+    /// How long to try to start the backup, and how long each replica may take for that, at most 60s; there is no limit for the rest
     #[arg(
         long,
         env = "FTQUEUE_TIMEOUT",
@@ -126,14 +130,24 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
     Ok(exit)
 }
 
-/// Tries the replicas in turn. `called` becomes the one that the result is about.
+/// Tries the replicas in turn, and again while that can help and there is time. `called` becomes the one that the result is about.
 async fn back_up_from_any<'a>(
     arguments: &'a BackupArguments,
     called: &mut &'a Endpoint,
 ) -> Result<Summary, NotMade> {
-    let mut failures = Vec::new();
-    for endpoint in &arguments.endpoints {
+    let (began, count) = (Instant::now(), arguments.endpoints.len());
+    let mut failures: Vec<(&Endpoint, Failure)> = Vec::new();
+    for (tried, endpoint) in arguments.endpoints.iter().cycle().enumerate() {
+        if failures.len() == count {
+            let may_pass = failures.iter().any(|(_, failure)| failure.allows_retry());
+            if !may_pass || began.elapsed() + PAUSE >= arguments.timeout {
+                break;
+            }
+            failures.clear();
+            tokio::time::sleep(PAUSE).await;
+        }
         if let Some((failed, Failure { message, .. })) = failures.last()
+            && tried < count
             && !arguments.output.json
         {
             let message = shown(message);
@@ -314,6 +328,13 @@ mod tests {
             &self,
             _: Request<crate::proto::SetReplicasRequest>,
         ) -> Result<Response<crate::proto::SetReplicasResponse>, Status> {
+            Err(Status::unimplemented("it only makes backups"))
+        }
+
+        async fn check_bodies(
+            &self,
+            _: Request<crate::proto::CheckBodiesRequest>,
+        ) -> Result<Response<crate::proto::CheckBodiesResponse>, Status> {
             Err(Status::unimplemented("it only makes backups"))
         }
 

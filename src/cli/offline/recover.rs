@@ -210,7 +210,18 @@ fn recover(arguments: &RecoverArguments) -> Result<(Owner, Recovered), Failure> 
         (Err(error), _) => return Err(error.into()),
     };
     // The bodies that have a file would not fit the memory beside the rest.
-    let files = BodyFiles::open(&mut Folder::inside(directory.path(), BODIES))?;
+    let mut folder = Folder::inside(directory.path(), BODIES);
+    let files = BodyFiles::open(&mut folder)?;
+    if !*dry_run {
+        // The log may have a body that is damaged in its file.
+        files.begin_check();
+        let failed = |source| storage::Error::Failed {
+            doing: "reading",
+            path: directory.path().join(BODIES),
+            source,
+        };
+        while files.check_next(&folder).map_err(failed)? {}
+    }
     let stored = Stored::by(move |stub| files.has(stub));
     let empty = || Snapshot::default().beside(stored.clone());
     let loss = match directory.find_loss(owner.hash(), empty)? {

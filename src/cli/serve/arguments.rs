@@ -57,7 +57,7 @@ Exit codes (docs/deploy.md says what to do):
   2        invalid arguments, certificates, callers or key
   3        cannot start: an address is in use, or the data directory is locked, or
            belongs to another replica, cluster or version
-  4        a write or sync of the disk failed, or the disk is full at a start
+  4        a write or sync of the disk failed, or a start finds no room for what it must write
   6        the files are damaged, and there is no other replica to recover from
   7        removed from the cluster's list, or its id has another address there
   101      a bug: the message is in the log
@@ -110,6 +110,13 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_MEMORY", value_name = "SIZE", value_parser = memory::size)]
     pub(super) memory: Option<u64>,
 
+    /// The space that the data directory may take, such as 20GiB [default: what the file system has free]
+    ///
+    /// Set it if a limit does not show in `df`, such as a user's quota. The replica then refuses pushes before it reaches
+    /// that limit, and workers go on.
+    #[arg(long, env = "FTQUEUE_DISK_QUOTA", value_name = "SIZE", value_parser = disk_quota)]
+    pub(super) disk_quota: Option<u64>,
+
     /// The UDP address at which this replica listens for the others, if it differs from its address in --cluster
     ///
     /// By default, the replica listens on its address in --cluster if that is an IP address of this machine or localhost. If
@@ -157,6 +164,13 @@ pub(crate) struct ServeArguments {
 
     #[command(flatten)]
     pub(super) security: SecurityArguments,
+}
+
+fn disk_quota(text: &str) -> Result<u64, String> {
+    let size = text.parse().map(|bytesize::ByteSize(size)| size);
+    size.ok()
+        .filter(|size| *size >= 16 << 20)
+        .ok_or_else(|| "give a size such as 20GiB, at least 16MiB".to_owned())
 }
 
 fn datagram_size(text: &str) -> Result<usize, String> {

@@ -118,6 +118,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             incarnation,
             next_incarnation: Box::new(move |last| held.begin_life(&of, last, unix_milliseconds())),
             directory: directory.path().to_owned(),
+            disk_quota: arguments.disk_quota,
             distrusted,
             owner: owner.hash(),
             durability: arguments.durability,

@@ -103,5 +103,7 @@ fn usage(usage: &Usage) -> Value {
         "copy_percent": usage.copy_percent,
         "snapshot_percent": usage.snapshot_percent,
         "backup_percent": usage.backup_percent,
+        "check_percent": usage.check_percent,
+        "damaged_bodies": usage.damaged_bodies,
     })
 }

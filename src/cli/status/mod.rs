@@ -40,7 +40,7 @@ operations that a replica still has to execute. Under load it can be above 0 for
 answer at slightly different moments.
 
 `memory full` and `disk full` say how near a replica is to refusing pushes, which it does at 100%. A warning appears from \
-80%. Copies, snapshots and backups in progress are shown below the table.
+80%. Copies, snapshots, backups and checks in progress are shown below the table.
 
 --verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.

@@ -36,9 +36,9 @@ fn told(answers: &[Answer]) -> impl Iterator<Item = (&StatusResponse, &Usage)> {
 
 /// Paragraphs about what is full, nearly full or lost, with what to do. None if all is well.
 pub(super) fn diagnose(answers: &[Answer]) -> Vec<String> {
-    [memory(answers), short_disks(answers), filling_disks(answers), lost_bodies(answers)]
+    [memory, short_disks, unseen_limits, filling_disks, damaged_bodies, lost_bodies]
         .into_iter()
-        .flatten()
+        .filter_map(|paragraph| paragraph(answers))
         .collect()
 }
 
@@ -78,6 +78,30 @@ fn short_disks(answers: &[Answer]) -> Option<String> {
 
 const FREE_SPACE: &str =
     "Start more workers, purge items, or free space outside the data directory.";
+
+/// Writes fail for lack of room, although the file system has far more free than the reserve.
+fn unseen_limits(answers: &[Answer]) -> Option<String> {
+    let limited = told(answers).filter(|(_, usage)| {
+        usage.disk_is_short && usage.disk_free_bytes / 2 > usage.disk_reserve_bytes
+    });
+    let ids: Vec<_> = limited.filter_map(|(status, _)| id(status)).collect();
+    (!ids.is_empty()).then(|| {
+        format!(
+            "{} full although the file system reports free space. A quota is probably used up, or the inodes. Raise the \
+             quota, and give it as --disk-quota, so that pushes are refused while workers can still go on.",
+            disks_are(&ids)
+        )
+    })
+}
+
+fn damaged_bodies(answers: &[Answer]) -> Option<String> {
+    let damaged = told(answers).filter(|(_, usage)| usage.damaged_bodies > 0);
+    let ids: Vec<_> = damaged.filter_map(|(status, _)| id(status)).collect();
+    (!ids.is_empty()).then(|| {
+        let who = in_words(&ids);
+        format!("Damaged bodies were found at {who} since the last start: check the disk.")
+    })
+}
 
 fn filling_disks(answers: &[Answer]) -> Option<String> {
     let (ids, percents): (Vec<_>, Vec<_>) = told(answers)
@@ -125,6 +149,7 @@ pub(super) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {
             ("is copying from the others", usage.copy_percent),
             ("is writing a snapshot", usage.snapshot_percent),
             ("is sending a backup", usage.backup_percent),
+            ("is checking its bodies", usage.check_percent),
         ] {
             percent.into_iter().for_each(|percent| say(format!("{doing}: {percent}%")));
         }

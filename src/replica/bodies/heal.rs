@@ -81,17 +81,9 @@ impl Replica {
         Whereabouts::Coming
     }
 
-    /// These bodies in the files are not what was written.
-    pub(in crate::replica) fn on_bodies_damaged(&mut self, stubs: &[Stub]) {
-        tracing::error!(replica = %self.me.id, bodies = stubs.len(), "bodies on disk are damaged, and are fetched from other replicas: check the disk");
-        self.counters.bodies_damaged += stubs.len() as u64;
-        for stub in stubs.iter().filter(|stub| !self.keeper.stored.has(**stub)) {
-            self.queues.bodies_mut().miss(*stub);
-        }
-    }
-
     /// Goes on with the bodies that are on their way, and asks for more.
     pub(in crate::replica) fn heal(&mut self, now: Instant) {
+        self.apply_damage_to_copy();
         if self.queues.bodies().missing().is_empty() && self.keeper.healer.is_idle() {
             self.keeper.healer.denials.clear();
             return self.keeper.healer.urgent.clear();
@@ -252,6 +244,11 @@ impl Replica {
         }
         let denied = self.keeper.healer.denials.keys();
         denied.filter(|number| self.is_lost(**number) && missing.contains_key(number)).count()
+    }
+
+    /// Whether it still fetches or stores bodies that were missing.
+    pub(in crate::replica) fn is_healing(&self) -> bool {
+        self.has_unstored_healed() || self.lost_bodies() < self.queues.bodies().missing().len()
     }
 
     /// Whether each live body is durable here, or enough others deny having it.

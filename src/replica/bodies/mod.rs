@@ -1,15 +1,21 @@
 //! Long bodies, of which the state has only stubs (docs/internals/backlog.md).
 //!
 //! ```text
-//! spill  bodies move from memory to files
-//! heal   missing bodies are fetched from other replicas      FRAGMENTNACK
-//! lend   those replicas answer                               FRAGMENT, NOBODY
+//! spill    bodies move from memory to files
+//! damage   damaged bodies become missing; a recovery checks all
+//! heal     missing bodies are fetched from other replicas      FRAGMENTNACK
+//! lend     those replicas answer                               FRAGMENT, NOBODY
+//! garbage  a full disk learns which files it can delete        GARBAGEREQUEST, GARBAGE
 //! ```
 
+mod damage;
+mod garbage;
 mod heal;
 mod lend;
 mod spill;
 
+use self::damage::Damage;
+use self::garbage::Collector;
 use self::heal::Healer;
 use self::spill::Spill;
 use super::Replica;
@@ -22,7 +28,9 @@ pub(crate) struct Keeper {
     /// Which bodies its files have.
     pub(crate) stored: Stored,
     spill: Spill,
+    damage: Damage,
     healer: Healer,
+    collector: Collector,
     /// Whether answers leave with stubs only.
     answers_wait: bool,
 }

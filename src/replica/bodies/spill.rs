@@ -39,6 +39,10 @@ impl Replica {
             return;
         };
         let bodies = self.queues.bodies().oldest_loose(through, self.config.body_file_bytes());
+        if !self.has_room_for_file(bodies.iter().map(|(_, body)| body.len() as u64).sum()) {
+            self.keeper.spill.retry_at = Some(now + RETRY);
+            return;
+        }
         self.keeper.spill.writing = bodies.iter().map(|(stub, _)| *stub).collect();
         effects.push(Effect::StoreBodies(bodies));
     }

@@ -38,7 +38,7 @@ impl Replica {
         if operation.level() > self.queues.level().max(Level::WORK) {
             self.raise_level();
         }
-        self.calls.begin(now, id, may_be_long(&operation), deadline);
+        self.calls.begin(now, id, push_bytes(&operation), deadline);
         self.send_or_hold(now, id, operation);
     }
 
@@ -88,12 +88,21 @@ impl Replica {
         } else if may_be_long(operation) && self.calls.unsent.bytes() >= self.config.unsent_bytes {
             self.counters.calls_refused_overloaded += 1;
             Refusal::Backlogged { limit: self.config.unsent_bytes }
+        } else if let Some(limit) = self.exceeded_room(operation) {
+            self.counters.calls_refused_overloaded += 1;
+            Refusal::Backlogged { limit }
         } else if self.calls.waiting() + self.calls.unsent.uploads() >= self.config.max_waiting {
             self.counters.calls_refused_overloaded += 1;
             Refusal::Overloaded { limit: self.config.max_waiting }
         } else {
             return None;
         })
+    }
+
+    /// The disk's room for pushes in progress, if this one would exceed it. One push alone always fits.
+    fn exceeded_room(&self, operation: &Operation) -> Option<usize> {
+        let (more, open) = (push_bytes(operation)?, self.calls.push_bytes);
+        Some(self.room_for_pushes()).filter(|room| open > 0 && open + more > *room)
     }
 
     /// Refuses the calls whose deadline has come. One that was not multicast never will be.
@@ -209,10 +218,15 @@ impl Replica {
     }
 }
 
+/// The length of a push. None for other operations.
+fn push_bytes(operation: &Operation) -> Option<usize> {
+    may_be_long(operation).then(|| operation.known_len().unwrap_or(0))
+}
+
 /// A call that is not answered yet.
 #[derive(Debug)]
 struct Open {
-    is_push: bool,
+    push_bytes: Option<usize>,
     since: Instant,
     deadline: Instant,
     /// When its operation was multicast, the last one if there were several.
@@ -237,12 +251,15 @@ pub(crate) struct Calls {
     sent: VecDeque<(LocalSeq, Vec<Option<CallId>>)>,
     open: BTreeMap<CallId, Open>,
     deadlines: BTreeSet<(Instant, CallId)>,
+    /// The length of all open pushes.
+    push_bytes: usize,
 }
 
 impl Calls {
-    fn begin(&mut self, now: Instant, call: CallId, is_push: bool, deadline: Instant) {
+    fn begin(&mut self, now: Instant, call: CallId, push_bytes: Option<usize>, deadline: Instant) {
+        self.push_bytes += push_bytes.unwrap_or(0);
         self.deadlines.insert((deadline, call));
-        let known = self.open.insert(call, Open { is_push, since: now, deadline, sent: None });
+        let known = self.open.insert(call, Open { push_bytes, since: now, deadline, sent: None });
         assert!(known.is_none(), "a call has its own id");
     }
 
@@ -255,7 +272,7 @@ impl Calls {
     pub(super) fn deadline_of_unsent_push(&self, call: CallId) -> Option<Instant> {
         self.open
             .get(&call)
-            .filter(|open| open.is_push && open.sent.is_none())
+            .filter(|open| open.push_bytes.is_some() && open.sent.is_none())
             .map(|open| open.deadline)
     }
 
@@ -331,11 +348,15 @@ impl Calls {
 
     /// Ends a call; false where it was refused before. An operation that was not multicast never will be.
     pub(crate) fn end(&mut self, call: CallId) -> bool {
+        self.remove(call).is_some()
+    }
+
+    fn remove(&mut self, call: CallId) -> Option<Open> {
         self.unsent.forget(call);
-        match self.open.remove(&call) {
-            Some(open) => self.deadlines.remove(&(open.deadline, call)),
-            None => false,
-        }
+        let open = self.open.remove(&call)?;
+        self.deadlines.remove(&(open.deadline, call));
+        self.push_bytes -= open.push_bytes.unwrap_or(0);
+        Some(open)
     }
 
     /// The next deadline of a call.
@@ -348,9 +369,7 @@ impl Calls {
         while let Some(&(deadline, call)) = self.deadlines.first()
             && deadline <= now
         {
-            self.deadlines.pop_first();
-            let open = self.open.remove(&call).expect("a call with a deadline is open");
-            self.unsent.forget(call);
+            let open = self.remove(call).expect("a call with a deadline is open");
             overdue.push(Overdue { call, since: open.since, sent: open.sent.is_some() });
         }
         overdue

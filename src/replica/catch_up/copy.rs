@@ -254,6 +254,7 @@ impl Replica {
         }
         let replacement = copy.make_replacement();
         self.begin_with(copy);
+        self.apply_damage_to_copy();
         self.fills.note_copy();
         self.write_replacement(Arc::new(replacement), effects);
         let own = self.own_delivered();

@@ -162,6 +162,8 @@ impl Replica {
             Chunk::FragmentNack(nack) => self.on_fragment_nack(from, *nack, effects),
             Chunk::Capacity(capacity) => self.on_capacity(now, sender, &capacity),
             Chunk::NoBody { stub, is_sure } => self.on_no_body(now, from, stub, is_sure),
+            Chunk::GarbageRequest { from: first } => self.on_garbage_request(from, first),
+            Chunk::Garbage { runs } => self.on_garbage(now, from, runs, effects),
             Chunk::Attained(attained) => self.on_attained(sender, attained),
             Chunk::Endpoint(endpoint) => self.on_endpoint(from, endpoint),
             Chunk::Known { lives } => self.on_known(now, from, &lives, effects),

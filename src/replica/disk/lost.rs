@@ -151,7 +151,8 @@ impl Replica {
         if !self.own_disk_is_durable() {
             return;
         }
-        let Some((end, voters)) = self.greatest_answer() else {
+        let is_checked = self.check_bodies(effects);
+        let Some((end, voters)) = self.greatest_answer().filter(|_| is_checked) else {
             return;
         };
         let through = self.log.delivered_through();
@@ -179,6 +180,7 @@ impl Replica {
         }
         tracing::info!(replica = %self.me.id, %through, "recovered from the other replicas");
         self.counters.disks_recovered += 1;
+        self.forget_check();
         self.set_disk(Record::Recovered, effects);
         self.own_disk.settled = true;
     }
@@ -222,6 +224,9 @@ impl Replica {
             (Some(_), Some(copying)) => format!("its disk was lost: {}", copying.describe()),
             (Some(_), None) if let Some(percent) = self.percent_of_bodies() => {
                 format!("its disk was lost: fetching bodies from the other replicas, {percent} % done")
+            }
+            (Some(_), None) if self.awaits_check() => {
+                "its disk was lost: checking the bodies that are left on it".to_owned()
             }
             (Some(((_, through), _)), None) => {
                 let delivered = self.log.delivered_through().0;

@@ -9,6 +9,7 @@
 //! weights     what entries count for in bounds
 //! writes      which records are durable                   Effect::Write, Event::Synced
 //! snapshot    the state that replaces old records
+//! recovery    reading both at a start
 //! contents    the bytes of a snapshot
 //! rewrite     a log that storage cannot read back is written again
 //! ```
@@ -19,6 +20,7 @@ mod contents;
 pub(super) mod entries;
 mod last_names;
 mod lives;
+pub(super) mod recovery;
 mod rewrite;
 pub(super) mod snapshot;
 mod weights;

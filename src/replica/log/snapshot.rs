@@ -11,6 +11,8 @@
 
 use std::io;
 
+use bytes::Bytes;
+
 use super::boundaries::Boundaries;
 use super::contents::{Contents, ENTRY, HEAD, STATE, VIEWS};
 use super::entries::Log;
@@ -19,15 +21,15 @@ use super::lives::Lives;
 use crate::blocks::Blocks;
 use crate::codec::{Malformed, Reader};
 use crate::entry::{
-    Body, Configuration, DiskState, Entry, Fold, MAX_MESSAGE, MAX_PART, Record, Replacement,
-    Replay, Salvage, decode_disks, decode_entry, decode_view_number,
+    Body, Configuration, DiskState, Entry, Fold, LooseBodies, MAX_MESSAGE, MAX_PART, Record,
+    Replacement, Replay, Salvage, decode_disks, decode_entry, decode_view_number,
 };
 use crate::operation::decode_message;
 use crate::planted::PlantedBug;
 use crate::queue::{Limits, MAX_STATE_PART, Queues, Stored};
 use crate::replica::Replica;
 use crate::types::{
-    Boundary, DiskId, Incarnation, LOST_ROUNDS, MAX_PLACES, ReplicaId, Seq, ViewNumber,
+    Boundary, DiskId, Incarnation, LOST_ROUNDS, MAX_PLACES, ReplicaId, Seq, Stub, ViewNumber,
 };
 use crate::wire::MAX_NUMBER;
 
@@ -414,47 +416,17 @@ impl Fold for Snapshot {
     }
 }
 
-/// What storage holds, as a replica takes it in when its incarnation begins.
-pub struct Recovery<'a> {
-    replica: &'a mut Replica,
-    snapshot: Option<Snapshot>,
-}
-
-impl<'a> Recovery<'a> {
-    /// For a replica that has just been made, and whose files have these bodies.
-    pub fn new(replica: &'a mut Replica, stored: Stored) -> Self {
-        replica.keeper.stored = stored;
-        Self { replica, snapshot: None }
+impl LooseBodies for Snapshot {
+    fn loose_bytes(&self) -> u64 {
+        self.queues.bodies().loose_bytes()
     }
 
-    /// Storage has no more.
-    pub fn finish(self) {
-        self.replica.queues.find_missing(&self.replica.keeper.stored);
+    fn oldest_loose(&self, bytes: u64) -> Vec<(Stub, Bytes)> {
+        self.queues.bodies().oldest_loose(u64::MAX, bytes)
     }
 
-    fn snapshot(&mut self) -> &mut Snapshot {
-        let Replica { config, keeper, .. } = &*self.replica;
-        let empty = || Snapshot::new(config.limits, config.planted).beside(keeper.stored.clone());
-        self.snapshot.get_or_insert_with(empty)
-    }
-}
-
-impl Replay for Recovery<'_> {
-    fn part(&mut self, part: &[u8]) -> Result<(), Malformed> {
-        self.snapshot().part(part)
-    }
-
-    fn parts_end(&mut self) -> Result<(), Malformed> {
-        self.snapshot().parts_end()?;
-        if let Some(snapshot) = self.snapshot.take() {
-            self.replica.begin_with(snapshot);
-            self.replica.note_replayed_state();
-        }
-        Ok(())
-    }
-
-    fn record(&mut self, record: Record) {
-        self.replica.replay(record);
+    fn drop_loose(&mut self, stub: Stub) {
+        self.queues.bodies_mut().drop_loose(stub);
     }
 }
 

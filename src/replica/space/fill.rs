@@ -71,6 +71,19 @@ impl Replica {
         self.config.log_bytes.min(disk_size / 8)
     }
 
+    /// Whether a file of so many bytes leaves the log a quarter of its reserve. Without room for acks, nothing drains.
+    pub(in crate::replica) fn has_room_for_file(&self, bytes: u64) -> bool {
+        self.fills.space.is_none_or(|it| it.free >= bytes + self.log_reserve(it.size) / 4)
+    }
+
+    /// How many bytes of pushes can be in progress here before the disk is tight. Each voter may have as many, and each byte
+    /// goes to the log and to a file.
+    pub(in crate::replica) fn room_for_pushes(&self) -> usize {
+        let Some(Space { size, free, .. }) = self.fills.space else { return usize::MAX };
+        let room = free.saturating_add(self.log_reserve(size) / 2).saturating_sub(self.reserve());
+        usize::try_from(room).unwrap_or(usize::MAX) / (2 * self.quorum().voters.len())
+    }
+
     /// Whether half of the log's part of the reserve is gone too.
     fn disk_is_tight(&self) -> bool {
         let is_tight =
@@ -124,6 +137,7 @@ impl Replica {
         self.consider_stepping_aside(now);
         self.send_limit(now);
         self.ask_for_snapshot(now, effects);
+        self.ask_for_garbage(now, self.fills.space.map_or(0, |space| space.stored));
         self.rewrite_if_shrunk(effects);
     }
 

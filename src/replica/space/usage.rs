@@ -18,7 +18,7 @@ pub struct Usage {
     pub disk_free: u64,
     /// With less free, the disk is short.
     pub disk_reserve: u64,
-    /// Whether it is.
+    /// Whether it is, or writes fail although it is not.
     pub disk_is_short: bool,
     /// The long bodies of all items.
     pub body_bytes: u64,
@@ -30,6 +30,12 @@ pub struct Usage {
     pub missing_bytes: u64,
     /// How many of the missing ones no replica has.
     pub lost_bodies: u64,
+    /// How many bodies it has found damaged since it started.
+    pub damaged_bodies: u64,
+    /// Whether it still fetches or stores bodies that were missing.
+    pub is_healing: bool,
+    /// How far a check of all bodies is. The runtime fills this in.
+    pub check_percent: Option<u8>,
     /// How far its copy of another replica's log is, or else the fetching of missing bodies: 0 to 100.
     pub copy_percent: Option<u8>,
     /// How far a snapshot is. The runtime fills this in.
@@ -57,12 +63,15 @@ impl Replica {
             disk_size: space.size,
             disk_free: space.free,
             disk_reserve: self.reserve(),
-            disk_is_short: self.disk_is_short(),
+            disk_is_short: self.disk_is_short() || self.own_disk.is_full(),
             body_bytes: bodies.bytes(),
             loose_bytes: bodies.loose_bytes(),
             missing_bodies: bodies.missing().len() as u64,
             missing_bytes: bodies.missing_bytes(),
             lost_bodies: lost as u64,
+            damaged_bodies: self.counters.bodies_damaged,
+            is_healing: self.is_healing(),
+            check_percent: None,
             copy_percent: self.copy_percent(),
             snapshot_percent: None,
             backup_percent: None,

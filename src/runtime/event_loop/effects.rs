@@ -65,6 +65,10 @@ impl EventLoop {
                 Effect::KeepCopied { at, bytes } => self.copies.give(Job::Keep { at, bytes }),
                 Effect::ReadCopy(copied) => self.copies.give(Job::Read(copied)),
                 Effect::StoreBodies(bodies) => self.bodies.store(bodies),
+                Effect::CheckBodies => {
+                    self.begin_check();
+                }
+                Effect::DiscardBodies(runs) => self.scrubber.discard(runs),
                 Effect::Snapshot => {
                     self.disk.write(std::mem::take(&mut self.records));
                     self.disk.snapshot();
@@ -89,6 +93,13 @@ impl EventLoop {
             let event = Event::Unheard { leases: unheard };
             self.replica.handle(self.clock.now(), event, &mut self.effects);
         }
+    }
+
+    /// Has all body files read. Returns how many bytes that is.
+    pub(super) fn begin_check(&self) -> u64 {
+        let bytes = self.shared.files.begin_check();
+        self.scrubber.wake();
+        bytes
     }
 
     /// Wakes the gRPC handler that waits for `call`. If it is gone, returns the leases that nobody will use.

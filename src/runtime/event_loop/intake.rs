@@ -48,10 +48,7 @@ impl EventLoop {
             self.replica.handle(now, Event::Gone(gone), &mut self.effects);
         }
         if self.replica.next_timeout() <= now {
-            let damaged = self.shared.files.take_damaged();
-            if !damaged.is_empty() {
-                self.replica.handle(now, Event::BodiesDamaged(damaged), &mut self.effects);
-            }
+            self.take_damage(now);
             self.replica.handle(now, Event::Timeout, &mut self.effects);
         }
         if self.peers.next_look_up() <= now {
@@ -89,6 +86,20 @@ impl EventLoop {
         Ok(())
     }
 
+    /// Tells the replica what was found in the body files. Returns how far a check of them is, in percent.
+    fn take_damage(&mut self, now: Instant) -> Option<u8> {
+        // In this order, so that no check ends before all its findings are told.
+        let progress = self.shared.files.check_progress();
+        let damaged = self.shared.files.take_damaged();
+        if !damaged.is_empty() {
+            self.replica.handle(now, Event::BodiesDamaged(damaged), &mut self.effects);
+        }
+        if progress.is_none() && self.replica.awaits_check() {
+            self.replica.handle(now, Event::BodiesChecked, &mut self.effects);
+        }
+        progress.map(|(read, total)| (read * 100 / total.max(1)) as u8)
+    }
+
     /// A datagram to a peer came back refused.
     pub(super) fn refused(&mut self, peer: ReplicaId) {
         self.replica.handle(self.clock.now(), Event::Refused(peer), &mut self.effects);
@@ -119,7 +130,9 @@ impl EventLoop {
         // Whoever asked may be gone.
         match query {
             Some(Query::Report(answer)) => {
+                let check_percent = self.take_damage(self.clock.now());
                 let mut report = self.replica.report(self.clock.now());
+                report.usage.check_percent = check_percent;
                 self.note_dismissal(&mut report.configuration);
                 report.usage.snapshot_percent = self.shared.snapshot.get();
                 report.usage.backup_percent = self.shared.backup.get();
@@ -138,6 +151,9 @@ impl EventLoop {
             Some(Query::Bodies(stubs, answer)) => {
                 let found = stubs.into_iter().map(|stub| self.replica.look_for_body(stub));
                 answer.send(found.collect()).ok();
+            }
+            Some(Query::CheckBodies(answer)) => {
+                answer.send(self.begin_check()).ok();
             }
             Some(Query::Rekey(key)) => {
                 self.replica.rekey(&key);

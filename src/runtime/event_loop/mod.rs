@@ -23,6 +23,7 @@ use super::handle::{Query, Submission};
 use super::life::{NextIncarnation, Recipe};
 use super::links::Links;
 use super::peers::Peers;
+use super::scrubber::Scrubber;
 use super::service_log::ServiceLog;
 use super::shared::Shared;
 use super::socket::RingSocket;
@@ -48,6 +49,7 @@ pub(crate) struct EventLoop {
     pub(super) disk: DiskThread,
     pub(super) copies: CopyThread,
     pub(super) bodies: BodyThread,
+    pub(super) scrubber: Scrubber,
     /// See [`super::life::Life::threads`].
     pub(super) threads: mpsc::Receiver<Infallible>,
     pub(super) recipe: Recipe,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::file::index_len;
+use super::file::{index_len, length_of};
 use crate::types::Stub;
 
 /// So many numbers share a list. A tree with a node for each body would take twice the memory.
@@ -17,9 +17,17 @@ pub(super) struct Place {
     pub(super) offset: u32,
 }
 
+impl Place {
+    fn end(self) -> u64 {
+        u64::from(self.offset) + u64::from(self.stub.length)
+    }
+}
+
 /// What is known of a file.
 #[derive(Clone, Debug)]
 pub(super) struct File {
+    /// Its length on the disk, in bytes.
+    pub(super) length: u64,
     /// The bytes of all its bodies, and of those that the catalog points to.
     pub(super) bytes: u64,
     pub(super) needed: u64,
@@ -37,12 +45,13 @@ pub(super) struct Catalog {
 }
 
 impl Catalog {
-    /// Adds a file with these bodies. They replace their duplicates.
-    pub(super) fn add(&mut self, file: u32, stubs: &[Stub], is_damaged: bool) {
+    /// Adds a file of `length` bytes whose index names these bodies. Those that it is long enough for replace their duplicates.
+    pub(super) fn add(&mut self, file: u32, stubs: &[Stub], length: u64, is_damaged: bool) {
         let numbers = || stubs.iter().map(|stub| stub.number);
         let numbers = numbers().min().unwrap_or(0)..=numbers().max().unwrap_or(0);
         let bytes = stubs.iter().map(|stub| u64::from(stub.length)).sum();
-        self.files.insert(file, File { bytes, needed: bytes, is_damaged, numbers });
+        let is_damaged = is_damaged || length != length_of(stubs);
+        self.files.insert(file, File { length, bytes, needed: bytes, is_damaged, numbers });
         self.bytes += bytes;
         let mut offset = index_len(stubs.len());
         for neighbours in stubs.chunk_by(|one, next| one.number / BUCKET == next.number / BUCKET) {
@@ -54,6 +63,7 @@ impl Catalog {
                 offset += u64::from(stub.length);
                 let at = places.partition_point(|place| place.stub < stub);
                 match places.get_mut(at).filter(|place| place.stub == stub) {
+                    _ if new.end() > length => self.release(new),
                     Some(place) => self.release(std::mem::replace(place, new)),
                     None => places.insert(at, new),
                 }
@@ -79,16 +89,30 @@ impl Catalog {
     pub(super) fn forget_damaged(&mut self, damaged: Place) -> bool {
         let is_known = self.find(damaged.stub) == Some(damaged);
         if is_known {
-            self.forget_near(damaged.stub.number, |stub| stub == damaged.stub);
+            self.forget_near(damaged.stub.number, |place| place == damaged);
             self.files.entry(damaged.file).and_modify(|file| file.is_damaged = true);
         }
         is_known
     }
 
+    /// A file has shrunk to `length`, or to 0 if it is gone. Forgets the bodies that it has lost, and returns them.
+    pub(super) fn cut(&mut self, number: u32, length: u64) -> Vec<Stub> {
+        let Some(file) = self.files.get_mut(&number) else { return Vec::new() };
+        (file.length, file.is_damaged) = (length, true);
+        let mut lost = self.places_in(number);
+        lost.retain(|place| place.end() > length);
+        for near in lost.chunk_by(|one, next| one.stub.number / BUCKET == next.stub.number / BUCKET)
+        {
+            let from = near.first().map_or(0, |first| first.stub.number);
+            self.forget_near(from, |place| place.file == number && place.end() > length);
+        }
+        lost.into_iter().map(|place| place.stub).collect()
+    }
+
     /// Forgets the places that pass a test in one list: the first with numbers from `from` on. Gives where the next begins.
-    pub(super) fn forget_near(&mut self, from: u64, goes: impl Fn(Stub) -> bool) -> Option<u64> {
+    pub(super) fn forget_near(&mut self, from: u64, goes: impl Fn(Place) -> bool) -> Option<u64> {
         let (&bucket, places) = self.places.range_mut(from / BUCKET..).next()?;
-        let gone: Vec<Place> = places.extract_if(.., |place| goes(place.stub)).collect();
+        let gone: Vec<Place> = places.extract_if(.., |place| goes(*place)).collect();
         places.shrink_to_fit();
         if places.is_empty() {
             self.places.remove(&bucket);

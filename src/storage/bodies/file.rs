@@ -46,6 +46,11 @@ pub(super) fn index_len(count: usize) -> u64 {
     4 + count as u64 * ENTRY_LEN + 16 + 4
 }
 
+/// The length of a whole file with these bodies.
+pub(super) fn length_of(stubs: &[Stub]) -> u64 {
+    2 * index_len(stubs.len()) + stubs.iter().map(|stub| u64::from(stub.length)).sum::<u64>()
+}
+
 /// Writes a file durably, with its name. After an error an unfinished file can be left.
 pub(super) fn write(disk: &mut impl Disk, file: u32, bodies: &[(Stub, Bytes)]) -> io::Result<()> {
     let (name, index) = (name_of(file), encode_index(bodies));
@@ -71,10 +76,13 @@ pub(super) fn write(disk: &mut impl Disk, file: u32, bodies: &[(Stub, Bytes)]) -
     disk.sync_names()
 }
 
-/// The stubs of a file's bodies, and whether an index is damaged. There are none if both are.
-pub(super) fn read_index(disk: &impl Disk, file: u32) -> io::Result<(Vec<Stub>, bool)> {
+/// The stubs in a file of `length` bytes, and whether an index is damaged. There are none if both are.
+pub(super) fn read_index(
+    disk: &impl Disk,
+    file: u32,
+    length: u64,
+) -> io::Result<(Vec<Stub>, bool)> {
     let name = name_of(file);
-    let length = disk.length(&name)?;
     for is_last in [false, true] {
         match index_at(disk, &name, length, is_last) {
             Ok(Some(stubs)) => return Ok((stubs, is_last)),

@@ -3,11 +3,15 @@
 //! ```text
 //! file     the bytes of one file
 //! catalog  which body is where
+//! check    finding damage before a body is needed
+//! spilling reading a log with bounded memory, whichever files are missing
 //! tidy     giving space back: forgetting garbage, deleting and merging files
 //! ```
 
 mod catalog;
+mod check;
 mod file;
+mod spilling;
 mod tidy;
 
 use std::io;
@@ -16,7 +20,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 
 use self::catalog::{Catalog, Place};
-use self::file::{MAX_BODIES, name_of, number_of};
+use self::check::Check;
+use self::file::{MAX_BODIES, length_of, name_of, number_of};
+pub use self::spilling::{SpillLimits, Spilling};
 pub use self::tidy::{Hold, Tidying};
 use super::disk::{Disk, is_unreadable};
 use super::error::{Error, is_full};
@@ -31,7 +37,11 @@ const READ_AT_ONCE: u32 = 1 << 20;
 
 /// A replica's body files. Clones share them, so several threads can read and write, each with a [`Disk`] of its own.
 #[derive(Clone, Debug, Default)]
-pub struct BodyFiles(Arc<Mutex<Shared>>);
+pub struct BodyFiles {
+    shared: Arc<Mutex<Shared>>,
+    /// Held while files are deleted and merged.
+    tidying: Arc<Mutex<()>>,
+}
 
 /// Nobody waits for a disk while it holds this.
 #[derive(Debug, Default)]
@@ -42,10 +52,12 @@ struct Shared {
     held: Option<u64>,
     /// The bodies that were found damaged since [`BodyFiles::take_damaged`].
     damaged: Vec<Stub>,
+    check: Check,
 }
 
 impl BodyFiles {
-    /// Reads the indexes of the files, and removes unfinished ones. All that it then knows is durable.
+    /// Reads the lengths and indexes of the files, and removes unfinished ones. All that it then knows is durable. If a file
+    /// is damaged, a check of all begins.
     ///
     /// # Errors
     /// [`Error::Failed`]. Damage is no error: it only makes bodies missing.
@@ -57,8 +69,9 @@ impl BodyFiles {
                 let Some((number, is_finished)) = number_of(&name) else { continue };
                 shared.last_file = shared.last_file.max(number);
                 if is_finished {
-                    let (stubs, is_damaged) = file::read_index(disk, number)?;
-                    shared.catalog.add(number, &stubs, is_damaged);
+                    let length = disk.length(&name)?;
+                    let (stubs, is_damaged) = file::read_index(disk, number, length)?;
+                    shared.catalog.add(number, &stubs, length, is_damaged);
                 } else {
                     disk.remove(&name)?;
                 }
@@ -67,7 +80,10 @@ impl BodyFiles {
                 // The process may have ended between a rename and its sync.
                 disk.sync_names()?;
             }
-            Ok(Self(Arc::new(Mutex::new(shared))))
+            if shared.catalog.files.values().any(|file| file.is_damaged) {
+                shared.begin_check();
+            }
+            Ok(Self { shared: Arc::new(Mutex::new(shared)), ..Self::default() })
         };
         open().map_err(|source| Error::Failed { doing: "opening the bodies in", path, source })
     }
@@ -81,6 +97,11 @@ impl BodyFiles {
     pub fn sweepable_bytes(&self) -> u64 {
         let shared = self.lock();
         if shared.held.is_some() { 0 } else { shared.catalog.bytes }
+    }
+
+    /// The length of all files, in bytes.
+    pub fn bytes_on_disk(&self) -> u64 {
+        self.lock().catalog.files.values().map(|file| file.length).sum()
     }
 
     /// Writes bodies to a new file, durably. Together they must have less than 2 GiB.
@@ -101,7 +122,7 @@ impl BodyFiles {
                 Err(source) => return Err(failed(source)),
             }
             let stubs: Vec<Stub> = bodies.iter().map(|(stub, _)| *stub).collect();
-            self.lock().catalog.add(number, &stubs, false);
+            self.lock().catalog.add(number, &stubs, length_of(&stubs), false);
         }
         Ok(Append::Written)
     }
@@ -138,37 +159,9 @@ impl BodyFiles {
             }
             let mut shared = self.lock();
             if shared.catalog.forget_damaged(place) {
-                shared.damaged.push(stub);
+                shared.note_damage([stub]);
             }
         }
-    }
-
-    /// Checks the bodies of the file after `last`, or else of the first. Gives its number, and how many files there are.
-    ///
-    /// # Errors
-    /// As [`Self::read`].
-    pub fn verify_next(&self, disk: &impl Disk, last: u32) -> io::Result<(u32, usize)> {
-        let (number, count, places) = {
-            let Shared { catalog, .. } = &*self.lock();
-            let mut later = catalog.files.keys().skip_while(|number| **number <= last);
-            let number = later.next().or_else(|| catalog.files.keys().next()).map_or(0, |it| *it);
-            (number, catalog.files.len(), catalog.places_in(number))
-        };
-        for run in places.chunk_by(|one, next| is_followed((*one, *next))) {
-            self.read(disk, &run.iter().map(|place| place.stub).collect::<Vec<_>>())?;
-        }
-        Ok((number, count))
-    }
-
-    /// The number of some file, chosen by `random`; 0 if there is none.
-    pub fn any_file(&self, random: usize) -> u32 {
-        let files = &self.lock().catalog.files;
-        files.keys().nth(random % files.len().max(1)).map_or(0, |number| *number)
-    }
-
-    /// The bodies that were found damaged since the last call.
-    pub fn take_damaged(&self) -> Vec<Stub> {
-        std::mem::take(&mut self.lock().damaged)
     }
 
     fn next_file(&self) -> u32 {
@@ -179,7 +172,7 @@ impl BodyFiles {
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
         // A panic ends the process anyway.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -139,3 +139,55 @@ fn a_damaged_file_stays_until_nothing_is_missing() {
     assert!(!site.disk.list().unwrap().contains(&name_of(1)));
     assert_eq!(site.readable(1..=3), [1, 2, 3]);
 }
+
+#[test]
+fn a_start_finds_a_file_that_was_cut_and_checks_all_others() {
+    let mut site = Site::new();
+    site.store(1..=10);
+    site.store(11..=20);
+    site.change(1, |bytes| bytes.truncate(bytes.len() / 2));
+    site.change(2, |bytes| *bytes.get_mut(300).unwrap() ^= 1);
+    site.restart();
+    assert!(site.files.has(body(1).0) && !site.files.has(body(10).0));
+    while site.files.check_next(&site.disk).unwrap() {}
+    assert_eq!(site.files.take_damaged(), [body(11).0]);
+    assert_eq!(site.files.check_progress(), None);
+}
+
+#[test]
+fn a_cut_duplicate_does_not_hide_the_whole_one() {
+    let mut site = Site::new();
+    site.store(1..=10);
+    site.store(1..=10);
+    site.change(2, |bytes| bytes.truncate(bytes.len() / 2));
+    site.restart();
+    assert_eq!(site.readable(1..=10).len(), 10);
+}
+
+#[test]
+fn files_that_shrink_or_vanish_are_found_without_a_read() {
+    let mut site = Site::new();
+    [1..=300, 301..=600, 601..=610].into_iter().for_each(|numbers| site.store(numbers));
+    site.files.check_lengths(&site.disk).unwrap();
+    assert_eq!((site.files.take_damaged(), site.files.check_progress()), (vec![], None));
+
+    site.change(1, |bytes| bytes.truncate(bytes.len() / 2));
+    site.disk.remove(&name_of(3)).unwrap();
+    site.files.check_lengths(&site.disk).unwrap();
+    let mut all: Vec<_> = site.files.take_damaged().iter().map(|stub| stub.number).collect();
+    assert!(all.contains(&300) && all.contains(&601) && site.files.check_progress().is_some());
+    all.extend(site.readable(1..=610));
+    all.sort_unstable();
+    assert!(all.into_iter().eq(1..=610), "each body is either reported or readable");
+    site.files.check_lengths(&site.disk).unwrap();
+    assert_eq!((site.files.take_damaged(), site.files.bytes_on_disk()), (vec![], site.length()));
+}
+
+#[test]
+fn discarded_runs_take_no_other_body_along() {
+    let mut site = Site::new();
+    site.store(1..=600);
+    site.files.discard(&[2..=299, 301..=599, 900..=u64::MAX]);
+    site.tidy(TIDYING);
+    assert_eq!(site.readable(1..=600), [1, 300, 600]);
+}

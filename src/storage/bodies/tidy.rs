@@ -1,7 +1,10 @@
 //! Giving space back. A sweep forgets the bodies whose items have left. Files that are no longer needed are then deleted, and
 //! those that are mostly garbage are merged (docs/internals/backlog.md, B4).
 
-use super::catalog::File;
+use std::ops::RangeInclusive;
+use std::sync::PoisonError;
+
+use super::catalog::{File, Place};
 use super::file::name_of;
 use super::{BodyFiles, unless_absent};
 use crate::storage::disk::Disk;
@@ -50,23 +53,31 @@ impl BodyFiles {
 
     /// Forgets the bodies with numbers that are garbage.
     pub fn sweep(&self, is_garbage: impl Fn(u64) -> bool) {
-        let mut next = Some(0);
-        while let Some(from) = next {
+        self.sweep_among(&(0..=u64::MAX), is_garbage);
+    }
+
+    /// Forgets the bodies with these numbers, which another replica knows to be garbage.
+    pub fn discard(&self, runs: &[RangeInclusive<u64>]) {
+        runs.iter().for_each(|run| self.sweep_among(run, |number| run.contains(&number)));
+    }
+
+    fn sweep_among(&self, numbers: &RangeInclusive<u64>, is_garbage: impl Fn(u64) -> bool) {
+        let mut next = Some(*numbers.start());
+        while let Some(from) = next.filter(|from| from <= numbers.end()) {
             // A list at a time, so that readers do not wait.
             let mut shared = self.lock();
             let held = shared.held.unwrap_or(0);
-            next = shared
-                .catalog
-                .forget_near(from, |stub| stub.number > held && is_garbage(stub.number));
+            let goes = |Place { stub, .. }| stub.number > held && is_garbage(stub.number);
+            next = shared.catalog.forget_near(from, goes);
         }
     }
 
     /// Deletes the files that are no longer needed, and merges a few of the emptiest into one. Says whether more may follow.
-    /// One thread at a time can do this.
     ///
     /// # Errors
     /// [`Error::Failed`].
     pub fn tidy(&self, disk: &mut impl Disk, how: Tidying) -> Result<bool, Error> {
+        let _turn = self.tidying.lock().unwrap_or_else(PoisonError::into_inner);
         self.delete_unneeded(disk, how)?;
         let inputs = self.worth_merging(how);
         if inputs.is_empty() {

@@ -343,6 +343,8 @@ fn transfers() {
 
     let stub = crate::types::Stub { number: 5, length: 300, check: 7 };
     assert_chunk(Chunk::NoBody { stub, is_sure: true }, "18  05 ac02 0700000000000000  01");
+    assert_chunk(Chunk::GarbageRequest { from: 300 }, "1e ac02");
+    assert_chunk(Chunk::Garbage { runs: vec![1..=4, 300..=300] }, "1f 02  01 03  ac02 00");
     let transfer = Transfer { subject: Subject::Body { stub, block: 0 }, length: 300, ..transfer };
     assert_chunk(
         Chunk::Announce(Box::new(transfer)),

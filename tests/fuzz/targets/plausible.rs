@@ -94,6 +94,12 @@ impl Plausible {
                 let (one, other) = (self.positive(input), self.positive(input));
                 Chunk::Fetch { from: Seq(one.min(other)), to: Seq(one.max(other)) }
             }
+            12 if kind >= 224 => {
+                let (one, other) = (self.positive(input), self.positive(input));
+                let runs = vec![one.min(other)..=one.max(other); usize::from(byte(input)) % 33];
+                Chunk::Garbage { runs }
+            }
+            12 if kind >= 192 => Chunk::GarbageRequest { from: self.positive(input) },
             12 => Chunk::Inquiry { from: Seq(self.positive(input)) },
             13 => Chunk::Summary {
                 through: Seq(self.number(input)),

@@ -347,6 +347,8 @@ fn carry_out(
                 let body = node.bodies.lock().expect("one thread").get(&stub).cloned();
                 node.inbox.push(Event::BodyRead { to, nack, body });
             }
+            Effect::CheckBodies => node.inbox.push(Event::BodiesChecked),
+            Effect::DiscardBodies(_) => panic!("a replica with room believes a liar's garbage"),
             Effect::Snapshot => panic!("a replica that knows nothing of its disk wants a snapshot"),
             Effect::ReadCopy(copied) => {
                 // A liar's files are never a log: a checksum covers all of it.

@@ -54,6 +54,11 @@ impl Bodies {
         self.state.queues().bodies().all_loose().map(|(stub, _)| stub).collect()
     }
 
+    /// Whether a body's item has left.
+    pub(crate) fn is_garbage(&self, stub: Stub) -> bool {
+        self.state.queues().bodies().is_garbage(stub.number)
+    }
+
     /// All that were ever live.
     pub(crate) fn all(&self) -> Vec<Stub> {
         self.seen.iter().copied().collect()
@@ -125,7 +130,8 @@ pub(crate) fn harmed_between(before: &SimDisk, after: &SimDisk, stubs: &[Stub]) 
     let not_in = |disk: &SimDisk, name: &String| {
         let alone = disk.durable();
         for other in names.iter().filter(|other| *other != name) {
-            alone.bodies().remove(other).expect("the disk works");
+            // The damage may have taken it.
+            alone.bodies().remove(other).ok();
         }
         in_no_file(&alone, stubs)
     };

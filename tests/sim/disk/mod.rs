@@ -179,6 +179,16 @@ impl SimDisk {
         files[which].unreadable.insert(random.below(sectors as u64) as usize);
     }
 
+    /// A file in the folder loses its end.
+    pub(crate) fn cut_a_file(&self, random: &mut Random) {
+        let mut state = self.state.borrow_mut();
+        let mut files: Vec<_> = state.files.iter_mut().filter(|(path, _)| self.has(path)).collect();
+        let which = random.below(files.len().max(1) as u64) as usize;
+        if let Some((_, file)) = files.get_mut(which) {
+            file.present.truncate(random.below(file.present.len() as u64 + 1) as usize);
+        }
+    }
+
     /// There is room for so many bytes from now on, or for plenty.
     pub(crate) fn limit(&self, capacity: Option<u64>) {
         let mut state = self.state.borrow_mut();

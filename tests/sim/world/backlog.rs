@@ -12,7 +12,7 @@ use crate::workload::Outcome;
 pub(crate) type Script = fn(&mut World);
 
 /// All of them, by name.
-pub(crate) const SCRIPTS: [(&str, Script); 7] = [
+pub(crate) const SCRIPTS: [(&str, Script); 10] = [
     ("one_disk_is_short", World::one_disk_is_short),
     ("all_disks_are_short", World::all_disks_are_short),
     ("one_memory_is_small", World::one_memory_is_small),
@@ -20,6 +20,9 @@ pub(crate) const SCRIPTS: [(&str, Script); 7] = [
     ("few_items_stay", World::few_items_stay),
     ("all_disks_are_replaced", World::all_disks_are_replaced),
     ("all_logs_are_rewritten", World::all_logs_are_rewritten),
+    ("all_disks_decay_in_turn", World::all_disks_decay_in_turn),
+    ("body_files_vanish", World::body_files_vanish),
+    ("one_disk_is_full", World::one_disk_is_full),
 ];
 
 /// The room of a small disk, in bytes.
@@ -103,25 +106,79 @@ impl World {
 
     /// Each disk is replaced as soon as the one before has recovered.
     fn all_disks_are_replaced(&mut self) {
-        let count = self.nodes.len();
         self.push(100);
         // Fetching the bodies then takes far longer than copying the state.
         self.options.keeping.file_time = (200 * MILLISECOND, 200 * MILLISECOND);
+        self.end_pushes();
+        for node in 0..self.nodes.len() {
+            self.lose_disk(node, Loss::Wiped, MILLISECOND);
+            assert!(self.nodes[node].log.is_lost(), "the other disks are sound");
+            self.until_recovered(node);
+        }
+    }
+
+    /// The same with disks whose log is damaged, and whose body files are still there, but damaged too.
+    fn all_disks_decay_in_turn(&mut self) {
+        self.push(100);
+        self.end_pushes();
+        for node in 0..self.nodes.len() {
+            self.lose_disk(node, Loss::Rotten, MILLISECOND);
+            let disk = &self.nodes[node].disk;
+            // No flipped bit may miss the log. The checks do not excuse this damage, because the recovery must find it.
+            for _ in 0..50 {
+                disk.flip(&mut self.body_random);
+                disk.bodies().flip(&mut self.body_random);
+            }
+            self.step_within(STEP, "the damage is found", |world| world.nodes[node].log.is_lost());
+            self.until_recovered(node);
+        }
+    }
+
+    fn until_recovered(&mut self, node: usize) {
+        self.step_within(STEP, "the disk has recovered", |world| !world.nodes[node].log.is_lost());
+        let live = self.live_bodies();
+        let (lacking, _) = self.lacks(node, live.into_iter());
+        assert!(lacking.is_empty(), "r{node} has recovered without {} bodies", lacking.len());
+    }
+
+    /// A replica starts without its body files, while its log still has the pushes. Each start checks its memory.
+    fn body_files_vanish(&mut self) {
+        self.options.segment = 1 << 20;
+        self.restart(0);
+        self.push(100);
+        self.crash(0, true);
+        self.harm_bodies(0, |folder, _| folder.clear());
+        self.start(0);
+        assert!(self.nodes[0].disk.bodies().used() > 0, "the start has written no bodies");
+        self.push(20);
+    }
+
+    /// A disk is full to the last byte, and nobody else frees it. Its replica returns after a drain, even after a restart.
+    fn one_disk_is_full(&mut self) {
+        let count = self.nodes.len();
+        self.push(200);
+        self.nodes[0].disk.limit(Some(0));
+        self.step_within(STEP, "r0 is left out", |world| world.members() == count - 1);
+        self.push(20);
+        if self.options.seed > SCRIPTS.len() as u64 {
+            self.restart(0);
+        }
+        self.drain();
+        self.step_within(STEP, "r0 is back", |world| world.members() == count);
+        assert!(self.probes.of("garbage_discarded") > 0, "something else has made room");
+    }
+
+    fn restart(&mut self, node: usize) {
+        self.crash(node, false);
+        self.start(node);
+    }
+
+    fn end_pushes(&mut self) {
         self.crew().left = 0;
         self.step_within(STEP, "the last pushes are delivered", |world| {
             let is_open = |call: &WorkCall| call.returned == u64::MAX;
             !world.crew_calls().iter().any(is_open) && world.is_level()
         });
-        for node in 0..count {
-            self.lose_disk(node, Loss::Wiped, MILLISECOND);
-            assert!(self.nodes[node].log.is_lost(), "the other disks are sound");
-            self.step_within(STEP, "the disk has recovered", |world| {
-                !world.nodes[node].log.is_lost()
-            });
-            let live = self.live_bodies();
-            let (lacking, _) = self.lacks(node, live.into_iter());
-            assert!(lacking.is_empty(), "r{node} has recovered without {} bodies", lacking.len());
-        }
     }
 
     /// Each replica finds its log unreadable, and writes it again from memory.

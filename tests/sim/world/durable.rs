@@ -8,7 +8,9 @@ use ftqueue::testing::{Disk as _, ReplicaSet, Stub};
 use super::World;
 use super::node::Node;
 use crate::check::{harmed_between, on_no_disk};
+use crate::disk::SimDisk;
 use crate::options::MILLISECOND;
+use crate::random::Random;
 
 /// How often the world looks whether the bodies have come to rest.
 const SETTLE_INTERVAL: u64 = 100 * MILLISECOND;
@@ -29,11 +31,14 @@ impl Node {
 impl World {
     /// The live bodies at the end of the agreed order.
     pub(super) fn live_bodies(&mut self) -> Vec<Stub> {
-        if self.options.pushes == 0 {
-            return Vec::new();
-        }
-        self.bodies.follow(self.ledger.entries());
+        self.follow_bodies();
         self.bodies.live()
+    }
+
+    fn follow_bodies(&mut self) {
+        if self.options.pushes > 0 {
+            self.bodies.follow(self.ledger.entries());
+        }
     }
 
     /// Those of some bodies that a replica does not count as holding, and the last body that its log has reached.
@@ -101,8 +106,9 @@ impl World {
         open
     }
 
-    /// A replica knows of each body that it has neither in memory nor in a file, so that it fetches it.
-    pub(super) fn check_missing_are_known(&self, index: usize) {
+    /// A replica knows of each live body that it has neither in memory nor in a file, so that it fetches it.
+    pub(super) fn check_missing_are_known(&mut self, index: usize) {
+        self.follow_bodies();
         let node = &self.nodes[index];
         let Some(queues) = node.replica.as_ref().map(|replica| replica.queues()) else { return };
         if queues.bodies().bytes() == queues.bodies().loose_bytes() {
@@ -111,7 +117,8 @@ impl World {
         for stub in queues.without_bodies(&node.store.stored()) {
             assert!(
                 queues.bodies().missing().contains_key(&stub.number)
-                    || self.bodies.is_excused(index, stub),
+                    || self.bodies.is_excused(index, stub)
+                    || self.bodies.is_garbage(stub),
                 "r{index} has dropped body {}, which is in no file",
                 stub.number
             );
@@ -132,18 +139,25 @@ impl World {
         );
     }
 
-    /// Bits flip or sectors fail in a replica's body files.
+    /// Bits flip, sectors fail or files shrink in a replica's body files.
     pub(super) fn damage_bodies(&mut self, index: usize) {
+        self.harm_bodies(index, |folder, random| {
+            for _ in 0..random.between(1, 4) {
+                match random.below(1_000) {
+                    ..400 => drop(folder.flip(random)),
+                    400..500 => folder.cut_a_file(random),
+                    _ => folder.lose_a_sector(random),
+                }
+            }
+        });
+    }
+
+    /// Does something to the folder of a replica's body files. It counts as holding what that has taken from it.
+    pub(super) fn harm_bodies(&mut self, index: usize, harm: impl FnOnce(&SimDisk, &mut Random)) {
         self.bodies.follow(self.ledger.entries());
         let (node, all) = (&mut self.nodes[index], self.bodies.all());
         let before = node.disk.durable();
-        for _ in 0..self.body_random.between(1, 4) {
-            if self.body_random.per_mille(500) {
-                node.disk.bodies().flip(&mut self.body_random);
-            } else {
-                node.disk.bodies().lose_a_sector(&mut self.body_random);
-            }
-        }
+        harm(&node.disk.bodies(), &mut self.body_random);
         node.has_damaged_bodies = true;
         self.bodies.excuse(index, harmed_between(&before, &node.disk.durable(), &all));
     }

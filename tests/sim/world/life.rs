@@ -30,7 +30,7 @@ impl World {
         self.note(&[7, index as u64]);
         let further = 1 + self.random.below(1_000);
         let seed = self.random.next();
-        let empty = self.empty_state();
+        let (empty, limits) = (self.empty_state(), self.spill_limits(index));
         let node = &mut self.nodes[index];
         node.incarnation = Incarnation(node.incarnation.0 + further);
         node.disk.aim_well();
@@ -81,7 +81,15 @@ impl World {
         );
         node.store = Store::of(files);
         (node.has_copied_files, node.copy_has_failed) = (true, false);
-        held.replay(&mut replica, node.store.stored());
+        if held.replay(&mut replica, node, limits).is_err() {
+            node.disk.crash(&mut self.random);
+            return self.schedule(self.now + RETRY, Happening::Restart { node: index });
+        }
+        let loose = replica.queues().bodies().loose_bytes();
+        assert!(
+            loose <= 3 * self.options.keeping.loose_bytes || node.disk.room().is_some(),
+            "r{index} starts with {loose} bytes of bodies in memory"
+        );
         // Then even loose bodies are looked for after the answer.
         replica.set_answers_wait(self.options.backlog.is_some() && self.body_random.per_mille(200));
         let promised = replica.promised();
@@ -114,6 +122,9 @@ impl World {
             self.probes.hit("torn_tail_cut");
         }
         self.story_line(format_args!("r{index}        starts"));
+        if self.nodes[index].disk.room().is_some() {
+            self.tell_space(index);
+        }
         self.wake(index, self.now + 1);
         if self.options.keeping.tells_space {
             self.begin_chore(index, 10 * MILLISECOND, Chore::Look);

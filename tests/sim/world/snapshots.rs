@@ -3,12 +3,14 @@
 use std::io;
 
 use ftqueue::testing::{
-    Append, Event, Fold, Made, Malformed, PlantedBug, Record, Recovery, Replay, Replica, Snapshot,
-    StorageError, Stored, make_snapshot,
+    Append, Config, Event, Fold, LooseBodies, Made, Malformed, PlantedBug, Record, Recovery,
+    Replay, Replica, ReplicaId, Snapshot, SpillLimits, Spilling, StorageError, Stored,
+    make_snapshot,
 };
 
 use super::node::Node;
 use super::{Happening, World};
+use crate::disk::SimDisk;
 use crate::options::MILLISECOND;
 
 /// What a disk held when it was read.
@@ -34,11 +36,18 @@ impl Replay for Held {
 }
 
 impl Held {
-    /// A replica takes it in.
-    pub(super) fn replay(self, replica: &mut Replica, stored: Stored) {
-        let mut recovery = Recovery::new(replica, stored);
-        self.replay_into(&mut recovery);
+    /// A replica takes it in. That fails if the disk does.
+    pub(super) fn replay(
+        self,
+        replica: &mut Replica,
+        node: &Node,
+        limits: SpillLimits,
+    ) -> Result<(), StorageError> {
+        let mut reader = node.spilling(Recovery::new(replica, node.store.stored()), limits);
+        self.replay_into(&mut reader);
+        let (recovery, has_bodies) = reader.finish();
         recovery.finish();
+        has_bodies
     }
 
     pub(super) fn replay_into(self, state: &mut impl Replay) {
@@ -52,7 +61,7 @@ impl Held {
 
 /// A state that counts what it is made of.
 struct Counted {
-    state: Snapshot,
+    state: Spilling<Snapshot, SimDisk>,
     records: usize,
     /// A bug to see caught: all that is there counts as delivered.
     hasty: bool,
@@ -85,6 +94,10 @@ impl Fold for Counted {
 }
 
 impl Node {
+    fn spilling<S: LooseBodies>(&self, state: S, limits: SpillLimits) -> Spilling<S, SimDisk> {
+        Spilling::new(state, self.store.files.clone(), self.disk.bodies(), limits)
+    }
+
     /// Takes in with which snapshot this life began, and checks that it is what the records before it come to.
     pub(super) fn began_with(
         &mut self,
@@ -126,6 +139,14 @@ impl World {
         move || Snapshot::new(limits, planted)
     }
 
+    /// How many bodies a replica holds in memory while it reads its log.
+    pub(super) fn spill_limits(&self, index: usize) -> SpillLimits {
+        let mut config = Config::new(ReplicaId(0), 1).expect("one replica is a cluster");
+        config.memory = self.options.keeping.memory[index];
+        config.loose_bytes = self.options.keeping.loose_bytes;
+        SpillLimits::of_start(&config)
+    }
+
     /// A snapshot is begun where it is time: a little later, as by another thread.
     pub(super) fn watch_snapshots(&mut self, index: usize) {
         let (_, free) = self.room(index);
@@ -164,11 +185,11 @@ impl World {
     /// A snapshot is made, unless a crash cuts it short.
     pub(super) fn make_snapshot(&mut self, index: usize, life: u64, below: u64) {
         let crash = self.cut_short();
-        let empty = self.empty_state();
+        let (empty, limits) = (self.empty_state(), self.spill_limits(index).beside_replica());
         let node = &mut self.nodes[index];
-        let Some(storage) = node.storage.as_mut().filter(|_| node.incarnation.0 == life) else {
+        if node.storage.is_none() || node.incarnation.0 != life {
             return;
-        };
+        }
         if !node.snapshot_busy || node.snapshot_wanted != below {
             // The log was replaced meanwhile.
             return;
@@ -183,14 +204,16 @@ impl World {
             let (files, writing) = (node.store.files.clone(), node.store.writing.clone());
             stored = Stored::by(move |stub| files.has(stub) || writing.contains(&stub));
         }
-        let mut state = Counted { state: empty().beside(stored), records: 0, hasty };
-        let made = make_snapshot(&mut node.disk.clone(), index as u64, below, &mut state);
-        let past = node.snapshots[&node.snapshot] + state.records;
+        let state = node.spilling(empty().beside(stored), limits);
+        let mut fold = Counted { state, records: 0, hasty };
+        let made = make_snapshot(&mut node.disk.clone(), index as u64, below, &mut fold);
+        let (state, _) = fold.state.finish();
+        let past = node.snapshots[&node.snapshot] + fold.records;
         node.snapshots.insert(below, past);
         let is_written = matches!(made, Ok(Made::Snapshot { .. }));
         match made {
             Ok(Made::Snapshot { segment, bytes }) => {
-                storage.snapshot_made(segment, bytes);
+                node.storage.as_mut().expect("it runs").snapshot_made(segment, bytes);
                 node.snapshot = segment;
                 self.probes.hit("snapshot_made");
             }
@@ -210,10 +233,9 @@ impl World {
         if crash.is_some() {
             self.nodes[index].disk.work();
         }
-        let (delivered, digest) =
-            (state.state.delivered_through().0, state.state.queues().digest());
+        let (delivered, digest) = (state.delivered_through().0, state.queues().digest());
         self.ledger.check_state(index, delivered, digest);
         self.check_bodies_after(index, "a snapshot");
-        self.begin_sweeping(index, state.state, is_written);
+        self.begin_sweeping(index, state, is_written);
     }
 }

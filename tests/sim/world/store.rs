@@ -1,5 +1,7 @@
 //! What the runtime's threads do with a replica's body files: store, lend, sweep, merge and verify them, and tell the room.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 use ftqueue::testing::{
     Append, BodyFiles, Event, FragmentNack, PlantedBug, ReplicaId, Snapshot, Space, Stored, Stub,
@@ -58,6 +60,8 @@ pub(super) enum Chore {
         is_written: bool,
     },
     Tidy(Tidying),
+    /// Read the next file of a check of all.
+    Check,
     /// Storage is idle, and looks after itself.
     Look,
     /// Look for the bodies of an answer.
@@ -89,6 +93,7 @@ impl World {
             }
             Chore::Sweep { state, is_written } => self.sweep(index, &state, is_written),
             Chore::Tidy(how) => self.tidy(index, how),
+            Chore::Check => self.check_next(index),
             Chore::Look => {
                 self.begin_chore(index, IDLE_LOOK_INTERVAL, Chore::Look);
                 self.verify(index);
@@ -201,6 +206,46 @@ impl World {
         }
     }
 
+    /// Another replica has told which bodies are garbage.
+    pub(super) fn discard(&mut self, index: usize, runs: &[RangeInclusive<u64>]) {
+        let live = self.live_bodies();
+        let doomed = live.iter().find(|stub| runs.iter().any(|run| run.contains(&stub.number)));
+        assert!(
+            doomed.is_none_or(|it| self.bodies.was_harmed(*it)),
+            "r{index} discards {doomed:?}"
+        );
+        self.nodes[index].store.files.discard(runs);
+        self.probes.hit("garbage_discarded");
+        let file_length = self.options.keeping.loose_bytes;
+        let (how, after) =
+            (Tidying { file_length, is_eager: false, keeps_damaged: true }, self.file_time(index));
+        self.begin_chore(index, after, Chore::Tidy(how));
+    }
+
+    /// A replica wants all its files read. Without any, that takes no time.
+    pub(super) fn begin_check(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        node.store.files.begin_check();
+        if node.store.files.check_progress().is_some() {
+            self.probes.hit("bodies_checked");
+            return self.begin_chore(index, MILLISECOND, Chore::Check);
+        }
+        let local = node.local(self.now);
+        if let Some(replica) = &mut node.replica {
+            replica.handle(local, Event::BodiesChecked, &mut Vec::new());
+        }
+    }
+
+    fn check_next(&mut self, index: usize) {
+        let node = &self.nodes[index];
+        if node.store.files.check_next(&node.disk.bodies()).expect("only damage fails a read") {
+            let after = self.body_random.below(5 * MILLISECOND);
+            return self.begin_chore(index, after, Chore::Check);
+        }
+        self.tell_of_damage(index);
+        self.tell_replica(index, Event::BodiesChecked);
+    }
+
     /// Reads a file to find damage. Once the faults are gone it reads all, as the runtime does within a day.
     fn verify(&mut self, index: usize) {
         let node = &mut self.nodes[index];
@@ -208,6 +253,7 @@ impl World {
             return;
         }
         let folder = node.disk.bodies();
+        node.store.files.check_lengths(&folder).expect("the disk tells lengths");
         let mut verify_next = || {
             let next = node.store.files.verify_next(&folder, node.store.verified);
             let files;

@@ -234,6 +234,8 @@ impl World {
                 let after = self.body_random.below(MILLISECOND);
                 self.begin_chore(index, after, Chore::Lend { to, stub, nack });
             }
+            Effect::CheckBodies => self.begin_check(index),
+            Effect::DiscardBodies(runs) => self.discard(index, &runs),
             Effect::Snapshot => {
                 self.probes.hit("snapshot_for_space");
                 self.nodes[index].snapshot_asked = true;

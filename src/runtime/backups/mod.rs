@@ -12,7 +12,7 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::{debug, info, warn};
 
-use super::handle::Handle;
+use super::handle::{Handle, Query};
 use super::progress::Task;
 use super::shared::Shared;
 use super::snapshots::yield_to_others;
@@ -20,7 +20,7 @@ use crate::codec::Malformed;
 use crate::entry::{Record, Replay};
 use crate::queue::{Queues, body_part};
 use crate::replica::{Snapshot, Whereabouts};
-use crate::storage::{BackupHeader, BackupWriter, Folder, Owner, scan};
+use crate::storage::{BackupHeader, BackupWriter, Folder, Owner, Spilling, scan};
 use crate::types::{ReplicaId, Stub};
 
 /// How long a piece of a backup is, in bytes; the last one may be shorter.
@@ -168,6 +168,7 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
                 .to_owned(),
         ));
     }
+    let sequence = replica.until_bodies_are_whole(to)?.max(sequence);
     let folding = shared.begin_fold();
     let hold = shared.files.hold();
     let reading = shared.backup.begin(0);
@@ -253,7 +254,8 @@ fn write_bodies(
             let body = match body.ok_or_else(|| found.next()) {
                 Ok(body) => body,
                 Err(Some(Whereabouts::Here(content))) => content.shared(),
-                Err(Some(Whereabouts::Lost)) => {
+                // Gone: it was lost, or damaged since the check, and then its item has left.
+                Err(Some(Whereabouts::Lost | Whereabouts::Gone)) => {
                     lost += 1;
                     continue;
                 }
@@ -271,6 +273,32 @@ fn write_bodies(
 }
 
 impl Replica {
+    /// Checks all bodies, and waits until the damaged ones are fetched. Found later, a body may be gone everywhere, because its
+    /// job was finished meanwhile. Returns a sequence from which on all bodies are here. If that makes no progress, as on a
+    /// short disk, the backup goes on without it.
+    fn until_bodies_are_whole(&self, to: &Caller) -> Result<u64, Ended> {
+        let Some(runtime) = &self.runtime else { return Ok(0) };
+        runtime.block_on(self.handle.ask_in_turn(Query::CheckBodies));
+        let (mut last, mut since) = (None, Instant::now());
+        while since.elapsed() < PATIENCE {
+            let Some((report, _)) = runtime.block_on(self.handle.ask_in_turn(Query::Report)) else {
+                return Err(Ended::Failed("it is stopping".to_owned()));
+            };
+            if report.usage.check_percent.is_none() && !report.usage.is_healing {
+                return Ok(report.sequence);
+            }
+            let progress = (self.handle.shared.files.check_progress(), report.usage.missing_bodies);
+            if last.replace(progress) != Some(progress) {
+                since = Instant::now();
+            }
+            if to.is_closed() {
+                return Err(Ended::HungUp);
+            }
+            thread::sleep(PAUSE);
+        }
+        Ok(0)
+    }
+
     fn find(&self, stubs: &[Stub]) -> Vec<Whereabouts> {
         let runtime = self.runtime.as_ref().filter(|_| !stubs.is_empty());
         runtime.map(|it| it.block_on(self.handle.find_bodies(stubs, PATIENCE))).unwrap_or_default()
@@ -286,17 +314,19 @@ fn read_through(
     shared: &Shared,
     sequence: u64,
     to: &Caller,
-) -> Result<Box<Snapshot>, Ended> {
+) -> Result<Snapshot, Ended> {
     let began = Instant::now();
     for reading in 1.. {
-        let mut state = Reading { state: Box::new(shared.empty_state()), to };
+        let mut state = Reading { state: shared.spilling_state(), to };
         let read = scan(&source.disk, Some(source.owner.hash()), &mut state);
         if to.is_closed() {
             return Err(Ended::HungUp);
         }
-        let reached = state.state.queues().sequence();
+        let (state, has_bodies) = state.state.finish();
+        has_bodies.map_err(|error| Ended::Failed(error.to_string()))?;
+        let reached = state.queues().sequence();
         let why = match read {
-            Ok(_) if reached >= sequence => return Ok(state.state),
+            Ok(_) if reached >= sequence => return Ok(state),
             Ok(_) => format!("the log says only that {reached} of {sequence} were delivered"),
             // Files go when a snapshot takes their place, perhaps between the look at their names and at themselves.
             Err(error) => error.to_string(),
@@ -312,7 +342,7 @@ fn read_through(
 
 /// Takes in what storage holds, as long as somebody waits for it.
 struct Reading<'a> {
-    state: Box<Snapshot>,
+    state: Spilling<Snapshot, Folder>,
     to: &'a Caller,
 }
 
@@ -381,169 +411,4 @@ impl io::Write for PieceWriter<'_> {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use tempfile::TempDir;
-
-    use super::*;
-    use crate::entry::{Body, Entry};
-    use crate::operation::{Action, Operation};
-    use crate::queue::Limits;
-    use crate::storage::{Append, BackupReader, SEGMENT_LENGTH, Storage};
-    use crate::types::{Incarnation, LocalSeq, MessageName, Seq, ViewNumber};
-
-    const VIEW: ViewNumber = ViewNumber { round: 1, proposer: ReplicaId(0) };
-    /// Several times what may wait for a caller: the items have nine bytes.
-    const ITEMS: i64 = 800_000;
-    /// How many operations a message has.
-    const PACKED: usize = 1_000;
-
-    /// A replica's log: a queue and its items are pushed; and what is delivered says a record of its own.
-    struct Running {
-        data: TempDir,
-        storage: Storage<Folder>,
-        queues: Queues,
-        last: u64,
-    }
-
-    impl Running {
-        fn new() -> Self {
-            let data = tempfile::tempdir().unwrap();
-            let owner = owner().hash();
-            let ignored = &mut |_: Record| {};
-            let folder = Folder::new(data.path());
-            let (storage, _) = Storage::open(folder, owner, SEGMENT_LENGTH, ignored).unwrap();
-            let mut running = Self { data, storage, queues: Queues::new(Limits::DEFAULT), last: 0 };
-            running.write(Record::Promise(VIEW));
-            let create = Action::Create { label: 7 };
-            let push = (0..ITEMS).map(|item| Action::Push { queue: 1, item: i64::MAX - item });
-            let all: Vec<_> = [create].into_iter().chain(push).collect();
-            all.chunks(PACKED).for_each(|some| running.append(some));
-            running
-        }
-
-        fn write(&mut self, record: Record) {
-            assert_eq!(self.storage.append(&[record]).unwrap(), Append::Written);
-        }
-
-        fn append(&mut self, actions: &[Action]) {
-            self.last += 1;
-            let mut payload = Vec::new();
-            for action in actions {
-                let operation = Operation::new(*action, None);
-                operation.encode(&mut payload);
-                self.queues.apply(&operation);
-            }
-            let name = MessageName {
-                origin: ReplicaId(0),
-                incarnation: Incarnation(1),
-                local: LocalSeq(self.last),
-            };
-            let body = Body::Message { name, payload: payload.into() };
-            self.write(Record::Append(Entry { seq: Seq(self.last), view: VIEW, body }));
-        }
-
-        fn deliver(&mut self) {
-            self.write(Record::Delivered(Seq(self.last)));
-        }
-
-        fn backups(&self) -> Backups {
-            Backups::new(self.data.path(), owner().cluster, owner().replica)
-        }
-    }
-
-    /// A replica without body files.
-    fn without_files() -> Handle {
-        let ready = tokio::sync::watch::channel(crate::replica::Readiness::Ready).1;
-        Handle::new(mpsc::channel(1).0, mpsc::channel(1).0, ready)
-    }
-
-    fn owner() -> Owner {
-        Owner { cluster: "running".to_owned(), replica: ReplicaId(2) }
-    }
-
-    fn all(mut pieces: Pieces) -> Result<Vec<u8>, String> {
-        let mut bytes = Vec::new();
-        while let Some(piece) = pieces.blocking_recv() {
-            let piece = piece?.bytes;
-            assert!((1..=PIECE).contains(&piece.len()));
-            bytes.extend(piece);
-        }
-        Ok(bytes)
-    }
-
-    /// What a backup holds.
-    fn read(bytes: &[u8]) -> (BackupHeader, Queues) {
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("backup");
-        fs::write(&file, bytes).unwrap();
-        let (mut backup, header) = BackupReader::open(&file).unwrap();
-        let mut queues = Queues::new(Limits::DEFAULT);
-        while let Some(part) = backup.part().unwrap() {
-            queues.read_part(&part).unwrap();
-        }
-        queues.parts_end().unwrap();
-        (header, queues)
-    }
-
-    #[test]
-    fn a_backup_waits_until_the_log_says_that_all_of_it_is_delivered() {
-        let mut running = Running::new();
-        let sequence = running.queues.sequence();
-        let pieces =
-            running.backups().take_place().unwrap().begin(sequence, without_files()).unwrap();
-        // It may have read the log by now, or not.
-        running.deliver();
-        let bytes = all(pieces).unwrap();
-        assert!(bytes.len() > 3 * WAITING * PIECE, "{} bytes", bytes.len());
-        let (header, queues) = read(&bytes);
-        assert_eq!(queues.digest(), running.queues.digest());
-        assert_eq!((header.sequence, header.items), (sequence, ITEMS.cast_unsigned()));
-        assert_eq!((header.cluster, header.replica), (owner().cluster, owner().replica));
-    }
-
-    #[test]
-    fn what_is_not_said_to_be_delivered_is_not_backed_up() {
-        let mut running = Running::new();
-        running.deliver();
-        let (sequence, delivered) = (running.queues.sequence(), running.queues.digest());
-        running.append(&[Action::Push { queue: 1, item: 5 }]);
-        let pieces =
-            running.backups().take_place().unwrap().begin(sequence, without_files()).unwrap();
-        let (header, queues) = read(&all(pieces).unwrap());
-        assert_eq!((header.sequence, queues.digest()), (sequence, delivered));
-    }
-
-    #[test]
-    fn a_log_that_does_not_say_so_or_is_damaged_is_told() {
-        let running = Running::new();
-        let Owner { cluster, replica } = owner();
-        let backups = Backups::impatient(running.data.path(), cluster, replica);
-        let why =
-            all(backups.take_place().unwrap().begin(1, without_files()).unwrap()).unwrap_err();
-        assert_eq!(why, "the log says only that 0 of 1 were delivered");
-
-        let log = running.data.path().join(format!("log-{:020}", 1));
-        let mut bytes = fs::read(&log).unwrap();
-        bytes[1_000] ^= 1;
-        fs::write(&log, bytes).unwrap();
-        let why =
-            all(backups.take_place().unwrap().begin(1, without_files()).unwrap()).unwrap_err();
-        assert!(why.contains("is damaged: at byte "), "{why}");
-    }
-
-    #[test]
-    fn whoever_hangs_up_in_the_middle_makes_room_for_another() {
-        let mut running = Running::new();
-        running.deliver();
-        let backups = running.backups();
-        let mut pieces = backups.take_place().unwrap().begin(1, without_files()).unwrap();
-        assert!(pieces.blocking_recv().unwrap().is_ok());
-        assert!(backups.take_place().is_none(), "more is to come, and there is no room for it");
-        drop(pieces);
-        while backups.take_place().is_none() {
-            thread::yield_now();
-        }
-    }
-}
+mod tests;

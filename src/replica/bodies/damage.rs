@@ -1,0 +1,76 @@
+//! A damaged body is a missing one. A disk that was lost may have damage that nobody has read yet, so its replica checks all
+//! files before it counts as recovered (docs/internals/backlog.md, B5).
+
+use std::mem::take;
+
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::Effect;
+use crate::types::Stub;
+
+/// How far the check of a lost disk's files is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum Check {
+    #[default]
+    NotBegun,
+    InProgress,
+    Done,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Damage {
+    check: Check,
+    /// What was found during a copy. The copy's state may have been compared with the files before that.
+    during_copy: Vec<Stub>,
+}
+
+impl Replica {
+    /// Whether it waits for [`crate::replica::Event::BodiesChecked`].
+    pub fn awaits_check(&self) -> bool {
+        self.keeper.damage.check == Check::InProgress
+    }
+
+    /// Has all files checked, once for each loss of the disk. Returns whether that is done.
+    pub(in crate::replica) fn check_bodies(&mut self, effects: &mut Vec<Effect>) -> bool {
+        if self.keeper.damage.check == Check::NotBegun {
+            self.keeper.damage.check = Check::InProgress;
+            effects.push(Effect::CheckBodies);
+        }
+        self.keeper.damage.check == Check::Done || planted!(self, RecoveredUnchecked)
+    }
+
+    pub(in crate::replica) fn on_bodies_checked(&mut self) {
+        if self.awaits_check() {
+            self.keeper.damage.check = Check::Done;
+        }
+    }
+
+    /// The disk has recovered. Its next loss needs another check.
+    pub(in crate::replica) fn forget_check(&mut self) {
+        self.keeper.damage.check = Check::NotBegun;
+    }
+
+    /// These bodies in the files are not what was written.
+    pub(in crate::replica) fn on_bodies_damaged(&mut self, stubs: &[Stub]) {
+        tracing::error!(replica = %self.me.id, bodies = stubs.len(), "bodies on disk are damaged, and are fetched from other replicas: check the disk");
+        self.counters.bodies_damaged += stubs.len() as u64;
+        self.miss(stubs);
+        if self.is_copying() {
+            self.keeper.damage.during_copy.extend(stubs);
+        }
+    }
+
+    /// Once a copy has ended, its state learns of the damage that was found meanwhile.
+    pub(in crate::replica) fn apply_damage_to_copy(&mut self) {
+        if !self.is_copying() && !self.keeper.damage.during_copy.is_empty() {
+            let stubs = take(&mut self.keeper.damage.during_copy);
+            self.miss(&stubs);
+        }
+    }
+
+    fn miss(&mut self, stubs: &[Stub]) {
+        for stub in stubs.iter().filter(|stub| !self.keeper.stored.has(**stub)) {
+            self.queues.bodies_mut().miss(*stub);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! A replica whose disk is full cannot catch up, so it never sees the acks that would free that disk. It asks a member which
+//! bodies are garbage instead. Deleting those needs no write (docs/internals/backlog.md, B8).
+
+use std::iter::once;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::event::{Effect, Reason};
+use crate::types::{Instant, ReplicaId};
+use crate::wire::{Chunk, MAX_NUMBER, MAX_RANGES};
+
+/// The pause after the last page of runs, and the timeout of a request.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Collector {
+    /// The member whose answer is expected.
+    asked: Option<ReplicaId>,
+    /// The next request is for the numbers after this one, and not before that time.
+    after: u64,
+    not_before: Instant,
+}
+
+impl Replica {
+    /// Asks for the next page, if it lacks room and its files hold more than a member's queues.
+    pub(in crate::replica) fn ask_for_garbage(&mut self, now: Instant, stored: u64) {
+        if self.lacks_room() != Some(Reason::StorageFull)
+            || now < self.keeper.collector.not_before
+            || planted!(self, KeepGarbageWhenFull)
+        {
+            return;
+        }
+        let members = self.peers.members_heard(now, self.config.silence);
+        let mut emptier = members.into_iter().filter(|id| {
+            self.peers.delivered_by(*id) >= self.log.delivered_through()
+                && self.fill_of(*id).is_some_and(|fill| fill.bodies < stored)
+        });
+        // In a rolling upgrade, the member that did not answer may not know the request.
+        let silent = self.keeper.collector.asked;
+        let Some(member) = emptier.clone().find(|id| Some(*id) > silent).or_else(|| emptier.next())
+        else {
+            return;
+        };
+        let collector = &mut self.keeper.collector;
+        (collector.asked, collector.not_before) = (Some(member), now + INTERVAL);
+        // Apart from the other chunks: release 0.3.0 drops the whole datagram.
+        self.outbox.bulk_for_one(member, once(Chunk::GarbageRequest { from: collector.after + 1 }));
+    }
+
+    /// What this replica has delivered is final, so an item that has left here has left for good.
+    pub(in crate::replica) fn on_garbage_request(&mut self, asker: ReplicaId, from: u64) {
+        let runs = self.queues.bodies().garbage_from(from).take(MAX_RANGES).collect();
+        self.outbox.for_one_once(asker, Chunk::Garbage { runs });
+    }
+
+    /// The bodies stay live in its own state, but do not become missing: it would fetch them again.
+    pub(in crate::replica) fn on_garbage(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        runs: Vec<RangeInclusive<u64>>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let collector = &mut self.keeper.collector;
+        if collector.asked.take_if(|asked| *asked == from).is_none() {
+            return;
+        }
+        match runs.get(MAX_RANGES - 1).map(|last| *last.end()).filter(|end| *end < MAX_NUMBER) {
+            Some(end) => (collector.after, collector.not_before) = (end, now),
+            None => collector.after = 0,
+        }
+        if !runs.is_empty() {
+            effects.push(Effect::DiscardBodies(runs));
+        }
+    }
+}

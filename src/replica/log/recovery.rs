@@ -1,0 +1,75 @@
+//! A replica reads its snapshot and its log when it starts.
+
+use bytes::Bytes;
+
+use super::snapshot::Snapshot;
+use crate::codec::Malformed;
+use crate::entry::{LooseBodies, Record, Replay};
+use crate::queue::{Queues, Stored};
+use crate::replica::Replica;
+use crate::types::Stub;
+
+/// What storage holds, as a replica takes it in when its incarnation begins.
+pub struct Recovery<'a> {
+    replica: &'a mut Replica,
+    snapshot: Option<Snapshot>,
+}
+
+impl<'a> Recovery<'a> {
+    /// For a replica that has just been made, and whose files have these bodies.
+    pub fn new(replica: &'a mut Replica, stored: Stored) -> Self {
+        replica.keeper.stored = stored;
+        Self { replica, snapshot: None }
+    }
+
+    /// Storage has no more.
+    pub fn finish(self) {
+        self.replica.queues.find_missing(&self.replica.keeper.stored);
+    }
+
+    fn queues(&self) -> &Queues {
+        self.snapshot.as_ref().map_or(&self.replica.queues, Snapshot::queues)
+    }
+
+    fn snapshot(&mut self) -> &mut Snapshot {
+        let Replica { config, keeper, .. } = &*self.replica;
+        let empty = || Snapshot::new(config.limits, config.planted).beside(keeper.stored.clone());
+        self.snapshot.get_or_insert_with(empty)
+    }
+}
+
+impl Replay for Recovery<'_> {
+    fn part(&mut self, part: &[u8]) -> Result<(), Malformed> {
+        self.snapshot().part(part)
+    }
+
+    fn parts_end(&mut self) -> Result<(), Malformed> {
+        self.snapshot().parts_end()?;
+        if let Some(snapshot) = self.snapshot.take() {
+            self.replica.begin_with(snapshot);
+            self.replica.note_replayed_state();
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, record: Record) {
+        self.replica.replay(record);
+    }
+}
+
+impl LooseBodies for Recovery<'_> {
+    fn loose_bytes(&self) -> u64 {
+        self.queues().bodies().loose_bytes()
+    }
+
+    fn oldest_loose(&self, bytes: u64) -> Vec<(Stub, Bytes)> {
+        self.queues().bodies().oldest_loose(u64::MAX, bytes)
+    }
+
+    fn drop_loose(&mut self, stub: Stub) {
+        match &mut self.snapshot {
+            Some(snapshot) => snapshot.drop_loose(stub),
+            None => self.replica.queues.bodies_mut().drop_loose(stub),
+        }
+    }
+}
