@@ -9,6 +9,7 @@ use ftqueue::testing::proto::RetryItemsRequest;
 use super::jobs::NONE_FAILS;
 use super::ledger::Fate;
 use super::{Site, until};
+use crate::tool::{endpoints, run};
 
 /// Ten megabytes, so the first hundred bodies are in files at every replica.
 const COUNT: usize = 500;
@@ -37,7 +38,7 @@ async fn until_in_a_file(site: &Site, id: usize, body: &[u8]) {
 }
 
 /// Damages one body at each replica, while none runs: a merge could otherwise copy it meanwhile.
-async fn damage(site: &mut Site, bodies: [&[u8]; 3]) {
+pub(super) async fn damage(site: &mut Site, bodies: [&[u8]; 3]) {
     for (id, body) in bodies.into_iter().enumerate() {
         until_in_a_file(site, id, body).await;
     }
@@ -84,4 +85,55 @@ async fn a_body_that_is_damaged_everywhere_makes_a_dead_item_and_the_queue_drain
     jobs.ledger().set(LOST, Fate::Dead);
     jobs.drain(NONE_FAILS).await;
     site.kill_all().await;
+}
+
+#[tokio::test]
+async fn one_command_finds_and_repairs_damage() {
+    let (mut site, jobs) = Site::with_backlog(50).await;
+    jobs.push(COUNT).await.unwrap();
+    let check = |site: &Site, more: &[&str]| {
+        run(&[&["check-bodies", "--endpoints", &endpoints(&site.cluster)], more].concat())
+    };
+    let intact = check(&site, &[]);
+    assert_eq!((intact.exit, intact.out.matches(", no damage").count()), (0, 3), "{intact:?}");
+
+    let bodies = [3, 20, 41].map(|job| jobs.ledger().body(job));
+    damage(&mut site, bodies.each_ref().map(Vec::as_slice)).await;
+    let found = check(&site, &["--json"]);
+    assert_eq!(found.exit, 6, "{found:?}");
+    for (id, body) in bodies.iter().enumerate() {
+        let replica = &found.object()["replicas"][id];
+        assert!(
+            replica["damaged_bodies"] == 1 && replica["checked_bytes"].as_u64() > Some(2_000_000),
+            "{replica}"
+        );
+        until_in_a_file(&site, id, body).await;
+    }
+    let status = run(&["status", "--endpoints", &endpoints(&site.cluster)]).out;
+    assert!(status.contains("Damaged bodies were found at replicas 0, 1 and 2"), "{status}");
+    assert_eq!(check(&site, &[]).exit, 0);
+
+    site.kill(1).await;
+    let partly = check(&site, &[]);
+    assert_eq!((partly.exit, partly.out.lines().count()), (3, 2), "{partly:?}");
+}
+
+/// The damage is in the middle of a body, so no length or index shows it. It is on one disk at a time.
+#[tokio::test]
+async fn a_recovery_reads_the_bodies_that_it_keeps() {
+    let (mut site, jobs) = Site::with_backlog(50).await;
+    jobs.push(COUNT).await.unwrap();
+    let body = jobs.ledger().body(20);
+    for id in site.cluster.all() {
+        until_in_a_file(&site, id, &body).await;
+        site.kill(id).await;
+        for (file, place) in copies(&site, id, &body) {
+            flip(&file, place + body.len() / 2);
+        }
+        site.files(id, "", "log-").iter().for_each(|log| flip(log, 10));
+        site.start(id);
+        site.until_serves(id).await;
+        assert!(!copies(&site, id, &body).is_empty(), "r{id} has recovered without the body");
+    }
+    jobs.drain(NONE_FAILS).await;
 }

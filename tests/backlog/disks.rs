@@ -3,15 +3,12 @@
 use tempfile::TempDir;
 
 use super::jobs::{Jobs, NONE_FAILS};
-use super::{LONG, Site, until};
+use super::{LONG, Site};
 use crate::load::tell;
 use crate::operator::tmpfs::Tmpfs;
 
-const DISK: usize = 64 << 20;
-/// With these, an eighth of the disk is in the reserve.
-const SEGMENTS: (&str, &str) = ("FTQUEUE_SEGMENT_LENGTH", "2097152");
-/// The pushes that are under way must fit into the reserve, as they do on a disk of real size.
-const BATCH_BYTES: usize = 200_000;
+/// Its reserve is smaller than the pushes that the producers have in progress.
+const DISK: usize = 32 << 20;
 /// So many jobs take all of a disk.
 const TOO_MANY: usize = DISK / LONG;
 
@@ -20,7 +17,7 @@ struct Small {
     site: Site,
     jobs: Jobs,
     // After the site: a replica must end before its disk goes.
-    _disks: Vec<Tmpfs>,
+    disks: Vec<Tmpfs>,
     _directory: TempDir,
 }
 
@@ -29,7 +26,6 @@ impl Small {
     async fn start(with_small_disks: &[usize]) -> Option<Self> {
         let (directory, mut disks) = (tempfile::tempdir().unwrap(), Vec::new());
         let mut site = Site::small(3);
-        site.settings.push(SEGMENTS);
         for &id in with_small_disks {
             let disk = Tmpfs::mount(&directory.path().join(id.to_string()), &DISK.to_string());
             let not_run = |why| tell(&format!("NOT RUN: no small disk can be mounted here: {why}"));
@@ -38,9 +34,8 @@ impl Small {
             disks.push(disk);
         }
         site.start_all().await;
-        let mut jobs = Jobs::new(site.calls(), "backlog", LONG);
-        jobs.batch_bytes = BATCH_BYTES;
-        Some(Self { site, jobs, _disks: disks, _directory: directory })
+        let jobs = Jobs::new(site.calls(), "backlog", LONG);
+        Some(Self { site, jobs, disks, _directory: directory })
     }
 }
 
@@ -56,12 +51,8 @@ async fn all_disks_fill_and_drain_and_pushes_return() {
     site.kill_all().await;
     (0..3).for_each(|id| site.start(id));
     assert_eq!(jobs.counts().await.ready as usize, held);
-    // One replica may have stepped aside while the others had room.
-    let source = until("a replica serves", async || {
-        [site.serves(0).await, site.serves(1).await].iter().position(|it| *it).ok_or(())
-    })
-    .await;
-    site.back_up(source, &site.backup_file()).await;
+    // One replica may step aside while the others have room.
+    site.back_up_at(&[0, 1, 2], &site.backup_file()).await;
 
     jobs.drain(NONE_FAILS).await;
     jobs.pushes_return().await;
@@ -87,5 +78,32 @@ async fn one_small_disk_does_not_stop_the_others() {
     site.until_bodies_take(2, DISK as u64 / 4).await;
     site.until_serves(2).await;
     jobs.through(site.calls_at(&[2])).pass(100).await.unwrap();
+    site.kill_all().await;
+}
+
+/// Nobody frees the other files. Dead items keep the oldest bodies, so not all of them are garbage.
+#[tokio::test]
+async fn a_disk_that_is_full_to_the_last_byte_returns_after_a_drain() {
+    let Some(Small { site, jobs, disks, .. }) = &mut Small::start(&[2]).await else { return };
+    let large = jobs.through(site.calls_at(&[0, 1]));
+    jobs.push(TOO_MANY / 3).await.unwrap();
+    for is_restarted in [false, true] {
+        site.until_bodies_reach(2, DISK as u64 / 5).await;
+        disks[0].fill();
+        large.push(TOO_MANY / 3).await.unwrap();
+        site.until_steps_aside(2).await;
+        if is_restarted {
+            site.kill(2).await;
+            disks[0].fill();
+            site.start(2);
+        }
+        large.drain(|job| job < 5).await;
+        site.until_serves(2).await;
+        jobs.through(site.calls_at(&[2])).compare_dead().await;
+        disks[0].make_room();
+        site.until_bodies_take(2, DISK as u64 / 4).await;
+        jobs.push(TOO_MANY / 3).await.unwrap();
+    }
+    jobs.drain(NONE_FAILS).await;
     site.kill_all().await;
 }

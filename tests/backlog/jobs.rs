@@ -31,15 +31,12 @@ pub(crate) const NONE_FAILS: Fails = |_| false;
 pub(crate) struct Jobs {
     pub(crate) queue: &'static str,
     pub(crate) calls: Calls,
-    /// About how many bytes of jobs go in one call.
-    pub(crate) batch_bytes: usize,
     ledger: Arc<Mutex<Ledger>>,
 }
 
 impl Jobs {
     pub(crate) fn new(calls: Calls, queue: &'static str, size: usize) -> Self {
-        let ledger = Arc::new(Mutex::new(Ledger::new(size)));
-        Self { queue, calls, batch_bytes: 1_000_000, ledger }
+        Self { queue, calls, ledger: Arc::new(Mutex::new(Ledger::new(size))) }
     }
 
     /// The same jobs, reached at other replicas.
@@ -123,7 +120,7 @@ impl Jobs {
         count: usize,
         each: impl Fn(Self, usize) -> F + Copy + Send + 'static,
     ) -> Result<(), Refusal> {
-        let batch = (self.batch_bytes / self.ledger().size).min(100);
+        let batch = (1_000_000 / self.ledger().size).min(100);
         let (taken, mut tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
         for _ in 0..clients {
             let (jobs, taken) = (self.clone(), taken.clone());

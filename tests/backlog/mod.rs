@@ -9,6 +9,8 @@ mod jobs;
 mod ledger;
 mod lost_disks;
 mod memory;
+mod quota;
+mod shrunk_files;
 mod site;
 mod story;
 
@@ -92,6 +94,19 @@ impl Site {
 
     fn body_bytes(&self, id: usize) -> u64 {
         bytes_in(&self.data(id).join("bodies"))
+    }
+
+    async fn until_bodies_reach(&self, id: usize, least: u64) {
+        until(&format!("the body files of r{id} grow"), async || {
+            let bytes = self.body_bytes(id);
+            if bytes >= least { Ok(()) } else { Err(bytes) }
+        })
+        .await;
+    }
+
+    /// What `ftqueue status --json` says about how full a replica is.
+    fn usage(&self, id: usize) -> serde_json::Value {
+        crate::tool::status(&self.cluster).1["replicas"][id]["usage"].take()
     }
 
     /// Waits until a replica's body files take no more than so many bytes.

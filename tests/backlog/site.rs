@@ -118,9 +118,15 @@ impl Site {
 
     /// Runs `ftqueue backup` at a replica, under that replica's cap. Returns the command's peak memory.
     pub(crate) async fn back_up(&self, id: usize, file: &Path) -> u64 {
-        let mut backup = self.capped(id);
-        let endpoint = self.cluster.replicas[id].grpc.to_string();
-        backup.args(["backup", "--timeout", "30s", "--endpoints", &endpoint]).arg(file);
+        self.back_up_at(&[id], file).await
+    }
+
+    /// The same at any of these replicas.
+    pub(crate) async fn back_up_at(&self, ids: &[usize], file: &Path) -> u64 {
+        let mut backup = self.capped(ids[0]);
+        let endpoints: Vec<_> =
+            ids.iter().map(|id| self.cluster.replicas[*id].grpc.to_string()).collect();
+        backup.args(["backup", "--timeout", "30s", "--endpoints", &endpoints.join(",")]).arg(file);
         run(backup).await
     }
 

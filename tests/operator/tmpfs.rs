@@ -35,7 +35,8 @@ impl Tmpfs {
 
     /// Takes all room that is left.
     pub(crate) fn fill(&self) {
-        self.append_all(&mut File::create(self.ballast()).unwrap());
+        let ballast = File::options().create(true).append(true).open(self.ballast());
+        self.append_all(&mut ballast.unwrap());
     }
 
     /// Takes the room that is left at the end of a file here, once there is no other.
