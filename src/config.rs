@@ -44,6 +44,9 @@ pub struct Config {
     pub unstable_window: u64,
     /// How many operations may wait to be multicast.
     pub max_waiting: usize,
+    /// After how many steps of work on the queues a replica pauses, to send and to serve callers; from 1. A step is an
+    /// operation, or an item that it touches. 1,000 take about a millisecond.
+    pub slice: u64,
     /// How often a replica tells every other that it is there; half as often once all has been quiet for a while.
     pub heartbeat_interval: Duration,
     /// A replica that was not heard for this long is silent, and so suspected. Many heartbeats, since a loaded machine
@@ -113,6 +116,7 @@ impl Config {
             undelivered_window: 1_024,
             unstable_window: 8_192,
             max_waiting: 16_384,
+            slice: 1_000,
             heartbeat_interval: Duration::from_millis(25),
             silence: Duration::from_millis(300),
             proposal_delay: Duration::from_millis(50),

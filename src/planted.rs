@@ -19,6 +19,10 @@ pub enum PlantedBug {
     NoUnnumberedWindow,
     /// All that is asked for is resent at once.
     NoResendBudget,
+    /// All that is committed is executed in one turn.
+    DeliverWithoutPause,
+    /// A deleted queue is freed in one turn.
+    FreeWithoutPause,
     /// A fragment that comes twice counts as two.
     CountFragmentTwice,
     /// A message counts as held once its last fragment is there.
@@ -241,12 +245,14 @@ pub enum PlantedBug {
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 112] = [
+    pub const ALL: [Self; 114] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
         Self::NoUnnumberedWindow,
         Self::NoResendBudget,
+        Self::DeliverWithoutPause,
+        Self::FreeWithoutPause,
         Self::CountFragmentTwice,
         Self::NumberPartial,
         Self::WindowNeverShrinks,

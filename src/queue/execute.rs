@@ -11,12 +11,15 @@ use crate::types::{Level, Member};
 impl Queues {
     /// Executes the next operation in the order, which `origin` sent. Gives its caller's answer, if it has one.
     pub fn deliver(&mut self, origin: Member, operation: &Operation) -> Option<Executed> {
-        self.free_deleted();
-        match &operation.command {
+        self.steps += 1;
+        let before = self.items_memory();
+        let executed = match &operation.command {
             Command::Upkeep(upkeep) => self.upkeep(origin, upkeep),
             Command::Action(_) | Command::Work(_) => Some(self.apply(operation)),
             Command::Configure(_) | Command::InForce(_) => None,
-        }
+        };
+        self.make_up_for(self.items_memory().saturating_sub(before));
+        executed
     }
 
     /// Executes a call, unless its request's name says that it was executed before: then the answer is the first
@@ -61,6 +64,7 @@ impl Queues {
                 if !self.has_worked {
                     self.begin_work();
                 }
+                self.steps += self.listed_by(work);
                 self.work(work).map(Reply::Done)
             }
             Command::Upkeep(_) | Command::Configure(_) | Command::InForce(_) => {

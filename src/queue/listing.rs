@@ -2,7 +2,7 @@
 
 use super::{Queues, StoredQueue};
 use crate::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use crate::operation::work::{self, By, Done, State};
+use crate::operation::work::{self, By, Done, State, Work};
 use crate::operation::{Name, QueueId, Rejection};
 
 impl StoredQueue {
@@ -14,6 +14,17 @@ impl StoredQueue {
 }
 
 impl Queues {
+    /// How many queues, items or schedules a call looks at, at most. A short page can take as long to find as a full one.
+    pub(super) fn listed_by(&self, work: &Work) -> u64 {
+        let all = match work {
+            Work::ListQueues { .. } => self.queues.len() as u64,
+            Work::ListItems { .. } => self.items,
+            Work::ListSchedules { most, .. } => u64::from(*most),
+            _ => 0,
+        };
+        all.min(MAX_TOUCHED as u64)
+    }
+
     /// A page of queues, of those whose names begin with `prefix` and come after `after`.
     pub(super) fn list_queues(&self, prefix: &str, after: Option<&str>, most: u32) -> Done {
         use std::ops::Bound::{Excluded, Included, Unbounded};

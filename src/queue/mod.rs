@@ -11,6 +11,7 @@ mod details;
 mod digest;
 mod execute;
 mod facts;
+mod freeing;
 mod fresh;
 mod groups;
 mod held;
@@ -56,7 +57,7 @@ use totals::Tally;
 pub(crate) use uploads::check_of;
 
 use crate::codec::Malformed;
-use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, integer, work};
+use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, integer};
 use crate::planted::PlantedBug;
 use crate::types::{Level, Member, ViewNumber};
 
@@ -139,6 +140,8 @@ pub struct Queues {
     unreadable: Option<Malformed>,
     /// Deleted queues whose memory is given back in steps. No part of the state.
     deleted: Vec<StoredQueue>,
+    /// See [`Self::steps`]. No part of the state.
+    steps: u64,
     /// The queues that may have more to hand out than before, for whoever asks. No part of the state.
     stirred: Option<Vec<QueueId>>,
     /// What happened to items, until somebody asks. No part of the state.
@@ -183,6 +186,7 @@ impl Queues {
             uploads: uploads::Uploads::default(),
             unreadable: None,
             deleted: Vec::new(),
+            steps: 0,
             stirred: None,
             events: ItemEvents::default(),
             noted: None,
@@ -238,6 +242,11 @@ impl Queues {
     /// The sequence of the last executed call; 0 before the first.
     pub fn sequence(&self) -> u64 {
         self.sequence
+    }
+
+    /// How much work was done so far: one step for each operation, and for each item that was changed, listed or freed.
+    pub(crate) fn steps(&self) -> u64 {
+        self.steps
     }
 
     /// How many queues there are, and how many items in all of them together.
@@ -321,22 +330,13 @@ impl Queues {
             Name::Text(text) => self.names.remove(text),
         };
         assert_eq!(named, Some(id), "{} named another queue", queue.name);
+        // Its items count as steps only when they are freed.
+        let steps = self.steps;
         self.settle(id, Tally::of(&queue), Tally::default());
-        self.schedules.remove_all_of(id);
+        self.steps = steps + self.schedules.remove_all_of(id);
         self.first_id = self.first_id.max(queue.line().next_id());
         self.deleted.push(queue);
         true
-    }
-
-    /// Gives back the memory of deleted queues, a little at a time: no operation waits for it. Says whether more is left.
-    pub(crate) fn free_deleted(&mut self) -> bool {
-        for _ in 0..work::limits::MAX_TOUCHED {
-            let Some(queue) = self.deleted.last_mut() else { break };
-            if !queue.free_any(&mut self.leases, &mut self.bodies) {
-                self.deleted.pop();
-            }
-        }
-        !self.deleted.is_empty()
     }
 }
 

@@ -71,9 +71,11 @@ impl Schedules {
         }
     }
 
-    pub(super) fn remove_all_of(&mut self, queue: QueueId) {
+    /// Gives how many the queue had.
+    pub(super) fn remove_all_of(&mut self, queue: QueueId) -> u64 {
         let names: Vec<_> = self.of(queue, "").map(|it| Arc::clone(&it.schedule.name)).collect();
         names.iter().for_each(|name| self.remove(queue, name));
+        names.len() as u64
     }
 
     fn with_version(&self, version: u64) -> Option<(QueueId, &Schedule)> {

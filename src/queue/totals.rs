@@ -57,11 +57,14 @@ impl Queues {
     /// The one place that updates the totals.
     pub(super) fn settle(&mut self, id: QueueId, before: Tally, after: Tally) {
         self.items = self.items - before.items + after.items;
+        let mut moved = 1;
         for (sum, (before, after)) in
             self.by_state.iter_mut().zip(before.counts.iter().zip(after.counts))
         {
             *sum = *sum - before + after;
+            moved = after.abs_diff(*before).max(moved);
         }
+        self.steps += moved;
         self.records = self.records - before.records + after.records;
         self.size = self.size - before.size + after.size;
         if after.dead > before.dead {

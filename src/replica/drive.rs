@@ -6,9 +6,6 @@ use super::event::{Effect, Event, Unavailable};
 use super::status::Status;
 use crate::types::Instant;
 
-/// How many steps of freeing deleted queues a heartbeat takes: a millisecond or two.
-const FREED_STEPS: usize = 16;
-
 impl Replica {
     /// Takes one event in. What follows from it comes with the next [`Self::settle`].
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
@@ -51,7 +48,8 @@ impl Replica {
         }
     }
 
-    /// Does what follows from the events so far, all but sending: numbers, appends, delivers.
+    /// Does what follows from the events so far, all but sending: numbers, appends, delivers. It can leave some of
+    /// that to the next turn: see [`Self::has_work_left`].
     pub fn settle(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         self.follow_configuration(now);
         self.watch_own_disk(now, effects);
@@ -65,7 +63,9 @@ impl Replica {
         self.plant_in_ring(now, effects);
         self.raise_level_if_all_take_part();
         self.keep_calendar(now);
+        self.resume_delivery(now, effects);
         self.run_ring(now, effects);
+        self.end_slice(now);
         self.follow_configuration(now);
         if self.writes.last() > before {
             self.write_delivered(effects);
@@ -107,8 +107,6 @@ impl Replica {
             self.watch_own_id(now, effects);
             self.watch_stall(now);
             self.watch_disks(now);
-            // An idle cluster executes nothing that would do this.
-            (0..FREED_STEPS).all(|_| self.queues.free_deleted());
             self.watch_room(now, effects);
             self.assess_readiness(now);
             self.refuse_unsent_calls(now, effects);
@@ -171,6 +169,7 @@ impl Replica {
             self.incoming.due(),
             self.incoming_bodies.due(),
             self.own_disk.due(),
+            self.freeing_due(),
             proposal,
         ];
         others.into_iter().flatten().fold(self.detector.heartbeat_due(), Instant::min)

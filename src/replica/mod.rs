@@ -8,7 +8,7 @@
 //! an argument, jitter is seeded by one: the same events at the same times give the same effects, to the byte.
 //!
 //! Start with `ring/steps.rs`, which follows one operation, and `views/steps.rs`, which follows one change of view.
-//! `drive.rs` passes events to them.
+//! `drive.rs` passes events to them, and `slices.rs` bounds the work between two `send`s.
 //!
 //! Each folder is a room with one subject, and its `mod.rs` lists its files in the order in which to read them:
 //!
@@ -58,6 +58,7 @@ mod event;
 mod ids;
 mod loan;
 mod round_trip;
+mod slices;
 mod status;
 mod view;
 
@@ -100,6 +101,7 @@ use self::repair::resend::Resend;
 use self::repair::sync_time::SyncTime;
 use self::ring::messages::Messages;
 use self::ring::state::Ring;
+use self::slices::Slices;
 use self::space::Fills;
 use self::status::Status;
 use self::transfer::capacity::Capacities;
@@ -145,6 +147,7 @@ pub struct Replica {
     log: Log,
     writes: Writes,
     queues: Queues,
+    slices: Slices,
     /// The next entry to deliver, if it cannot be read.
     unreadable: Option<Unreadable>,
 
@@ -215,6 +218,7 @@ impl Replica {
             writes: Writes::default(),
             unreadable: None,
             queues,
+            slices: Slices::default(),
             resend: Resend::default(),
             sync_time: SyncTime::default(),
             peers: Peers::new(id, ids_of(&config.list), now),
@@ -259,7 +263,8 @@ impl Replica {
                 self.promised = view;
             }
             Record::Delivered(through) => {
-                self.deliver_through(through, &mut Vec::new());
+                self.deliver_at_once(through, &mut Vec::new());
+                self.queues.free_deleted(u64::MAX);
                 self.writes.knows_delivered(through);
                 self.queues.bodies_mut().drop_stored(&self.keeper.stored);
                 self.note_replayed_state();

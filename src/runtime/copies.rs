@@ -36,6 +36,8 @@ pub(super) enum Job {
     Read(Arc<Copied>),
     /// Remove them.
     Discard,
+    /// Free the state that a copy has replaced, or a copy that came too late.
+    Free(Box<dyn Send>),
 }
 
 /// What came of it.
@@ -116,6 +118,10 @@ impl Worker {
     /// None once the event loop is gone.
     fn work(&mut self, job: Job) -> Option<()> {
         let event = match job {
+            Job::Free(garbage) => {
+                drop(garbage);
+                None
+            }
             Job::Lend { to, loan } => match lend(&self.shared.log(), loan) {
                 Ok(pieces) => Some(Event::Lent { to, pieces }),
                 Err(error) => {

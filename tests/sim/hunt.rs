@@ -7,9 +7,11 @@ use std::thread::available_parallelism;
 
 use ftqueue::testing::PlantedBug;
 
-use crate::options::{EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes};
+use crate::options::{
+    EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes, seed_with_short_slices,
+};
 use crate::probes::Probes;
-use crate::world::{Report, SCRIPTS, World};
+use crate::world::{Report, SCRIPTS, World, run_bulk};
 
 /// How many seeds are run where nobody says otherwise.
 const RUNS: u64 = 2_000;
@@ -205,6 +207,23 @@ fn losses_that_are_accepted() {
     for path in ["majority_of_disks_lost_again", "loss_accepted", "loss_accepted_in_part"] {
         assert!(total.taken.of(path) > 0, "no seed took this path: {path}");
     }
+}
+
+/// Delivery pauses after a few steps, beside all other faults. A fifth of the seeds of the nightly hunts are like these.
+#[test]
+fn short_slices() {
+    run_all(120, |number| {
+        let options = Options::of_seed(seed_with_short_slices(number));
+        let has_jobs = number.is_multiple_of(3) && options.changes_from.is_none();
+        println!("{}", repeat(options.seed));
+        Some(World::new(if has_jobs { options.with_jobs() } else { options }, None).run())
+    });
+}
+
+/// Deleting, purging, retrying, expiring and the rest leave time for heartbeats and calls.
+#[test]
+fn work_on_many_items_on_slow_machines() {
+    [1, 3].into_iter().for_each(|replicas| drop(run_bulk(replicas, None)));
 }
 
 /// The list of replicas changes at any time, beside all other faults. A quarter of the seeds of the nightly hunts are like these.

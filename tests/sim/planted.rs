@@ -13,7 +13,7 @@ use ftqueue::testing::PlantedBug;
 use crate::hunt::{JOBS, PUNCTUAL, each_on_all_cores, from_environment, panic_of, run_script};
 use crate::options::{Options, seed_with_changes};
 use crate::story::{changes_list, play_with, quick_stories};
-use crate::world::{SCRIPTS, World};
+use crate::world::{SCRIPTS, World, run_bulk};
 
 /// Within how many seeds each bug is caught at the latest. The tests without bugs run all of these, too.
 const SEEDS: u64 = 2_000;
@@ -30,6 +30,7 @@ enum Run {
     Upgrade(u64),
     Backlog(u64),
     Links(&'static str),
+    Bulk,
     Seed(u64),
     Changes(u64),
     Jobs(u64),
@@ -45,6 +46,7 @@ impl Run {
             Self::Upgrade(seed) => drop(world(Options::before_upgrade(*seed)).run_upgrade()),
             Self::Backlog(seed) => drop(run_script(*seed, Some(bug))),
             Self::Links(name) => crate::links::run(name, Some(bug)),
+            Self::Bulk => drop(run_bulk(3, Some(bug))),
             Self::Changes(number) => {
                 drop(world(Options::of_seed(seed_with_changes(*number))).run())
             }
@@ -64,6 +66,7 @@ fn every_planted_bug_is_caught() {
     let seeds = from_environment("FTQ_RUNS").unwrap_or(SEEDS);
     let mut runs: Vec<_> = quick_stories().into_iter().map(Run::Story).collect();
     runs.extend(crate::links::CASES.map(|(name, _)| Run::Links(name)));
+    runs.push(Run::Bulk);
     runs.extend((1..=2 * SCRIPTS.len() as u64).map(Run::Backlog));
     runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=CHANGES).map(Run::Changes)));
     runs.extend((1..=PUNCTUAL).map(Run::Punctual).chain((1..=JOBS).map(Run::Jobs)));

@@ -9,7 +9,7 @@ use crate::planted::planted;
 use crate::queue::Queues;
 use crate::replica::Replica;
 use crate::replica::event::CallId;
-use crate::types::Instant;
+use crate::types::{Instant, LocalSeq};
 
 /// The least time between two `Due`s, in milliseconds, unless the first one left work or a receive waits.
 const PACE: u64 = 100;
@@ -26,6 +26,8 @@ pub(super) struct Timers {
     left_some: bool,
     /// When the held receives are looked at next.
     next_look: Instant,
+    /// The own message with the last `Due`.
+    sent_in: LocalSeq,
 }
 
 impl Timers {
@@ -40,6 +42,7 @@ impl Replica {
     pub(super) fn send_due(&mut self, now: Instant, time: Option<u64>) -> Option<Instant> {
         let is_urgent = self.calls.unsent.holds_any();
         let patience = if is_urgent { Some(Duration::ZERO) } else { self.patience() };
+        let is_queued = self.waits_for_slice(self.calendar.timers.sent_in);
         let timers = &mut self.calendar.timers;
         let (Some(time), Some(first), Some(patience)) = (time, self.queues.next_timer(), patience)
         else {
@@ -53,8 +56,9 @@ impl Replica {
         if now < at {
             return Some(at);
         }
-        // While nothing can be multicast, no more pile up.
-        if !self.calls.unsent.has_timed(&Upkeep::Due { now: time }) {
+        // While nothing can be multicast or executed, no more pile up.
+        if !self.calls.unsent.has_timed(&Upkeep::Due { now: time }) && !is_queued {
+            timers.sent_in = self.last_local.next();
             for _ in 0..if timers.left_some { BURST } else { 1 } {
                 self.calls.unsent.add_timed(Upkeep::Due { now: time });
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::operation::Upkeep;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::Instant;
+use crate::types::{Instant, LocalSeq};
 
 /// What a tick is.
 const SECOND: Duration = Duration::from_secs(1);
@@ -23,6 +23,8 @@ pub(crate) struct Ticks {
     not_before: Instant,
     /// Whether some of what is overdue was ended since.
     swept: bool,
+    /// The own message with the last tick or sweep.
+    sent_in: LocalSeq,
 }
 
 impl Replica {
@@ -30,7 +32,7 @@ impl Replica {
     fn watch_clock(&mut self, now: Instant) {
         let shows = self.queues.clock();
         if shows != self.ticks.shows || self.ticks.swept {
-            self.ticks = Ticks { shows, since: now, not_before: now, swept: false };
+            self.ticks = Ticks { shows, since: now, not_before: now, swept: false, ..self.ticks };
         }
     }
 
@@ -69,7 +71,8 @@ impl Replica {
         let shows = self.queues.clock();
         let is_overdue = self.queues.is_overdue();
         // While nothing can be multicast one waits, not one for each second.
-        if !self.calls.unsent.has_upkeep() {
+        if !self.calls.unsent.has_upkeep() && !self.waits_for_slice(self.ticks.sent_in) {
+            self.ticks.sent_in = self.last_local.next();
             self.calls.unsent.add_upkeep(match is_overdue {
                 true => Upkeep::Sweep { at: shows },
                 false => Upkeep::Tick { from: shows },

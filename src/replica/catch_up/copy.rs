@@ -218,7 +218,7 @@ impl Replica {
         }
         copy.forget_undelivered();
         match &self.status {
-            Status::Member(_) | Status::Changing(_) => return,
+            Status::Member(_) | Status::Changing(_) => return self.discard(copy),
             Status::Outside(_) => {}
             Status::Installing(install) => {
                 let view = &install.new_view.view;
@@ -237,8 +237,10 @@ impl Replica {
         // Where its log has that entry and it is the delivered one, what was lacking came otherwise.
         let own = self.log.boundaries().view_at(through);
         if through <= self.log.ordered_through() && (own.is_none() || own == copy.last_view()) {
-            return;
+            return self.discard(copy);
         }
+        // The rest of a paused message has calls to answer, and bodies that the copy can lack.
+        self.deliver_at_once(Seq(0), effects);
         self.counters.copies_taken += 1;
         self.copies.givers.forgive();
         tracing::debug!(replica = %self.me.id, %through, "installing the copy");

@@ -74,9 +74,12 @@ impl Replica {
             return;
         };
         let holders = self.holders(source, now);
-        // What is not written yet is in memory: a disk that is slow or full is waited for.
-        let unwritten =
-            self.log.weights().between(self.log.durable_through(), self.log.ordered_through());
+        // What is not written or executed yet is in memory: a slow or full disk is waited for, and so is a slow processor.
+        let mut done = self.log.durable_through();
+        if self.is_behind() {
+            done = done.min(self.log.delivered_through());
+        }
+        let unwritten = self.log.weights().between(done, self.log.ordered_through());
         let behind = self.cannot_learn() || unwritten > MAX_UNWRITTEN;
         let waits_for_disk = behind && !self.cannot_learn() && !self.disk_hangs();
         let longest = self.config.longest_repair_wait;

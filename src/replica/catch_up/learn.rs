@@ -18,13 +18,14 @@ impl Replica {
         // What a new disk is to hold is not known yet.
         let new = self.has_new_disk();
         let (due, full) = (now, self.cannot_learn() || self.copies.copying.is_some() || new);
+        let is_busy = self.is_behind();
         let Status::Outside(learner) = &mut self.status else {
             return;
         };
         (learner.target, learner.reached) = (target, delivered);
         let fetching = learner.fetch.as_ref().is_some_and(|fetch| fetch.last > ordered);
         // What there is no room for would wait in memory.
-        if delivered < target && !fetching && !full {
+        if delivered < target && !fetching && !full && !is_busy {
             learner.inquiry.start(due);
         } else {
             learner.inquiry.stop();
@@ -162,7 +163,7 @@ impl Replica {
     }
 
     /// Delivers what a member delivered and is held here.
-    pub(super) fn deliver_learned(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+    pub(in crate::replica) fn deliver_learned(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let Status::Outside(learner) = &self.status else {
             return;
         };

@@ -24,6 +24,7 @@ impl Replica {
     /// Puts a snapshot of the running replica in the log's place. Calls wait until it is encoded.
     pub(in crate::replica) fn write_log_again(&mut self, effects: &mut Vec<Effect>) {
         let delivered = self.log.delivered_through();
+        self.deliver_at_once(delivered, effects);
         let mut last = self.log.ordered_through();
         if planted!(self, RewriteDeliveredOnly) {
             last = delivered;

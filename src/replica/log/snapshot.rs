@@ -260,7 +260,7 @@ impl Snapshot {
         if let Some(name) = entry.name() {
             self.delivered_names.note(name);
         }
-        while self.queues.free_deleted() {}
+        self.queues.free_deleted(u64::MAX);
         self.drop_bodies();
         true
     }
@@ -476,7 +476,7 @@ impl Replica {
         } = snapshot;
         self.promised = self.promised.max(promised);
         self.writes.knows_delivered(delivered_through);
-        self.log = Log::with(
+        let log = Log::with(
             delivered_through,
             boundaries,
             &delivered_names,
@@ -485,7 +485,9 @@ impl Replica {
             configuration,
         );
         self.own_disk.begin_with(disk, first_disks);
-        self.queues = queues;
+        let old =
+            (std::mem::replace(&mut self.log, log), std::mem::replace(&mut self.queues, queues));
+        self.discard(old);
         self.look_again();
     }
 }

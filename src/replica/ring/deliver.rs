@@ -23,6 +23,27 @@ pub struct Unreadable {
     pub why: &'static str,
 }
 
+/// A delivered message, while its operations are executed.
+pub(in crate::replica) struct Delivery {
+    pub(in crate::replica) name: MessageName,
+    operations: Vec<Operation>,
+    /// For each operation of an own message, its call, if it has one.
+    calls: Vec<Option<CallId>>,
+    executed: usize,
+    /// So many are executed without a pause. Views rely on the configuration to be that of the last delivered entry.
+    urgent: usize,
+}
+
+impl Delivery {
+    /// The next operation with its call. None at the end, or for a pause.
+    pub(super) fn next(&mut self, wants_pause: bool) -> Option<(&Operation, Option<CallId>)> {
+        let at = self.executed;
+        let operation = self.operations.get(at).filter(|_| !wants_pause || at < self.urgent)?;
+        self.executed += 1;
+        Some((operation, self.calls.get(at).copied().flatten()))
+    }
+}
+
 impl Replica {
     /// The entry that this replica cannot read, if it reached one. From then on it delivers nothing, and must end without
     /// carrying out its pending effects: they may lack what is in that entry.
@@ -43,12 +64,33 @@ impl Replica {
         }
     }
 
+    /// The paused message, or else the next one up to entry `through`. None once the slice is full.
+    pub(super) fn next_delivery(&mut self, through: Seq) -> Option<Delivery> {
+        if self.slice_is_full() {
+            return None;
+        }
+        self.slices.paused.take().or_else(|| {
+            let (name, operations) = self.take_undelivered_message(through)?;
+            let calls = self.take_calls_of(name, &operations);
+            let configures =
+                |it: &Operation| matches!(it.command, Command::Configure(_) | Command::InForce(_));
+            let urgent = operations.iter().rposition(configures).map_or(0, |last| last + 1);
+            Some(Delivery { name, operations, calls, executed: 0, urgent })
+        })
+    }
+
+    /// Keeps a message for the next slice, unless all its operations are executed.
+    pub(super) fn end_or_pause(&mut self, delivery: Delivery) {
+        if delivery.executed < delivery.operations.len() {
+            self.slices.paused = Some(delivery);
+        } else {
+            self.note_executed(delivery.name, &delivery.operations);
+        }
+    }
+
     /// Marks the next message up to entry `through` as delivered, and gives its operations, which the caller must execute.
     /// Delivers the first entries of views on the way. Stops for good at an entry that it cannot read.
-    pub(super) fn take_undelivered_message(
-        &mut self,
-        through: Seq,
-    ) -> Option<(MessageName, Vec<Operation>)> {
+    fn take_undelivered_message(&mut self, through: Seq) -> Option<(MessageName, Vec<Operation>)> {
         while self.log.delivered_through() < through && self.unreadable().is_none() {
             let seq = self.log.delivered_through().next();
             let entry = self.log.get(seq).expect("what is not delivered is not trimmed").clone();
@@ -88,12 +130,12 @@ impl Replica {
             command @ (Command::Configure(_) | Command::InForce(_)) => {
                 self.log.configure(command).map(|outcome| self.configured(outcome))
             }
-            _ => self.queues.deliver(name.member(), operation),
+            _ => self.counting(|queues| queues.deliver(name.member(), operation)),
         }
     }
 
     /// For each operation of an own message, its call, if it has one. Empty for the messages of others.
-    pub(super) fn take_calls_of(
+    fn take_calls_of(
         &mut self,
         name: MessageName,
         operations: &[Operation],
@@ -110,7 +152,7 @@ impl Replica {
     }
 
     /// Tells the clock of leases, the calendar and the metrics what a message did.
-    pub(super) fn note_executed(&mut self, name: MessageName, operations: &[Operation]) {
+    fn note_executed(&mut self, name: MessageName, operations: &[Operation]) {
         for operation in operations {
             let Command::Upkeep(upkeep) = &operation.command else { continue };
             if matches!(**upkeep, Upkeep::Sweep { .. }) {

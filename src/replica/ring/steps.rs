@@ -105,27 +105,28 @@ impl Replica {
 
     /// Step 6: an entry is committed once a majority of the voters has acked it in this view. Each member counts for itself.
     fn deliver(&mut self, effects: &mut Vec<Effect>) -> bool {
-        let before = self.log.delivered_through();
+        let (before, steps) = (self.log.delivered_through(), self.steps());
         let committed = self.status.ring().acks.committed_through();
         self.deliver_through(committed.min(self.log.ordered_through()), effects);
         self.note_if_view_began(before);
-        self.log.delivered_through() > before
+        self.log.delivered_through() > before || self.steps() > steps
     }
 
-    /// Step 7: every member executes every operation, in the log's order. So does a replica that catches up.
+    /// Step 7: every member executes every operation, in the log's order. So does a replica that catches up. After much work it
+    /// pauses until the next turn.
     pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
-        while let Some((name, operations)) = self.take_undelivered_message(through) {
+        while let Some(mut delivery) = self.next_delivery(through) {
+            let name = delivery.name;
             // Only the origin has calls for it. Some go on, such as a `Receive` that waits for items.
-            let mut calls = self.take_calls_of(name, &operations).into_iter();
-            for operation in &operations {
+            while let Some((operation, call)) = delivery.next(self.slice_is_full()) {
                 let executed = self.execute(name, operation);
-                if let Some(call) = calls.next().flatten()
+                if let Some(call) = call
                     && let Some(executed) = self.unless_call_goes_on(call, executed, effects)
                 {
                     self.answer(call, executed, effects);
                 }
             }
-            self.note_executed(name, &operations);
+            self.end_or_pause(delivery);
         }
     }
 

@@ -82,6 +82,9 @@ impl EventLoop {
         self.send_all(&datagrams);
         // Its memory is used again.
         self.effects = effects;
+        if let Some(garbage) = self.replica.take_garbage() {
+            self.copies.give(Job::Free(garbage));
+        }
         if !self.replica.is_copying() {
             self.copies.discard();
         }

@@ -112,7 +112,7 @@ impl EventLoop {
                 self = Box::pin(self.meet(fate)).await?;
                 self.settle();
             }
-            if more {
+            if more || self.replica.has_work_left() {
                 // The callers' connections share this thread.
                 tokio::task::yield_now().await;
             }
@@ -172,6 +172,7 @@ impl EventLoop {
                 }
                 return Ok(submission);
             }
+            () = std::future::ready(()), if self.replica.has_work_left() => {}
         }
         Ok(None)
     }

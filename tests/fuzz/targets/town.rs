@@ -38,8 +38,8 @@ struct Node {
     /// Opens exactly what the replica opens.
     spy: Opener,
     promised: ViewNumber,
-    /// How far it has delivered, and the digest of what.
-    delivered: (u64, u64),
+    /// How far it has delivered, and the digest of what; none within a message.
+    delivered: (u64, Option<u64>),
     late_wakes: u32,
     calls: BTreeSet<CallId>,
     writes: u64,
@@ -81,7 +81,7 @@ impl Town {
                 inbox: Vec::new(),
                 spy: Opener::new(&key(), ReplicaId(id), replicas),
                 promised: ViewNumber::NONE,
-                delivered: (0, 0),
+                delivered: (0, None),
                 late_wakes: 0,
                 calls: BTreeSet::new(),
                 writes: 0,
@@ -373,8 +373,11 @@ fn judge(index: usize, node: &mut Node, now: Instant) {
     let (through, digest) = (replica.delivered_through().0, replica.queues().digest());
     let (before, digest_before) = node.delivered;
     assert!(before <= through, "r{index} takes back what it delivered");
-    assert!(before < through || before == 0 || digest == digest_before, "r{index} changes queues");
-    node.delivered = (through, digest);
+    assert!(
+        before < through || before == 0 || digest_before.is_none_or(|it| it == digest),
+        "r{index} changes queues"
+    );
+    node.delivered = (through, (!replica.is_within_message()).then_some(digest));
 
     // That a majority holds what is delivered is not among these: a member that lies can make a view of its own, and
     // tell a replica outside of it that anything was delivered.

@@ -80,13 +80,13 @@ impl Ledger {
     }
 
     /// A replica has delivered what is past `before` up to `through`, by its log: a majority of the voters holds it
-    /// durably, and the state is everybody's.
+    /// durably, and the state is everybody's. It has no digest while it is within a message.
     pub(crate) fn delivered(
         &mut self,
         node: usize,
         logs: &[Holder<'_>],
         (before, through): (u64, u64),
-        digest: u64,
+        digest: Option<u64>,
     ) {
         let known = self.entries.len();
         for number in before + 1..=through {
@@ -110,6 +110,7 @@ impl Ledger {
                 entry.seq
             );
         }
+        let Some(digest) = digest else { return };
         let known = *self.digests.entry(through).or_insert(digest);
         assert_eq!(known, digest, "r{node} has another state at #{through}");
     }

@@ -43,6 +43,14 @@ pub(crate) const HUNTS_FROM: u64 = 1_000_000_000;
 /// they were: some of them are known by what they once found. Each night's hunt is past this.
 pub(crate) const EVERY_SIZE_FROM: u64 = 100_000_000_000_000;
 
+/// From here on, every fifth seed has slices of a few steps. Earlier ones stay as they were.
+const SHORT_SLICES_FROM: u64 = 2 * EVERY_SIZE_FROM;
+
+/// Those seeds, counted from 0.
+pub(crate) fn seed_with_short_slices(number: u64) -> u64 {
+    SHORT_SLICES_FROM + 5 * number
+}
+
 /// The receive buffer that Linux long granted at most by default, as it counts it.
 pub(crate) const SMALL_BUFFER: usize = 2 * 212_992;
 
@@ -77,6 +85,9 @@ pub(crate) struct Options {
     pub(crate) cuts: Vec<Cut>,
     /// How long a replica takes to get to its events.
     pub(crate) wake: Vec<(u64, u64)>,
+    /// After how many steps of work on the queues a replica pauses, if not the default, and how long a step takes.
+    pub(crate) slice: Option<u64>,
+    pub(crate) step_time: u64,
     /// How long a sync takes.
     pub(crate) sync: Vec<(u64, u64)>,
     /// Clock rates, in millionths off.
@@ -182,6 +193,8 @@ impl Options {
             cuts: [swarm.cuts(&mut random, replicas), swarm.partitions(&mut random, replicas)]
                 .concat(),
             wake,
+            slice: slice(seed),
+            step_time: 0,
             sync,
             drift,
             pause: if swarm.pauses {
@@ -331,6 +344,8 @@ impl Options {
             links: vec![vec![LinkFaults::default(); replicas]; replicas],
             cuts: Vec::new(),
             wake: vec![(0, 0); replicas],
+            slice: None,
+            step_time: 0,
             sync: vec![(0, 0); replicas],
             drift: vec![0; replicas],
             pause: (0, 0),
@@ -415,6 +430,12 @@ impl Options {
 fn datagram_sizes(random: &mut Random, usual: usize, replicas: usize) -> Vec<usize> {
     let differ = random.per_mille(200);
     (0..replicas).map(|_| if differ { random.pick(&DATAGRAM_SIZES) } else { usual }).collect()
+}
+
+/// With short slices, every fault meets replicas in the middle of a message.
+fn slice(seed: u64) -> Option<u64> {
+    let is_short = seed >= SHORT_SLICES_FROM && seed.is_multiple_of(5);
+    is_short.then(|| Random::new(seed ^ 0x736c_6963_6500_0000).pick(&[1, 5, 40]))
 }
 
 /// Every other disk.

@@ -94,7 +94,7 @@ impl World {
         (node.rotten, node.may_lack_its_end) = (false, false);
         node.delivered = replica.delivered_through().0;
         node.base = node.log.len();
-        let digest = replica.queues().digest();
+        let digest = Some(replica.queues().digest());
         let unseen = (self.ledger.last(), node.delivered);
         (node.replica, node.storage) = (Some(replica), Some(storage));
         (node.syncing, node.full, node.leaving, node.crash_in) = (false, false, None, None);

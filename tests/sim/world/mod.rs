@@ -4,6 +4,7 @@ mod accepted;
 mod agenda;
 mod answers;
 mod backlog;
+mod bulk;
 mod calendar;
 mod clients;
 mod copies;
@@ -31,6 +32,7 @@ use ftqueue::testing::{Datagram, Event, Level, PlantedBug, ReplicaId, Snapshot, 
 
 use self::agenda::Agenda;
 pub(crate) use self::backlog::SCRIPTS;
+pub(crate) use self::bulk::run_bulk;
 use self::life::RETRY;
 pub(crate) use self::node::address;
 use self::node::{Node, cluster_key};

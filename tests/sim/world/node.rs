@@ -27,6 +27,8 @@ pub(super) struct Node {
     /// How often it woke and wanted to be woken at once again, running.
     pub(super) late_wakes: u32,
     pub(super) paused_until: u64,
+    /// Whether it was within a message when its deliveries were checked last.
+    pub(super) was_within_message: bool,
     /// For how long it stands still and runs, one after the other, if it does.
     pub(super) stutter: Option<(u64, u64)>,
     /// The local clock: where it started, and its rate in millionths off.
@@ -178,6 +180,7 @@ impl Node {
             inbox: Vec::new(),
             wake_at: u64::MAX,
             late_wakes: 0,
+            was_within_message: false,
             paused_until: 0,
             stutter: None,
             clock_offset: random.below(1_000 * SECOND),
@@ -268,6 +271,7 @@ pub(super) fn new_replica(
     config.max_message = options.max_message.unwrap_or(0);
     config.receive_buffer = options.receive_buffer;
     config.limits = options.limits;
+    config.slice = options.slice.unwrap_or(config.slice);
     config.log_memory = options.log_memory[index];
     config.max_datagram = options.max_datagram[index];
     config.memory = options.keeping.memory[index];

@@ -10,8 +10,13 @@ use super::store::Chore;
 use super::{Happening, World, address};
 use crate::check::{Bounds, Said, Sender};
 use crate::network::Arrival;
-use crate::options::MILLISECOND;
+use crate::options::{MICROSECOND, MILLISECOND};
 use crate::story::Fate;
+
+/// A longer turn would make a replica a suspect.
+const LONGEST_TURN: u64 = 300 * MILLISECOND;
+/// How soon a replica gets its next turn if it has work left.
+const TURN_TO_TURN: u64 = 20 * MICROSECOND;
 
 impl World {
     /// A replica gets to its events: takes all in, settles, and sends once, as the runtime does.
@@ -39,6 +44,7 @@ impl World {
         let Some(replica) = &mut node.replica else {
             return;
         };
+        let steps = replica.steps();
         replica.set_wall_clock(local, wall_clock);
         for event in inbox {
             replica.handle(local, event, &mut effects);
@@ -88,13 +94,17 @@ impl World {
         let Some(replica) = &self.nodes[index].replica else {
             return;
         };
-        let next = replica.next_timeout();
+        let (next, has_work_left) = (replica.next_timeout(), replica.has_work_left());
+        let took = (replica.steps() - steps) * self.options.step_time;
+        assert!(took < LONGEST_TURN, "r{index} is silent for {} ms of work", took / MILLISECOND);
         let node = &mut self.nodes[index];
+        node.paused_until = node.paused_until.max(self.now + took);
         node.late_wakes = if next <= local { node.late_wakes + 1 } else { 0 };
         // Each step of a change hurries a heartbeat, and a single voter takes one step after the other.
         let most = if self.options.changes_from.is_some() { 8 } else { 3 };
         assert!(node.late_wakes < most, "r{index} wants to be woken in the past");
-        let at = self.nodes[index].global(next).max(self.now + 1);
+        let at = if has_work_left { self.now + TURN_TO_TURN } else { u64::MAX };
+        let at = at.min(self.nodes[index].global(next).max(self.now + 1));
         self.wake(index, at);
     }
 
@@ -105,8 +115,10 @@ impl World {
         };
         let (before, through) = (self.nodes[index].delivered, replica.delivered_through().0);
         assert!(before <= through, "r{index} takes back what it delivered");
-        if before < through {
-            let digest = replica.queues().digest();
+        let is_within = replica.is_within_message();
+        if before < through || self.nodes[index].was_within_message && !is_within {
+            let digest = (!is_within).then(|| replica.queues().digest());
+            self.nodes[index].was_within_message = is_within;
             let logs = logs_of(&self.nodes);
             self.ledger.delivered(index, &logs, (before, through), digest);
             self.ledger.note_time(self.now);

@@ -130,13 +130,30 @@ fn a_long_body_is_loose_until_its_item_leaves_in_any_way() {
         1,
         "although its queue is not freed yet"
     );
-    queues.free_deleted();
+    queues.free_deleted(u64::MAX);
     assert_eq!((live(&queues), queues.bodies().loose_bytes()), (1, stub.length.into()));
     assert!(queues.bodies().is_garbage(4) && !queues.bodies().is_garbage(5));
 
     queues.bodies_mut().drop_loose_beyond(0);
     queues.find_missing(&Stored::default());
     assert!(queues.bodies().missing().keys().eq(&[2]));
+}
+
+/// The limits no longer count a deleted queue, and the replica frees it only when it has time.
+#[test]
+fn pushes_free_as_much_of_deleted_queues_as_they_add() {
+    let (mut queues, body) = (limited(MEMORY), "x".repeat(200));
+    push(&mut queues, "old", &["short"; 100]);
+    call(&mut queues, Work::Delete { queue: "old".into() }).unwrap();
+    let mut deliver = |work: Work| {
+        call(&mut queues, work).unwrap();
+        queues.deleted.first().map(|queue| queue.counts()[0])
+    };
+    assert_eq!(deliver(Work::Ack { leases: vec![1] }), Some(100), "other calls do not wait");
+    let items = |count| vec![content(&body); count];
+    let left = deliver(Work::Push { queue: "new".into(), items: items(1) });
+    assert!(left.is_some_and(|left| (50..99).contains(&left)), "{left:?}");
+    assert_eq!(deliver(Work::Push { queue: "new".into(), items: items(99) }), None);
 }
 
 #[test]
