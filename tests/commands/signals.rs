@@ -15,7 +15,9 @@ use super::{Cluster, children, ftqueue, outcome, run, signal, under, wait_for};
 fn a_cluster_stops_in_order_when_its_terminal_is_closed() {
     // The shell and the kernel each send a SIGHUP then. systemd ends a session with SIGTERM and SIGHUP.
     for also in [Signal::HUP, Signal::TERM] {
-        let mut cluster = Cluster::start_with(3, &[], &[("FTQUEUE_DURABILITY", "async")]);
+        // Under `nohup`, the tests would pass on an ignored SIGHUP.
+        let heeding = ["env", "--default-signal=HUP"];
+        let mut cluster = Cluster::start_by(&heeding, 3, &[], &[("FTQUEUE_DURABILITY", "async")]);
         let logs = (0..3).map(|id| cluster.directory().join(format!("replica-{id}.log")));
         // They outlive the directory.
         let logs: Vec<_> = logs.map(|log| std::fs::File::open(log).unwrap()).collect();

@@ -112,7 +112,10 @@ async fn a_hangup_lets_jobs_finish_however_often_it_comes() {
     let gate = tempfile::NamedTempFile::new().unwrap();
     let script =
         format!("echo begun; while [ -e '{}' ]; do sleep 0.1; done", gate.path().display());
-    let mut worker = Running::work(&cluster, &["q"], &script);
+    // Under `nohup`, the tests would pass on an ignored SIGHUP.
+    let mut heeding = shell(&cluster, r#"exec env --default-signal=HUP "$0" work q -- sh -c "$1""#);
+    heeding.arg(script);
+    let mut worker = Running::start(heeding);
     worker.says("begun");
     for _ in 0..2 {
         worker.signal(Signal::HUP);
