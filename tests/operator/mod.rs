@@ -4,6 +4,7 @@
 mod backups;
 mod disk_full;
 mod durability;
+mod format_4;
 mod inspect;
 mod logs;
 mod metrics;

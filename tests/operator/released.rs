@@ -18,18 +18,19 @@ use crate::tool::{call, run};
 
 /// The key of the cluster that left the directories, and its name.
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
-const SETTINGS: [(&str, &str); 2] =
+pub(super) const SETTINGS: [(&str, &str); 2] =
     [("FTQUEUE_CLUSTER_KEY", KEY), ("FTQUEUE_CLUSTER_NAME", "released")];
 
-fn released(what: &str) -> PathBuf {
+pub(super) fn released(what: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(what)
 }
 
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
-        fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() { copy(&from, &to) } else { fs::copy(from, to).map(drop).unwrap() }
     }
 }
 
@@ -130,7 +131,7 @@ async fn opened(format: &str) -> Cluster {
 }
 
 /// The same from its backup.
-async fn restored(format: &str) -> Cluster {
+pub(super) async fn restored(format: &str) -> Cluster {
     let mut cluster = Cluster::start_some(3, &[]);
     for (id, replica) in cluster.replicas.iter().enumerate() {
         let (backup, id) = (released(&format!("{format}/all.backup")), id.to_string());

@@ -7,3 +7,5 @@ mod jobs;
 mod release_0_1;
 #[allow(dead_code, reason = "it only has to compile")]
 mod release_0_2;
+#[allow(dead_code, reason = "it only has to compile")]
+mod release_0_3;

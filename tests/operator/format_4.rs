@@ -1,0 +1,182 @@
+//! What release 0.3.0 stored opens whole: options, policies, schedules, files of bodies and a changed list of replicas.
+
+use std::fs;
+use std::time::{Duration, Instant, SystemTime};
+
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{
+    AckRequest, Batch, CommitRequest, DESCRIPTORS, Item, ListItemsRequest, ListQueuesRequest,
+    ListSchedulesRequest, NewItem, ReceiveRequest, RequestName,
+};
+use prost::Message;
+use prost_reflect::{DescriptorPool, DynamicMessage};
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
+use tonic::transport::Channel;
+
+use super::released::{SETTINGS, copy, released, restored};
+use crate::cluster::{Cluster, LIMIT};
+
+/// The directories remember these addresses.
+const LIST: &str = "0=127.0.0.1:26140,1=127.0.0.1:26141,3=127.0.0.1:26143";
+/// The ids of the items that expire and come due on 2027-12-26, in the queues that have a schedule.
+const TIMED: [u64; 2] = [10, 12];
+
+/// From the day before that date, these items change by themselves. Two months later the schedules fire.
+fn has_aged() -> bool {
+    SystemTime::now() > humantime::parse_rfc3339("2027-12-25T00:00:00Z").unwrap()
+}
+
+/// A message in protobuf's JSON.
+fn as_json(name: &str, message: &impl Message) -> Value {
+    let pool = DescriptorPool::decode(DESCRIPTORS).unwrap();
+    let kind = pool.get_message_by_name(&format!("ftqueue.v1.{name}")).unwrap();
+    serde_json::to_value(DynamicMessage::decode(kind, &*message.encode_to_vec()).unwrap()).unwrap()
+}
+
+/// An item as `contents.json` has it.
+fn describe(item: &Item) -> Value {
+    let hash = u64::from_be_bytes(*digest(&SHA256, &item.body).as_ref().first_chunk().unwrap());
+    let mut described = as_json("Item", item);
+    (described["length"], described["sha256"]) =
+        (item.body.len().into(), format!("{hash:016x}").into());
+    described
+}
+
+async fn items(client: &mut QueuesClient<Channel>, queue: &str) -> Vec<Value> {
+    let (mut items, mut request) =
+        (Vec::new(), ListItemsRequest { queue: queue.into(), ..Default::default() });
+    loop {
+        let page = client.list_items(request.clone()).await.unwrap().into_inner();
+        items.extend(page.items.iter().map(describe));
+        if page.next_page_token.is_empty() {
+            return items;
+        }
+        request.page_token = page.next_page_token;
+    }
+}
+
+async fn queues(client: &mut QueuesClient<Channel>) -> Value {
+    let mut queues = Vec::new();
+    let listed = client.list_queues(ListQueuesRequest::default()).await.unwrap().into_inner();
+    for queue in listed.queues {
+        let request = ListSchedulesRequest { queue: queue.name.clone(), ..Default::default() };
+        let schedules = client.list_schedules(request).await.unwrap().into_inner().schedules;
+        let mut described = as_json("Queue", &queue);
+        described["items"] = items(client, &queue.name).await.into();
+        described["schedules"] = schedules.iter().map(|it| as_json("Schedule", it)).collect();
+        queues.push(described);
+    }
+    queues.into()
+}
+
+/// Removes from the queues what the calendar changes.
+fn ignore_calendar(queues: &mut Value) {
+    let remove = |object: &mut Value, keys: &[&str]| {
+        object.as_object_mut().unwrap().retain(|key, _| !keys.contains(&key.as_str()));
+    };
+    for queue in queues.as_array_mut().unwrap().iter_mut().filter(|it| it["schedules"] != json!([]))
+    {
+        remove(queue, &["ready", "delayed", "dead", "bytes"]);
+        remove(&mut queue["schedules"][0], &["nextTime"]);
+        let items = queue["items"].as_array_mut().unwrap();
+        items.retain(|item| item["key"] != "leap");
+        let is_timed = |item: &&mut Value| TIMED.iter().any(|id| item["id"] == id.to_string());
+        items.iter_mut().filter(is_timed).for_each(|item| remove(item, &["state", "dueTime"]));
+    }
+}
+
+/// Later releases can add fields.
+#[track_caller]
+fn assert_has(found: &Value, held: &Value, path: &str) {
+    match (found, held) {
+        (Value::Object(_), Value::Object(held)) => {
+            held.iter().for_each(|(key, it)| assert_has(&found[key], it, &format!("{path}/{key}")));
+        }
+        (Value::Array(found), Value::Array(held)) if found.len() == held.len() => {
+            let pairs = found.iter().zip(held).enumerate();
+            pairs.for_each(|(at, (found, held))| assert_has(found, held, &format!("{path}/{at}")));
+        }
+        _ => assert_eq!(found, held, "{path}"),
+    }
+}
+
+/// Each replica has every queue, item, body and schedule. Keys, request names, the order and leases still count.
+async fn holds_all(cluster: &Cluster) {
+    let contents = fs::read(released("format-4/contents.json")).unwrap();
+    let (mut held, has_aged): (Value, _) = (serde_json::from_slice(&contents).unwrap(), has_aged());
+    if has_aged {
+        ignore_calendar(&mut held["queues"]);
+    }
+    for replica in &cluster.replicas {
+        let mut found = queues(&mut QueuesClient::new(replica.channel().await)).await;
+        if has_aged {
+            ignore_calendar(&mut found);
+        }
+        assert_has(&found, &held["queues"], "queues");
+    }
+
+    let mut client = QueuesClient::new(cluster.replicas[2].channel().await);
+    let commit = |queue: &str, item, request| CommitRequest {
+        pushes: vec![Batch { queue: queue.into(), items: vec![item] }],
+        request,
+        ..Default::default()
+    };
+    let once = NewItem { body: "once".into(), priority: -3, ..Default::default() };
+    let name = RequestName { client: "fixture-c".into(), number: 1 };
+    let again = client.commit(commit("mail", once, Some(name))).await.unwrap().into_inner();
+    assert_eq!((&json!(again.ids), again.duplicate), (&held["named"], true));
+
+    for (queue, order) in held["order"].as_object().unwrap() {
+        let kept = NewItem { key: "kept".into(), ..Default::default() };
+        assert_eq!(client.commit(commit(queue, kept, None)).await.unwrap().into_inner().skipped, 1);
+
+        let all =
+            ReceiveRequest { queues: vec![queue.clone()], max_items: 100, ..Default::default() };
+        let items = client.receive(all).await.unwrap().into_inner().items;
+        let found = items.iter().filter(|item| item.key != "leap").map(|item| item.id);
+        let held = order.as_array().unwrap().iter().map(|id| id.as_u64().unwrap());
+        let counts = |id: &u64| !has_aged || !TIMED.contains(id);
+        assert_eq!(Vec::from_iter(found.filter(counts)), Vec::from_iter(held.filter(counts)));
+    }
+    let leases = serde_json::from_value(held["leases"].clone()).unwrap();
+    let acked = client.ack(AckRequest { leases, request: None }).await.unwrap().into_inner();
+    assert_eq!(acked.lost, [0; 0]);
+}
+
+/// Starts all replicas. Their ports are fixed, so another test can have one for a moment.
+async fn start(cluster: &mut Cluster) {
+    let settings = [&SETTINGS[..], &[("FTQUEUE_MEMORY", "64MiB")]].concat();
+    let began = Instant::now();
+    cluster.start_all_with(&settings);
+    while !cluster.all_serve().await {
+        assert!(began.elapsed() < 2 * LIMIT, "another program has a port of {LIST}");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        for replica in &mut cluster.replicas {
+            if replica.ended().is_some() {
+                replica.exit_code().await;
+                replica.start_with(&settings);
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn directories_open_whole() {
+    let mut cluster = Cluster::start_some(3, &[]);
+    for (replica, id) in cluster.replicas.iter_mut().zip([0, 1, 3]) {
+        (replica.id, replica.members) = (id, LIST.to_owned());
+        copy(&released(&format!("format-4/r{id}")), &replica.data);
+    }
+    // The second start reads what this release has written, too.
+    start(&mut cluster).await;
+    queues(&mut QueuesClient::new(cluster.replicas[0].channel().await)).await;
+    cluster.kill_all().await;
+    start(&mut cluster).await;
+    holds_all(&cluster).await;
+}
+
+#[tokio::test]
+async fn the_backup_is_restored_whole() {
+    holds_all(&restored("format-4").await).await;
+}
