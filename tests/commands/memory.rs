@@ -44,6 +44,39 @@ async fn a_replica_finds_its_limit_and_warns_of_a_value_above_it() {
     }
 }
 
+/// Stands in for the loader of glibc 2.39, which removes the variable from a program with capabilities. It counts the runs in
+/// the file `RUNS`, and ends the third.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[tokio::test]
+async fn serve_executes_itself_at_most_once() {
+    const LOADER: &str = r#"
+        #include <fcntl.h>
+        #include <stdlib.h>
+        #include <unistd.h>
+        __attribute__((constructor)) static void load(void) {
+            int runs = open(getenv("RUNS"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+            if (write(runs, "x", 1) != 1 || lseek(runs, 0, SEEK_END) > 2) _exit(99);
+            if (getenv("REMOVE")) unsetenv("MALLOC_ARENA_MAX");
+        }"#;
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
+    fs::write(path("loader.c"), LOADER).unwrap();
+    let words = ["-shared", "-fPIC", "-o", &path("loader.so"), &path("loader.c")];
+    assert!(std::process::Command::new("cc").args(words).status().unwrap().success());
+    for variable in ["REMOVE", "KEEP"] {
+        let (mut cluster, runs) = (Replicas::start_some(1, &[]), path(variable));
+        let library = path("loader.so");
+        let loader = [("LD_PRELOAD", &*library), ("RUNS", &runs), (variable, "1")];
+        cluster.start_all_with(&[&loader[..], &[("FTQUEUE_MEMORY", "512MiB")]].concat());
+        assert!(cluster.all_serve().await, "a port is in use");
+        assert_eq!(fs::read_to_string(&runs).unwrap(), "xx");
+        // The warning comes before that line.
+        let log = || Some(cluster.replicas[0].log()).filter(|log| log.contains("memory_from"));
+        let warns = super::wait_for("its start", log).contains("has removed MALLOC_ARENA_MAX");
+        assert_eq!(warns, variable == "REMOVE");
+    }
+}
+
 #[test]
 fn too_little_memory_is_refused() {
     let (exit, _, why) = run(&["cluster", "--memory", "512"]);

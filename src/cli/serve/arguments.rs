@@ -155,6 +155,10 @@ pub(crate) struct ServeArguments {
     #[arg(long, hide = true)]
     pub(super) stop_with_stdin: bool,
 
+    /// This program has executed itself again, to change its environment
+    #[arg(long = memory::arenas::SECOND_RUN, hide = true)]
+    pub(super) is_second_run: bool,
+
     #[command(flatten)]
     pub(super) security: SecurityArguments,
 }

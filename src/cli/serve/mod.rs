@@ -60,10 +60,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     config.max_datagram = arguments.max_datagram;
     let limits = SystemLimits::read();
     let memory = limits.choose(arguments.memory);
-    memory::arenas::share_one_arena(memory.bytes);
+    let arenas = memory::arenas::share_one_arena(memory.bytes, arguments.is_second_run);
     logs::begin(&arguments.log, arguments.log_format).map_err(Failure::Start)?;
     warnings.iter().for_each(|warning| warn!("{warning}"));
-    limits.warning(&memory).iter().for_each(|warning| warn!("{warning}"));
+    limits.warning(&memory).iter().chain(&arenas).for_each(|warning| warn!("{warning}"));
     config.set_memory(memory.bytes);
     let cluster = ClusterId::from_name(&arguments.cluster_name);
     let (security, key) = secure(&arguments.security, cluster)?;
