@@ -56,6 +56,7 @@ pub(crate) use log::{SEGMENTS_PER_SNAPSHOT, runs_ahead};
 pub use lost::remove_set_aside;
 pub(crate) use lost::{count_set_aside, distrust};
 pub use names::DISTRUSTED;
+pub(crate) use names::{SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA};
 pub(crate) use restore::Restore;
 pub(crate) use scan::{Scan, scan};
 pub use snapshot::Made;

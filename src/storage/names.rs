@@ -6,6 +6,10 @@ pub(super) const AHEAD: &str = "acks-ahead-of-disk";
 /// The file that says that what else there is is not to be trusted, until a new log says so.
 pub const DISTRUSTED: &str = "not-to-be-trusted";
 
+/// The files that say that a directory was served with `--callers`, or only with `--tls-client-ca`.
+pub(crate) const SERVED_WITH_CALLERS: &str = "served-with-callers";
+pub(crate) const SERVED_WITH_CLIENT_CA: &str = "served-with-client-ca";
+
 /// What a name has while its file is written.
 pub(super) const UNFINISHED: &str = ".new";
 

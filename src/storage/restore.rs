@@ -11,12 +11,15 @@ use super::disk::{Disk as _, Folder};
 use super::error::Error;
 use super::incarnation::{Owner, is_of_incarnation};
 use super::log::{Append, SEGMENT_LENGTH, Storage};
-use super::names::is_of_log;
+use super::names::{SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA, is_of_log};
 use crate::entry::{Record, Replacement};
 use crate::types::Stub;
 
 /// Each ext4 file system has a folder of this name.
 const LOST_AND_FOUND: &str = "lost+found";
+/// What a folder can hold and still count as empty. It stays: a directory that needed callers needs them afterwards too.
+const HARMLESS: [&str; 5] =
+    [UNFINISHED_RESTORE, LOCK, LOST_AND_FOUND, SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA];
 
 /// Makes a data directory in an empty or missing folder. It touches the folder only once there is something to write.
 ///
@@ -128,7 +131,7 @@ fn look_for_foreign(path: &Path) -> Result<(), Error> {
     let names = names.map_err(unusable)?;
     let half_restored = names.iter().any(|name| name == UNFINISHED_RESTORE);
     let foreign = names.iter().find(|name| {
-        let harmless = [UNFINISHED_RESTORE, LOCK, LOST_AND_FOUND].iter().any(|known| name == known);
+        let harmless = HARMLESS.iter().any(|known| name == known);
         !(harmless || half_restored && name.to_str().is_some_and(is_restored))
     });
     let Some(name) = foreign else {

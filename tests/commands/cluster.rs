@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Signal, kill_process};
 
-use super::{Cluster, outcome, run, runs, signal, wait_for};
+use super::{Cluster, ftqueue, outcome, run, runs, signal, under, wait_for};
 
 #[test]
 fn a_cluster_serves_what_it_says_and_stops_when_told() {
@@ -143,4 +143,18 @@ fn a_port_that_is_taken_is_named() {
     let (exit, out, err) = run(&["cluster", "--replicas", "1", "--base-port", &base_port]);
     assert_eq!((exit, out.as_str()), (3, ""));
     assert!(err.contains(&format!("TCP 127.0.0.1:{port} for gRPC")), "{err}");
+}
+
+#[test]
+fn data_that_was_secured_is_not_served_to_everybody_by_mistake() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().to_str().unwrap();
+    let base_port = Cluster::start(1, &["--data", data, "--secure"]).base_port.to_string();
+    let words = ["cluster", "--replicas", "1", "--base-port", &base_port, "--data", data];
+    let mut open = under(&["timeout", "30"], &ftqueue(&words));
+    let (exit, out, err) = outcome(&open.output().unwrap());
+    assert!(exit == 3 && out.contains("`ftqueue cluster`: with --secure"), "{out}{err}");
+
+    let cluster = Cluster::start(1, &["--data", data, "--without-callers"]);
+    assert_eq!(run(&["send", "q", "job", "--endpoints", &cluster.endpoint(0)]).0, 0);
 }

@@ -5,6 +5,7 @@ mod certificates;
 mod changes;
 mod commands;
 mod connections;
+mod forgotten;
 mod line;
 mod load;
 #[cfg(linux_calls)]

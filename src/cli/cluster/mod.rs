@@ -76,6 +76,10 @@ pub(crate) struct ClusterArguments {
     #[arg(long, env = "FTQUEUE_SECURE")]
     secure: bool,
 
+    /// Start without --secure although --data was served with it before
+    #[arg(long, env = "FTQUEUE_WITHOUT_CALLERS", conflicts_with = "secure")]
+    without_callers: bool,
+
     /// Serve the metrics of replica 0 at this address, at /metrics (HTTPS with --secure); each other replica uses the next port
     #[arg(long, env = "FTQUEUE_METRICS", value_name = "HOST:PORT")]
     metrics: Option<Address>,
@@ -107,7 +111,16 @@ const DID_NOT_START: &str = "the cluster did not start";
 /// # Errors
 /// When the operating system refuses something that a cluster needs.
 pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
-    let ClusterArguments { replicas, base_port, data, memory, secure, metrics, log } = arguments;
+    let ClusterArguments {
+        replicas,
+        base_port,
+        data,
+        memory,
+        secure,
+        without_callers,
+        metrics,
+        log,
+    } = arguments;
     let mut layout = match Layout::new(replicas, base_port, metrics.as_ref()) {
         Ok(layout) => layout,
         Err(why) => return Ok(refuse(Exit::Usage, &why)),
@@ -119,7 +132,8 @@ pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
     let directory = Directory::prepare(data)?;
     let mut signals = StopSignals::new()?;
     let memory = memory.unwrap_or_else(|| SystemLimits::read().share(replicas.into()).bytes);
-    let mut cluster = Cluster::start(layout, memory, log, directory.path(), secure)?;
+    let mut cluster =
+        Cluster::start(layout, memory, log, directory.path(), secure, without_callers)?;
     let served = cluster.serve(&mut signals, &directory).await;
     let stopped = cluster.stop(&mut signals).await?;
     if !stopped || cluster.starter.log.is_some() {
@@ -213,6 +227,7 @@ impl Cluster {
         log: Option<String>,
         directory: &Path,
         secure: bool,
+        without_callers: bool,
     ) -> io::Result<Self> {
         let ended = signal(SignalKind::child())?;
         let program = std::env::current_exe()?;
@@ -222,6 +237,7 @@ impl Cluster {
             program,
             key: new_key()?,
             certs,
+            without_callers,
             directory: directory.into(),
             memory,
             log,

@@ -22,6 +22,8 @@ pub(super) struct Starter {
     pub key: String,
     /// The files of a secured cluster. Their key is used instead.
     pub certs: Option<Folder>,
+    /// Whether directories that had callers are served without them.
+    pub without_callers: bool,
     /// Where the replicas' directories and logs are made.
     pub directory: PathBuf,
     /// The memory of each, in bytes.
@@ -77,6 +79,7 @@ impl Starter {
             .arg(&data)
             .args(["--memory", &self.memory.to_string()])
             .arg("--stop-with-stdin")
+            .args(self.without_callers.then_some("--without-callers"))
             .args(metrics.iter().flat_map(|address| ["--metrics", address]))
             .args(self.log.iter().flat_map(|filter| ["--log", filter]))
             // Meant for one replica that a person starts; here they would clash.

@@ -39,7 +39,8 @@ Choose a name that no cluster has had, nor an earlier restore of the same backup
 those of the old cluster if one of them still runs. Replicas of two clusters with the same name and key would join each other \
 and lose data.
 
-Run it as the user that will run the replica: only that user can read the directory.
+Run it as the user that will run the replica: only that user can read the directory. A backup has no settings, so start the \
+replicas with the flags for the cluster key, TLS and callers again.
 
 A replica that was not restored can start with an empty directory once a majority was: it recovers from the others.
 
@@ -242,7 +243,7 @@ fn settings_lines(arguments: &RestoreArguments) -> String {
     format!(
         "restore the other replicas, too; then set FTQUEUE_CLUSTER_NAME={name} for all, and start them. With Docker:\n\
          \x20        echo FTQUEUE_CLUSTER_NAME={name} >> cluster.env\n\
-         \x20        docker compose --env-file cluster.env -f deploy/docker-compose.yml up -d"
+         \x20        docker compose --env-file cluster.env up -d"
     )
 }
 

@@ -54,7 +54,8 @@ Exit codes (docs/deploy.md says what to do):
   1        failed while running; or another process was started with this id, or
            the clock or disk was set back; or the log has calls that this version
            does not know
-  2        invalid arguments, certificates, callers or key
+  2        invalid arguments, certificates, callers or key; or the data directory
+           was served with callers, and they are missing now
   3        cannot start: an address is in use, or the data directory is locked, or
            belongs to another replica, cluster or version
   4        a write or sync of the disk failed, or the disk is full at a start

@@ -6,6 +6,7 @@ mod failure;
 mod http;
 pub(super) mod logs;
 pub(super) mod members;
+mod protection;
 mod running;
 pub(super) mod secret;
 mod security;
@@ -94,6 +95,8 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         };
         config.endpoint = arguments.advertise.or_else(by_default).map(|at| at.to_string());
         let directory = Arc::new(DataDirectory::open(&arguments.data)?);
+        let protection = arguments.security.protection();
+        protection.check(directory.path(), arguments.security.without_callers)?;
         let owner = Owner { cluster: arguments.cluster_name, replica: config.id };
         let (last, distrusted) = match directory.last_life(&owner) {
             Ok(last) => (last, None),
@@ -128,6 +131,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             receive_buffer: arguments.receive_buffer as usize,
             seed: seed()?,
         };
+        protection.remember(directory.path());
         let backups = Backups::new(&arguments.data, owner.cluster.clone(), owner.replica);
         let stop_with_stdin = arguments.stop_with_stdin;
         let ended =

@@ -7,6 +7,7 @@ use clap::Args;
 use tokio::sync::watch;
 use tracing::warn;
 
+use super::protection::Protection;
 use super::secret::{self, Secrets};
 use crate::api::Gate;
 use crate::callers;
@@ -43,6 +44,10 @@ pub(super) struct SecurityArguments {
     /// Who may do what (TOML): see `ftqueue callers --help`. By default, everybody may do everything
     #[arg(long, env = "FTQUEUE_CALLERS", value_name = "FILE")]
     callers: Option<PathBuf>,
+
+    /// Start although the data directory was served with --callers or --tls-client-ca before. Needed for one start only
+    #[arg(long, env = "FTQUEUE_WITHOUT_CALLERS", conflicts_with = "callers")]
+    pub(super) without_callers: bool,
 }
 
 /// The cluster key as it changes.
@@ -53,6 +58,15 @@ pub(super) struct Keys {
 }
 
 impl SecurityArguments {
+    /// Who is kept out by these flags.
+    pub(super) fn protection(&self) -> Protection {
+        match (&self.callers, &self.tls_client_ca) {
+            (Some(_), _) => Protection::Callers,
+            (None, Some(_)) => Protection::ClientCa,
+            (None, None) => Protection::None,
+        }
+    }
+
     /// Reads the certificates and the callers, and has `files` watch them.
     ///
     /// # Errors
