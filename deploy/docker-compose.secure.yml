@@ -1,18 +1,19 @@
 # Adds TLS, callers and a cluster key to docker-compose.yml: see docs/security.md. From the project's folder:
 #
-#   compose() { docker compose -f deploy/docker-compose.yml -f deploy/docker-compose.secure.yml "$@"; }
+#   echo COMPOSE_FILE=deploy/docker-compose.yml:deploy/docker-compose.secure.yml >> cluster.env
+#   compose() { docker compose --env-file cluster.env "$@"; }
 #   compose up -d
 #   compose cp certs:/data/ca.pem . && compose cp certs:/data/admin.token .
 #   ftqueue status --tls-ca ca.pem --token-file admin.token
 #
-# Give both files to every `up`: with the first one alone, the replicas come back open to all.
+# From then on every command needs both files: with the first one alone, the replicas refuse to start.
 #
 #   change the callers        compose cp certs:/data/callers.toml .     edit it, and keep it readable by all
 #                             compose cp callers.toml certs:/data/
 #   renew the certificate     compose run --rm certs certs /data --renew
 #   FTQUEUE_NAMES             more host names for a new or renewed certificate, separated by commas
 #
-# docker-compose 1 has no `cp`: use `docker cp "$(compose ps -a -q certs)":/data/ca.pem .`
+# `docker-compose` 1 has no `cp`: use `docker cp "$(compose ps -a -q certs)":/data/ca.pem .`
 
 x-secured: &secured
   depends_on:

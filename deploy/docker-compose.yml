@@ -1,32 +1,34 @@
 # Three replicas, each with a volume of its own. From the project's folder:
 #
 #   deploy/build-image.sh                                  builds the image, once for each version
-#   docker compose -f deploy/docker-compose.yml up -d      (or: docker-compose …)
+#   [ -e cluster.env ] || echo COMPOSE_FILE=deploy/docker-compose.yml > cluster.env
+#   docker compose --env-file cluster.env up -d            (or with `docker-compose`)
 #   ftqueue send mail hello                                calls 127.0.0.1:7001 to 7003, as it does by default
-#   docker compose -f deploy/docker-compose.yml down       (-v drops the data, too)
+#   docker compose --env-file cluster.env down             (-v drops the data, too)
 #
-# Five replicas: `--profile five` adds two containers, and docs/replicas.md has the steps there and back.
+# Five replicas: the profile `five` adds two containers, and docs/replicas.md has the steps there and back.
 #
-# Settings: write them into a file, and give it to each `up`: --env-file cluster.env. What was set in a shell alone is
-# gone the next time, and the replicas come back with another name or key.
+# Settings: write them all into cluster.env, and give that file to every command. What was set in a shell or by `-f` alone
+# is gone the next time, and the replicas come back with another name or key.
 #
+#   COMPOSE_FILE                   this file, and any others that add to it, separated by colons
 #   FTQUEUE_PORT_0 … _4            the ports for callers on this machine
 #   FTQUEUE_HTTP_PORT_0 … _4       the ports for the page on this machine: 7081 and so on
 #   FTQUEUE_METRICS_PORT_0 … _4    the ports for metrics on this machine; without them the engine chooses free ones:
-#                                  docker compose -f deploy/docker-compose.yml port replica-0 7200
+#                                  docker compose --env-file cluster.env port replica-0 7200
 #   FTQUEUE_CLUSTER_KEY            the cluster's key (openssl rand -hex 32); without one anybody can forge datagrams
 #   FTQUEUE_MEMORY                 the memory of each replica; 512MiB hold a backlog of about a million jobs
 #   the others below               `ftqueue serve --help` says what they mean
 #
 # Other containers call the replicas as replica-0:7000 … replica-2:7000 over the network `default`. To use a network
-# that exists, put this into a second file, and give both to `up`, each with -f:
+# that exists, put this into a second file, and add that to COMPOSE_FILE:
 #
 #   networks:
 #     default: {external: true, name: NETWORK}
 #
 # Where two clusters share one, their replicas' names stand for both: call them by their containers' names.
 #
-# With docker-compose 1 and newer engines run `down` before an `up` with a new image or other settings: that tool is known
+# With `docker-compose` 1 and newer engines run `down` before an `up` with a new image or other settings: that tool is known
 # to fail half-way, and to leave the replicas stopped.
 
 x-replica: &replica
@@ -58,6 +60,7 @@ x-replica: &replica
     FTQUEUE_MAX_DATAGRAM:
     FTQUEUE_RECEIVE_BUFFER:
     FTQUEUE_SEGMENT_LENGTH:
+    FTQUEUE_WITHOUT_CALLERS:
 
 x-joining: &joining
   <<: *environment

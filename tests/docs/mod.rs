@@ -7,6 +7,7 @@ mod cluster;
 mod examples;
 mod page;
 mod paths;
+mod settings;
 
 use self::page::pages;
 
