@@ -54,7 +54,8 @@ Exit codes (docs/deploy.md says what to do):
   1        failed while running; or another process was started with this id, or
            the clock or disk was set back; or the log has calls that this version
            does not know
-  2        invalid arguments, certificates, callers or key
+  2        invalid arguments, certificates, callers or key; or the data directory
+           was served with callers, and they are missing now
   3        cannot start: an address is in use, or the data directory is locked, or
            belongs to another replica, cluster or version
   4        a write or sync of the disk failed, or a start finds no room for what it must write
@@ -161,6 +162,10 @@ pub(crate) struct ServeArguments {
     /// Stop when standard input ends: whoever started this replica is gone
     #[arg(long, hide = true)]
     pub(super) stop_with_stdin: bool,
+
+    /// This program has executed itself again, to change its environment
+    #[arg(long = memory::arenas::SECOND_RUN, hide = true)]
+    pub(super) is_second_run: bool,
 
     #[command(flatten)]
     pub(super) security: SecurityArguments,
