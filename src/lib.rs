@@ -80,7 +80,7 @@ mod test_tools;
 pub use client::{
     Answered, CallError, Client, ClientOptions, Commit, Endpoint, InvalidEndpoint, Item, ItemState,
     Job, Named, NewItem, NewJob, NewSchedule, Outcome, Page, Policy, Queue, QueueInfo,
-    QueueSettings, QueueUpdate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
+    QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
     Trouble, Worker,
 };
 pub use operation::{QueueId, RequestName};

@@ -159,6 +159,8 @@ pub enum PlantedBug {
     WakeOne,
     /// What was handed to a caller that is gone stays leased.
     KeepForGone,
+    /// The slots of a rate are freed after half of their time.
+    RefillEarly,
     /// The level is raised while a replica of the release before is heard.
     WidenEarly,
     /// A replica that was put back to the release before still counts as upgraded.
@@ -241,7 +243,7 @@ pub enum PlantedBug {
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 112] = [
+    pub const ALL: [Self; 113] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -316,6 +318,7 @@ impl PlantedBug {
         Self::WaitUnwatched,
         Self::WakeOne,
         Self::KeepForGone,
+        Self::RefillEarly,
         Self::WidenEarly,
         Self::OverlookDowngrade,
         Self::CommitWithoutBefore,

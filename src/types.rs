@@ -24,8 +24,10 @@ impl Level {
     pub const WORK: Self = Self(1);
     /// Release 0.3.0.
     pub const WIDE: Self = Self(2);
+    /// Release 0.4.0.
+    pub const RATES: Self = Self(3);
     /// The highest level that this program knows.
-    pub const HIGHEST: Self = Self::WIDE;
+    pub const HIGHEST: Self = Self::RATES;
 }
 
 /// A replica's place in the cluster: below [`MAX_PLACES`], and 0 to N-1 at the first start.

@@ -86,6 +86,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         "cli",
         &[
             "api",
+            "cron",
             "metrics",
             "monitor",
             "runtime",

@@ -63,7 +63,7 @@ pub use options::ClientOptions;
 pub(crate) use queues::push_request;
 pub use queues::{
     Commit, Item, ItemState, Job, NewItem, NewJob, NewSchedule, Page, Policy, Queue, QueueInfo,
-    QueueSettings, QueueUpdate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
+    QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
 };
 pub use worker::{Trouble, Worker};
 

@@ -143,6 +143,7 @@ interface Settings {
     maxBytes?: string;
     maxLeased?: number;
     maxPerHour?: number;
+    rate?: { count: number; period: string };
     maxLeasedPerGroup?: number;
     retryDelay?: string;
     maxRetryDelay?: string;
@@ -159,6 +160,8 @@ interface Schedule {
   item?: { body?: string };
   nextTime?: string;
   lastTime?: string;
+  skipped?: string;
+  lastSkippedTime?: string;
 }
 
 /** The answer of each call. */

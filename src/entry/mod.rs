@@ -67,11 +67,15 @@ impl Entry {
         }
     }
 
-    /// Whether it needs the files of [`Level::WIDE`]. An operation that raises the level is the first of its message, and
-    /// comes before all that need that level.
-    pub(crate) fn is_wide(&self) -> bool {
-        matches!(&self.body, Body::Message { payload, .. }
-        if payload.first() == Some(&Level::RAISE_TAG) || payload.len() > MAX_NARROW_MESSAGE)
+    /// The level whose format a file needs from this entry on. An operation that raises the level is the first of its
+    /// message, and comes before all that need that level.
+    pub(crate) fn level_of_files(&self) -> Level {
+        let Body::Message { payload, .. } = &self.body else { return Level::INTEGERS };
+        match **payload {
+            [Level::RAISE_TAG, level, ..] => Level(level).max(Level::WIDE),
+            _ if payload.len() > MAX_NARROW_MESSAGE => Level::WIDE,
+            _ => Level::INTEGERS,
+        }
     }
 
     /// Roughly what the entry takes in memory, in bytes.

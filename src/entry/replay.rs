@@ -2,7 +2,7 @@
 
 use super::{DiskState, Record};
 use crate::codec::Malformed;
-use crate::types::{Boundary, Incarnation, Seq, ViewNumber};
+use crate::types::{Boundary, Incarnation, Level, Seq, ViewNumber};
 
 /// Who takes in what storage holds: first a snapshot's parts, where there is one, then every record after it, in order.
 pub trait Replay {
@@ -52,8 +52,8 @@ pub struct Replacement {
     pub boundaries: Vec<Boundary>,
     /// The snapshot's parts, as [`Fold::encode`] gives them.
     pub parts: Vec<Vec<u8>>,
-    /// Whether the parts hold anything that needs the files of `Level::WIDE`.
-    pub is_wide: bool,
+    /// The level whose format the parts need.
+    pub level: Level,
 }
 
 /// What records come to, and can be written down in their place.

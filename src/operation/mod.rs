@@ -20,7 +20,7 @@ use std::time::Duration;
 pub use self::configure::{Configure, Objection};
 pub(crate) use self::name::integer;
 pub use self::name::{Name, QueueId};
-pub use self::upkeep::Upkeep;
+pub use self::upkeep::{SlotBatch, Upkeep};
 use self::work::{Done, Work};
 use crate::codec::{Malformed, Reader, Writer, varint_len, zigzag_len};
 use crate::types::Level;

@@ -1,8 +1,9 @@
 //! What replicas ask of the state machine by themselves: the replicated clock, the calendar, items of callers that are gone,
-//! operations that are longer than a message, the level, and the limit of memory.
+//! operations that are longer than a message, the level, the limit of memory, and the slots of rates.
 
 use bytes::Bytes;
 
+use super::QueueId;
 use super::work::{Occurrence, limits::MAX_IDS, list_of_numbers, number_list, time};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::Level;
@@ -67,6 +68,24 @@ pub enum Upkeep {
         /// The first occurrence after now.
         next: Occurrence,
     },
+    /// Hand-outs have held these slots of a queue's rate for long enough, so they are free before their tick.
+    Refill {
+        /// Which slots.
+        batch: SlotBatch,
+        /// How many of them.
+        count: u64,
+    },
+}
+
+/// The slots of one kind that a queue's hand-outs took during one tick.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct SlotBatch {
+    /// Their queue.
+    pub queue: QueueId,
+    /// Whether it is the slot for the fraction of the rate.
+    pub is_fraction: bool,
+    /// The tick that frees them at the latest.
+    pub until: u64,
 }
 
 const TICK: u8 = 32;
@@ -78,6 +97,7 @@ const RAISE: u8 = Level::RAISE_TAG;
 const LIMIT: u8 = 38;
 const DUE: u8 = 39;
 const FIRE: u8 = 40;
+const REFILL: u8 = 41;
 
 impl Upkeep {
     /// How many bytes a piece takes besides its own.
@@ -86,7 +106,7 @@ impl Upkeep {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=FIRE).contains(&tag)
+        (TICK..=REFILL).contains(&tag)
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -100,6 +120,7 @@ impl Upkeep {
             Self::Limit { .. } => LIMIT,
             Self::Due { .. } => DUE,
             Self::Fire { .. } => FIRE,
+            Self::Refill { .. } => REFILL,
         }
     }
 
@@ -107,6 +128,7 @@ impl Upkeep {
         match self {
             Self::Raise { level } => *level,
             Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::WIDE,
+            Self::Refill { .. } => Level::RATES,
             _ => Level::WORK,
         }
     }
@@ -120,6 +142,12 @@ impl Upkeep {
             Self::Fire { version, now, at, next } => {
                 [version, now, at].into_iter().for_each(|number| writer.varint(*number));
                 next.encode(writer);
+            }
+            Self::Refill { batch, count } => {
+                writer.zigzag(batch.queue);
+                writer.bool(batch.is_fraction);
+                writer.varint(batch.until);
+                writer.varint(*count);
             }
             Self::GiveBack { leases } => number_list(leases, writer),
             Self::Piece { upload, bytes } => {
@@ -154,6 +182,11 @@ impl Upkeep {
                     return Err(Malformed("a schedule's times are out of order"));
                 }
                 Self::Fire { version, now, at, next }
+            }
+            REFILL => {
+                let (queue, is_fraction) = (reader.zigzag()?, reader.bool()?);
+                let batch = SlotBatch { queue, is_fraction, until: reader.varint()? };
+                Self::Refill { batch, count: reader.varint()? }
             }
             GIVE_BACK => Self::GiveBack { leases: list_of_numbers(reader, MAX_IDS)? },
             PIECE => {

@@ -24,6 +24,7 @@ impl Queues {
     /// changes nothing of the queues.
     pub fn apply(&mut self, operation: &Operation) -> Executed {
         self.sequence += 1;
+        self.taken.clear();
         let named = operation
             .request
             .as_ref()
@@ -113,6 +114,7 @@ impl Queues {
             Upkeep::Sweep { at } => self.sweep(*at),
             Upkeep::Due { now } => self.reach(*now),
             Upkeep::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
+            Upkeep::Refill { batch, count } => self.refill(*batch, *count),
             Upkeep::Raise { level } => self.level = self.level.max(*level),
             Upkeep::Limit { memory } => {
                 self.level = self.level.max(Level::WIDE);

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::Now;
 use super::bodies::Bodies;
 use super::details::Details;
 use super::digest::Digest;
@@ -163,11 +164,11 @@ impl StoredQueue {
         &mut self,
         id: u64,
         lease: &Lease<'_>,
-        clock: u64,
+        now: Now,
         leases: &mut Leases,
     ) -> Option<Item> {
-        let work = self.work.get_or_insert_default();
-        work.serve(id, clock);
+        let (work, clock) = (self.work.get_or_insert_default(), now.clock);
+        work.serve(id, now);
         let seconds = lease.seconds.unwrap_or(work.settings.lease);
         let stand = Stand::Leased { until: end_of(clock, seconds), since: short(clock) };
         let Some((place, value)) = self.line.take_fresh(id) else {
@@ -223,9 +224,9 @@ impl StoredQueue {
     }
 
     /// A ready item is handed out and acked in one step.
-    pub(super) fn pop(&mut self, id: u64, clock: u64, leases: &mut Leases) -> Option<Value> {
-        self.work.iter_mut().for_each(|work| work.serve(id, clock));
-        self.finish(id, clock, leases)
+    pub(super) fn pop(&mut self, id: u64, now: Now, leases: &mut Leases) -> Option<Value> {
+        self.work.iter_mut().for_each(|work| work.serve(id, now));
+        self.finish(id, now.clock, leases)
     }
 
     fn finish(&mut self, id: u64, clock: u64, leases: &mut Leases) -> Option<Value> {
@@ -262,7 +263,7 @@ impl StoredQueue {
         (id, lease): (u64, u64),
         as_what: Released,
         (error, room): (&str, u64),
-        clock: u64,
+        now: Now,
     ) -> bool {
         let claimed = self.claimed(id, lease);
         if let Some(work) = self.work.as_mut().filter(|_| claimed) {
@@ -271,7 +272,7 @@ impl StoredQueue {
                     record.error = Error::told(error, room + record.error.size().memory);
                 });
             }
-            work.release(&mut self.line, id, as_what, clock);
+            work.release(&mut self.line, id, as_what, now);
         }
         claimed
     }

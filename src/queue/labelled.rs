@@ -49,8 +49,8 @@ impl Queues {
             return Ok(Answer::Item(None));
         };
         let item = integer(id, &value)?;
-        let clock = self.clock;
-        self.change(id, |queue, leases| queue.pop(first, clock, leases));
+        let now = self.now();
+        self.serve(id, |queue, leases| queue.pop(first, now, leases));
         self.note(id, |events| events.done += 1);
         Ok(Answer::Item(Some(item)))
     }

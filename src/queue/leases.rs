@@ -3,7 +3,7 @@
 use super::Queues;
 use super::items::Lease;
 use super::size::Size;
-use crate::operation::work::limits::MAX_ANSWER;
+use crate::operation::work::limits::{HOUR, MAX_ANSWER};
 use crate::operation::work::{Done, Item, Released, Riders, SettingChanges, State, Which};
 use crate::operation::{QueueId, Rejection};
 use crate::planted::planted;
@@ -77,9 +77,9 @@ impl Queues {
 
     /// Adds items of one queue to an answer.
     fn hand_out(&mut self, id: QueueId, batch: &mut HandOut<'_>) {
-        let (clock, mut room, counts_memory) =
-            (self.clock, self.room_for_records(), self.memory.is_some());
-        self.change(id, |queue, leases| {
+        let (now, mut room, counts_memory) =
+            (self.now(), self.room_for_records(), self.memory.is_some());
+        self.serve(id, |queue, leases| {
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
                 && let Some((mut first, mut value)) = queue.first()
@@ -102,7 +102,7 @@ impl Queues {
                     break;
                 }
                 batch.lease.number += 1;
-                let Some(item) = queue.hand_out(first, &batch.lease, clock, leases) else { break };
+                let Some(item) = queue.hand_out(first, &batch.lease, now, leases) else { break };
                 room = left.unwrap_or(room);
                 leases.insert(item.lease, (id, first));
                 batch.items.push(item);
@@ -128,10 +128,9 @@ impl Queues {
 
     pub(super) fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
-            let (clock, room) = (state.clock, state.room());
-            let released = state.change(id, |queue, _| {
-                queue.release((item, lease), as_what, (error, room), clock)
-            })?;
+            let (now, room) = (state.now(), state.room());
+            let released = state
+                .change(id, |queue, _| queue.release((item, lease), as_what, (error, room), now))?;
             if released && !matches!(as_what, Released::Untried(_)) {
                 state.note(id, |events| events.failed += 1);
             }
@@ -146,6 +145,8 @@ impl Queues {
 
     pub(super) fn set(&mut self, id: QueueId, changes: &SettingChanges) -> Result<Done, Rejection> {
         let clock = self.clock;
+        let rate_period = changes.rate_period.or(changes.max_per_period.and(Some(HOUR)));
+        let changes = &SettingChanges { rate_period, ..*changes };
         let report = self.change(id, |queue, _| {
             queue.set(queue.settings().with(changes), clock);
             queue.report(id)

@@ -32,6 +32,7 @@ mod requests;
 mod schedules;
 mod search;
 mod size;
+mod slots;
 mod stats;
 mod store;
 mod timers;
@@ -52,6 +53,7 @@ pub(crate) use parts::{MAX_STATE_PART, body_part};
 use requests::Requests;
 use schedules::Schedules;
 use size::Size;
+pub(crate) use slots::Taken;
 use totals::Tally;
 pub(crate) use uploads::check_of;
 
@@ -90,6 +92,14 @@ impl Limits {
         answers: 1_000_000,
         answers_of_client: 32,
     };
+}
+
+/// Where in the order an operation is executed. An effect that a release changes looks at the level, and keeps its old form
+/// below that release's level: old logs and replicas that are not upgraded yet depend on it.
+#[derive(Clone, Copy, Debug)]
+struct Now {
+    clock: u64,
+    level: Level,
 }
 
 /// All queues, how many calls were executed on them, and what named ones were answered.
@@ -145,6 +155,8 @@ pub struct Queues {
     events: ItemEvents,
     /// The same by queue, once the monitor has asked. No part of the state.
     noted: Option<Noted>,
+    /// The slots of rates that the last call took. No part of the state.
+    taken: Vec<Taken>,
     /// How many of all items are ready, leased, delayed and dead.
     by_state: [u64; 4],
 
@@ -186,6 +198,7 @@ impl Queues {
             stirred: None,
             events: ItemEvents::default(),
             noted: None,
+            taken: Vec::new(),
             by_state: [0; 4],
             announced: [0; 4],
             requests: Requests::new(limits),
@@ -233,6 +246,10 @@ impl Queues {
     /// The highest level that was executed.
     pub fn level(&self) -> Level {
         self.level
+    }
+
+    fn now(&self) -> Now {
+        Now { clock: self.clock, level: self.level }
     }
 
     /// The sequence of the last executed call; 0 before the first.

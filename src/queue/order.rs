@@ -34,9 +34,7 @@ impl StoredQueue {
         match self.records() {
             None => u64::MAX,
             Some(work) if work.settings.paused => 0,
-            Some(work) => {
-                self.room_for_leases().min(work.debt.allowance(work.settings.max_per_hour))
-            }
+            Some(work) => self.room_for_leases().min(work.allowed_by_rate()),
         }
     }
 

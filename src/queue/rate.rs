@@ -1,4 +1,6 @@
-//! A queue's limit on hand-outs in an hour. Each hand-out makes a debt, and each tick pays some of it.
+//! A queue's limit on hand-outs in an hour, as release 0.3.0 kept it. Each hand-out makes a debt, and each tick pays some of it.
+//!
+//! Two ticks' shares can meet in one second, so `slots.rs` has replaced this. It stays for the logs of that release.
 
 /// What a hand-out adds. A tick pays the limit, so that many hand-outs are paid in an hour.
 const HAND_OUT: u64 = 3_600;

@@ -10,6 +10,7 @@ use super::line::{Place, Rank};
 use super::size::{PREPAID, RECORD, Size};
 use crate::operation::Name;
 use crate::operation::work::{Item, State};
+use crate::types::Level;
 
 /// An item that was handed out, or has options.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -55,6 +56,10 @@ pub(super) enum Error {
     /// There was no room for what was told.
     NotKept,
     Expired,
+    /// It expired after an attempt whose lease ended.
+    ExpiredAfterLease,
+    /// It expired after an attempt of which this was told.
+    ExpiredAfter(Arc<str>),
 }
 
 /// What is said of an attempt that nobody reported on.
@@ -74,12 +79,35 @@ impl Error {
         }
     }
 
+    /// What it becomes when its item expires. That never takes more room.
+    pub(super) fn after_expiry(&self, level: Level) -> Self {
+        match self {
+            Self::Told(error) if level >= Level::RATES => Self::ExpiredAfter(Arc::clone(error)),
+            Self::LeaseEnded if level >= Level::RATES => Self::ExpiredAfterLease,
+            _ => Self::Expired,
+        }
+    }
+
     /// What it counts for towards the limits.
     pub(super) fn size(&self) -> Size {
         match self {
-            Self::Told(error) => Size::of_text(error),
-            Self::None | Self::LeaseEnded | Self::NotKept | Self::Expired => Size::default(),
+            Self::Told(error) | Self::ExpiredAfter(error) => Size::of_text(error),
+            _ => Size::default(),
         }
+    }
+
+    /// What callers read.
+    fn text(&self) -> Option<Arc<str>> {
+        let expired_after = |error: &str| format!("{EXPIRED}; last error: {error}").into();
+        Some(match self {
+            Self::None => return None,
+            Self::LeaseEnded => LEASE_ENDED.into(),
+            Self::Told(error) => Arc::clone(error),
+            Self::NotKept => NOT_KEPT.into(),
+            Self::Expired => EXPIRED.into(),
+            Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
+            Self::ExpiredAfter(error) => expired_after(error),
+        })
     }
 }
 
@@ -164,6 +192,11 @@ impl Record {
             Error::Told(error) => digest.add_bytes(error.as_bytes()),
             Error::NotKept => digest.add(2),
             Error::Expired => digest.add(3),
+            Error::ExpiredAfterLease => digest.add(4),
+            Error::ExpiredAfter(error) => {
+                digest.add(5);
+                digest.add_bytes(error.as_bytes());
+            }
         }
         if let Some(details) = details {
             details.add_to(digest);
@@ -182,13 +215,7 @@ impl Record {
             lease: self.lease,
             content: self.value.content(),
             attempts: self.attempts,
-            last_error: match &self.error {
-                Error::None => None,
-                Error::LeaseEnded => Some(LEASE_ENDED.into()),
-                Error::Told(error) => Some(Arc::clone(error)),
-                Error::NotKept => Some(NOT_KEPT.into()),
-                Error::Expired => Some(EXPIRED.into()),
-            },
+            last_error: self.error.text(),
             state: self.state(),
             time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
             expires: self.details.as_ref().and_then(|details| details.expires),

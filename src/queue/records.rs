@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use super::Now;
 use super::digest::Digest;
 use super::groups::Turns;
 use super::line::{Line, NO_PLACE};
 use super::lists::{Lists, Position};
 use super::rate::Debt;
-use super::record::{Error, Record, Stand, end_of};
+use super::record::{Record, Stand, end_of};
 use super::size::{FIRST_INDEX, FIRST_RECORD, RECORD, Size};
+use super::slots::Slots;
 use crate::operation::work::{Released, Settings};
+use crate::types::Level;
 
 #[derive(Debug, Default)]
 pub(super) struct Records {
@@ -18,6 +21,7 @@ pub(super) struct Records {
     pub(super) records: BTreeMap<u64, Record>,
     pub(super) lists: Lists,
     pub(super) debt: Debt,
+    pub(super) slots: Slots,
     /// The tick at which `keep_dead` was switched on; 0 while it is off.
     pub(super) keeps_dead_since: u64,
     size: Size,
@@ -48,8 +52,10 @@ impl Records {
     }
 
     pub(super) fn set(&mut self, settings: Settings, clock: u64) {
-        if settings.max_per_hour != self.settings.max_per_hour {
+        let rate = |settings: &Settings| (settings.max_per_period, settings.rate_period);
+        if rate(&settings) != rate(&self.settings) {
             self.debt = Debt::default();
+            self.slots.change_rate(&settings);
         }
         match (self.settings.keep_dead, settings.keep_dead) {
             (_, 0) => self.keeps_dead_since = 0,
@@ -112,43 +118,59 @@ impl Records {
         });
     }
 
+    /// How many hand-outs the rate allows now. Without a debt and without held slots, both rules allow the same.
+    pub(super) fn allowed_by_rate(&self) -> u64 {
+        let by_slots = self.slots.allowance(&self.settings);
+        match self.debt.owed {
+            0 => by_slots,
+            _ => by_slots.min(self.debt.allowance(self.settings.max_per_period)),
+        }
+    }
+
     /// An item is served: it takes its share of the rate, and its group's turn.
-    pub(super) fn serve(&mut self, id: u64, clock: u64) {
-        self.debt.charge(self.settings.max_per_hour, clock);
+    pub(super) fn serve(&mut self, id: u64, now: Now) {
+        // An upgrade forgives no debt: both rules hold until it is paid.
+        if now.level < Level::RATES || self.debt.owed > 0 {
+            self.debt.charge(self.settings.max_per_period, now.clock);
+        }
+        if now.level >= Level::RATES {
+            self.slots.take(&self.settings, now.clock);
+        }
         if let Some(indexes) = &mut self.lists.indexes {
             indexes.groups.serve(self.records.get(&id).and_then(Record::group));
         }
     }
 
     /// A worker gives an item back.
-    pub(super) fn release(&mut self, line: &mut Line, id: u64, as_what: Released, clock: u64) {
+    pub(super) fn release(&mut self, line: &mut Line, id: u64, as_what: Released, now: Now) {
+        let clock = now.clock;
         let Some(record) = self.records.get_mut(&id) else { return };
         let delay = match as_what {
             Released::Dead => return self.bury(line, id, clock),
             Released::Failed(Some(0)) => {
-                return self.fail(line, id, Wait::Not { claimed: false }, clock);
+                return self.fail(line, id, Wait::Not { claimed: false }, now);
             }
             Released::Failed(delay) => {
                 let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, record));
-                return self.fail(line, id, Wait::Until(end_of(clock, delay)), clock);
+                return self.fail(line, id, Wait::Until(end_of(clock, delay)), now);
             }
             Released::Untried(delay) => delay,
         };
         record.attempts = record.attempts.saturating_sub(1);
         match delay {
-            _ if record.has_expired() => self.bury_expired(line, id, clock),
+            _ if record.has_expired() => self.bury_expired(line, id, now),
             0 => self.put(line, id, Stand::Ready { claimed: false }),
             _ => self.put(line, id, Stand::Delayed { until: end_of(clock, delay) }),
         }
     }
 
     /// An attempt has failed: the item is dead after its last one, waits, or is ready. Only in a group does it keep its place.
-    pub(super) fn fail(&mut self, line: &mut Line, id: u64, wait: Wait, clock: u64) {
+    pub(super) fn fail(&mut self, line: &mut Line, id: u64, wait: Wait, now: Now) {
         let Some(record) = self.records.get(&id) else { return };
         let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
         match wait {
-            _ if record.has_expired() => self.bury_expired(line, id, clock),
-            _ if most > 0 && record.attempts >= most => self.bury(line, id, clock),
+            _ if record.has_expired() => self.bury_expired(line, id, now),
+            _ if most > 0 && record.attempts >= most => self.bury(line, id, now.clock),
             Wait::Until(until) => self.change(line, id, |record| {
                 record.stand = Stand::Delayed { until };
                 record.place = if keeps_place { record.place } else { NO_PLACE };
@@ -158,9 +180,9 @@ impl Records {
         }
     }
 
-    pub(super) fn bury_expired(&mut self, line: &mut Line, id: u64, clock: u64) {
-        self.change(line, id, |record| record.error = Error::Expired);
-        self.bury(line, id, clock);
+    pub(super) fn bury_expired(&mut self, line: &mut Line, id: u64, now: Now) {
+        self.change(line, id, |record| record.error = record.error.after_expiry(now.level));
+        self.bury(line, id, now.clock);
     }
 
     fn bury(&mut self, line: &mut Line, id: u64, clock: u64) {
@@ -183,6 +205,7 @@ impl Records {
         if self.counters() != [0; 5] {
             self.counters().into_iter().for_each(|word| digest.add(word));
         }
+        self.slots.numbers().into_iter().flatten().flatten().for_each(|word| digest.add(word));
         if let Some(indexes) = &self.lists.indexes {
             indexes.groups.add_to(digest);
             indexes.keys.add_to(digest);

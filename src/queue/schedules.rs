@@ -9,8 +9,9 @@ use super::digest::Digest;
 use super::size::Size;
 use crate::codec::Writer;
 use crate::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
-use crate::operation::work::{Content, Done, ItemOptions, Occurrence, Schedule};
+use crate::operation::work::{Content, Done, ItemOptions, Occurrence, Schedule, Skips};
 use crate::operation::{Name, QueueId, Rejection};
+use crate::types::Level;
 
 /// How long a schedule waits after its item was refused, in milliseconds.
 const TRY_AGAIN: u64 = 60_000;
@@ -90,6 +91,7 @@ impl Schedules {
             [queue.cast_unsigned(), *version, *next_try].into_iter().for_each(|it| digest.add(it));
             let mut bytes = Vec::new();
             schedule.encode(&mut Writer::new(&mut bytes));
+            schedule.skips.encode(&mut Writer::new(&mut bytes));
             digest.add_bytes(&bytes);
         }
     }
@@ -104,8 +106,9 @@ impl Queues {
         }
         self.admit(Size::of_schedule(new).beyond(old.map(Size::of_schedule).unwrap_or_default()))?;
         let same_times = old.filter(|old| (&old.cron, &old.zone) == (&new.cron, &new.zone));
-        let (next, last) = (same_times.unwrap_or(new).next, old.map_or(0, |old| old.last));
-        let schedule = Schedule { next, last, ..new.clone() };
+        let (last, skips) = old.map(|old| (old.last, old.skips)).unwrap_or_default();
+        let next = same_times.unwrap_or(new).next;
+        let schedule = Schedule { next, last, skips, ..new.clone() };
         let id = self.find_or_make(Name::from(queue))?;
         self.schedules.put(id, schedule.clone(), next.time);
         Ok(Done::Schedules(vec![schedule], false))
@@ -140,15 +143,20 @@ impl Queues {
     pub(super) fn fire(&mut self, version: u64, now: u64, at: u64, next: Occurrence) {
         let Some((id, schedule)) = self.schedules.with_version(version) else { return };
         let Some(queue) = self.queues.get(&id).map(|queue| queue.name.to_string()) else { return };
-        let schedule = schedule.clone();
+        let mut schedule = schedule.clone();
         if at > schedule.last {
             let item = &schedule.item;
             let options = ItemOptions { due_time: Some(at), ..item.options() };
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
-            if self.store(&[], std::iter::once((&*queue, &items[..]))).is_err() {
-                return self.schedules.put(id, schedule, now + TRY_AGAIN);
+            match self.store(&[], std::iter::once((&*queue, &items[..]))) {
+                Err(_) => return self.schedules.put(id, schedule, now + TRY_AGAIN),
+                Ok(Done::Pushed { .. }) => self.note(id, |events| events.fired += 1),
+                Ok(_) if self.level >= Level::RATES => {
+                    let (count, last_pushed) = (schedule.skips.count + 1, schedule.last_pushed());
+                    schedule.skips = Skips { count, last: at, last_pushed };
+                }
+                Ok(_) => {}
             }
-            self.note(id, |events| events.fired += 1);
         }
         self.schedules.put(
             id,

@@ -36,7 +36,7 @@ pub struct ItemEvents {
     pub skipped: u64,
     /// They were not stored, because their queue was at a limit.
     pub refused: u64,
-    /// A schedule fired them.
+    /// A schedule pushed them.
     pub fired: u64,
 }
 

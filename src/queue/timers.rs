@@ -1,12 +1,12 @@
 //! What ends by itself, on two clocks.
 //!
-//! The replicated clock counts ticks. It ends leases, retry delays, debts, kept keys and dead items. The calendar ends due times
+//! The replicated clock counts ticks. It ends leases, retry delays, debts, slots, kept keys and dead items. The calendar ends due times
 //! and times to live. One operation ends at most [`MAX_TOUCHED`] things.
 
-use super::Queues;
 use super::line::{Line, NO_PLACE};
 use super::record::{Error, Stand, end_of};
 use super::records::{Records, Wait};
+use super::{Now, Queues};
 use crate::operation::Name;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::planted::planted;
@@ -17,6 +17,7 @@ pub(super) enum End {
     Lease(u64),
     Delay(u64),
     Debt,
+    Slots,
     KeptKey,
     Dead(u64),
 }
@@ -38,7 +39,8 @@ impl Records {
         let ends = [
             lists.leased.first().map(|&(until, id)| (until, End::Lease(id))),
             lists.delayed.first().map(|&(until, id)| (until, End::Delay(id))),
-            self.debt.next_payment(settings.max_per_hour).map(|tick| (tick, End::Debt)),
+            self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
+            self.slots.next_end().map(|tick| (tick, End::Slots)),
             key.map(|(acked, _)| (end_of(*acked, settings.keep_keys), End::KeptKey)),
             dead.map(|(died, id)| (removal(died), End::Dead(id))),
         ];
@@ -46,17 +48,18 @@ impl Records {
     }
 
     /// Ends what [`Self::next_end`] gave, unless that is a dead item: the queue removes those.
-    pub(super) fn end(&mut self, line: &mut Line, (tick, end): (u64, End), clock: u64) {
+    pub(super) fn end(&mut self, line: &mut Line, (tick, end): (u64, End), now: Now) {
         match end {
             End::Lease(id) => {
                 self.change(line, id, |record| record.error = Error::LeaseEnded);
-                self.fail(line, id, Wait::Not { claimed: true }, clock);
+                self.fail(line, id, Wait::Not { claimed: true }, now);
             }
             End::Delay(id) if self.records.get(&id).is_some_and(|it| it.place == NO_PLACE) => {
                 self.join(line, id, false);
             }
             End::Delay(id) => self.put(line, id, Stand::Ready { claimed: false }),
-            End::Debt => self.debt.pay(self.settings.max_per_hour, tick),
+            End::Debt => self.debt.pay(self.settings.max_per_period, tick),
+            End::Slots => self.slots.end(tick),
             End::KeptKey => drop(self.lists.forget_key()),
             End::Dead(_) => {}
         }
@@ -71,7 +74,7 @@ impl Records {
     }
 
     /// That time has come. Says whether an item expired.
-    fn end_timer(&mut self, line: &mut Line, clock: u64) -> bool {
+    fn end_timer(&mut self, line: &mut Line, now: Now) -> bool {
         let Some((_, id, timer)) = self.next_timer() else { return false };
         if timer == Timer::Due {
             self.join(line, id, false);
@@ -82,7 +85,7 @@ impl Records {
         let dies =
             self.records.get(&id).is_some_and(|it| !matches!(it.stand, Stand::Leased { .. }));
         if dies {
-            self.bury_expired(line, id, clock);
+            self.bury_expired(line, id, now);
         }
         dies
     }
@@ -106,6 +109,7 @@ impl Queues {
 
     fn end_due(&mut self) {
         let clock = self.clock + u64::from(planted!(in self.planted, LeaseEndsEarly));
+        let now = Now { clock, ..self.now() };
         for _ in 0..MAX_TOUCHED {
             let Some((_, id)) = self.due.first().copied().filter(|(due, _)| *due <= clock) else {
                 return;
@@ -117,7 +121,7 @@ impl Queues {
                 self.remove_items(id, &[item]);
             } else {
                 self.change(id, |queue, _| {
-                    queue.with_records(|work, line| work.end(line, next, clock))
+                    queue.with_records(|work, line| work.end(line, next, now))
                 });
             }
             if let (_, End::Lease(_)) = next {
@@ -127,16 +131,15 @@ impl Queues {
     }
 
     /// The calendar shows this, in milliseconds since 1970.
-    pub(super) fn reach(&mut self, now: u64) {
-        let clock = self.clock;
+    pub(super) fn reach(&mut self, calendar: u64) {
+        let now = self.now();
         for _ in 0..MAX_TOUCHED {
-            let Some((_, id)) = self.timers.first().copied().filter(|(time, _)| *time <= now)
+            let Some((_, id)) = self.timers.first().copied().filter(|(time, _)| *time <= calendar)
             else {
                 return;
             };
-            let expired = self.change(id, |queue, _| {
-                queue.with_records(|work, line| work.end_timer(line, clock))
-            });
+            let expired = self
+                .change(id, |queue, _| queue.with_records(|work, line| work.end_timer(line, now)));
             if expired.flatten() == Some(true) {
                 self.note(id, |events| events.expired += 1);
             }

@@ -134,6 +134,7 @@ impl Replica {
 
         self.end_waits(now, effects);
         self.tick(now);
+        self.refill(now);
         self.refuse_overdue_calls(now, effects);
     }
 
@@ -164,6 +165,7 @@ impl Replica {
             self.calls.first_deadline(),
             self.parked.due(),
             self.tick_due(),
+            self.refills.due(),
             self.calendar.due(),
             self.wish.due(),
             self.fetch_due(),

@@ -84,6 +84,7 @@ use self::bodies::Keeper;
 use self::calendar::Calendar;
 use self::calls::open::Calls;
 use self::calls::parked::Parked;
+use self::calls::refills::Refills;
 use self::calls::ticks::Ticks;
 use self::catch_up::Copies;
 use self::catch_up::brake::Brake;
@@ -136,6 +137,7 @@ pub struct Replica {
     calls: Calls,
     parked: Parked,
     ticks: Ticks,
+    refills: Refills,
     calendar: Calendar,
     /// Its last message; 0 before the first.
     last_local: LocalSeq,
@@ -206,6 +208,7 @@ impl Replica {
             calls: Calls::default(),
             parked: Parked::default(),
             ticks: Ticks::default(),
+            refills: Refills::default(),
             calendar: Calendar::default(),
             last_local: LocalSeq(0),
             messages: Messages::new(MAX_PLACES, message_window),

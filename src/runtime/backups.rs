@@ -185,7 +185,7 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
         Ok::<_, Ended>(())
     })?;
     let out = PieceWriter { to, piece: Vec::new(), total, task: shared.backup.begin(total) };
-    let mut backup = BackupWriter::begin(out, &header)?;
+    let mut backup = BackupWriter::begin(out, &header, queues.level())?;
     let mut deadline = Instant::now() + STALLED;
     let mut write = |part: &[u8]| {
         deadline += SLOWEST_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);

@@ -16,10 +16,10 @@ use std::path::{Path, PathBuf};
 
 use super::error::{Error, damaged};
 use super::segment::{Check, check};
-use super::version::{FORMAT, format_of, is_read, magic};
+use super::version::{FORMAT, format_for, format_of, is_read, magic};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::MAX_PART;
-use crate::types::{MAX_PLACES, ReplicaId};
+use crate::types::{Level, MAX_PLACES, ReplicaId};
 
 const MAGIC: &[u8; 8] = &magic(*b"FTQBACK");
 const PART_HEADER_LEN: usize = 4 + 16;
@@ -86,13 +86,15 @@ pub(crate) struct BackupWriter<W> {
 }
 
 impl<W: Write> BackupWriter<W> {
-    /// Begins a backup.
+    /// Begins a backup of a state with this level. Until an upgrade has raised the level, the release before can restore it.
     ///
     /// # Errors
     /// Those of `out`; likewise below.
-    pub(crate) fn begin(mut out: W, header: &BackupHeader) -> io::Result<Self> {
-        out.write_all(MAGIC)?;
-        let mut backup = Self { out, check: check(&[MAGIC]) };
+    pub(crate) fn begin(mut out: W, header: &BackupHeader, level: Level) -> io::Result<Self> {
+        let mut magic = *MAGIC;
+        magic[7] = format_for(level.max(Level::WIDE));
+        out.write_all(&magic)?;
+        let mut backup = Self { out, check: check(&[&magic]) };
         backup.part(&header.encode())?;
         Ok(backup)
     }
@@ -253,7 +255,7 @@ mod tests {
     /// A backup as it is written, in pieces: the magic, the header, each part, the end.
     fn written() -> Vec<Vec<u8>> {
         let mut bytes = Vec::new();
-        let mut backup = BackupWriter::begin(&mut bytes, &header()).unwrap();
+        let mut backup = BackupWriter::begin(&mut bytes, &header(), Level::HIGHEST).unwrap();
         PARTS.iter().for_each(|part| backup.part(part).unwrap());
         backup.end().unwrap();
         let mut pieces = vec![bytes.drain(..MAGIC.len()).collect::<Vec<_>>()];
@@ -332,7 +334,7 @@ mod tests {
             BackupHeader { replica: ReplicaId(200), ..header() },
         ] {
             let mut bytes = Vec::new();
-            BackupWriter::begin(&mut bytes, &bad).unwrap().end().unwrap();
+            BackupWriter::begin(&mut bytes, &bad, Level::HIGHEST).unwrap().end().unwrap();
             is_refused(&bytes, &format!("{bad:?}"));
         }
     }

@@ -13,7 +13,7 @@ use super::segment::{
     BATCH_HEADER_LEN, Check, Position, SEGMENT_HEADER_LEN, SegmentHeader, finish_batch,
 };
 use super::snapshot::{self, Made, SnapshotFile, leaves_superseded, remove_superseded};
-use super::version::{FORMAT, FORMAT_BEFORE};
+use super::version::{FORMAT_BEFORE, format_for};
 use crate::entry::{DiskState, Record, Replacement, Replay, encode_record};
 
 /// A segment that is longer than this is followed by another, in bytes.
@@ -152,8 +152,11 @@ impl<D: Disk> Storage<D> {
         if self.incomplete && self.sync()? == Append::Full {
             return Ok(Append::Full);
         }
-        let is_wide = |record: &Record| matches!(record, Record::Append(entry) if entry.is_wide());
-        if records.iter().any(is_wide) && self.raise_format()? == Append::Full {
+        let levels = records.iter().filter_map(|record| match record {
+            Record::Append(entry) => Some(entry.level_of_files()),
+            _ => None,
+        });
+        if self.raise_format(format_for(levels.max().unwrap_or_default()))? == Append::Full {
             return Ok(Append::Full);
         }
         let before = self.unsynced.len();
@@ -198,13 +201,13 @@ impl<D: Disk> Storage<D> {
         chain
     }
 
-    /// Goes on in a segment of the present format, unless it is in one. The release before refuses the directory once that
+    /// Goes on in a segment of this format, unless it has that or a newer one. The release before refuses the directory once that
     /// segment's header is durable, and can open it until then.
-    fn raise_format(&mut self) -> Result<Append, Error> {
-        if self.format < FORMAT && self.sync()? == Append::Written {
-            self.begin_segment(FORMAT)?;
+    fn raise_format(&mut self, format: u8) -> Result<Append, Error> {
+        if self.format < format && self.sync()? == Append::Written {
+            self.begin_segment(format)?;
         }
-        Ok(if self.format == FORMAT { Append::Written } else { Append::Full })
+        Ok(if self.format >= format { Append::Written } else { Append::Full })
     }
 
     /// Makes all that was written durable. Some file systems, NFS among them, find out only here that there is no room.
@@ -329,7 +332,7 @@ impl<D: Disk> Storage<D> {
     pub fn replace(&mut self, replacement: &Replacement) -> Result<Append, Error> {
         assert!(!self.broken, "a disk that failed is not used again");
         if self.sync()? == Append::Full
-            || replacement.is_wide && self.raise_format()? == Append::Full
+            || self.raise_format(format_for(replacement.level))? == Append::Full
         {
             return Ok(Append::Full);
         }

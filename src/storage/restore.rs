@@ -160,7 +160,7 @@ mod tests {
             delivered: Seq(1),
             last: Seq(1),
             disk: DiskState::Sound,
-            is_wide: true,
+            level: crate::types::Level::WIDE,
             boundaries: vec![Boundary { view, first: Seq(1) }],
             parts: vec![b"one".to_vec(), b"two".to_vec()],
         }

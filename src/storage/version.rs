@@ -5,21 +5,32 @@
 //! | 2 | 0.1.0 | |
 //! | 3 | 0.2.0 | operations of `Queues`, queues by name, items with bodies |
 //! | 4 | 0.3.0 | operations of level 2, entries of up to 256 KiB, XXH3 as the check of records and parts, stubs and body files |
+//! | 5 | 0.4.0 | operations and states of level 3 |
 
 use std::path::Path;
 
 use super::error::Error;
+use crate::types::Level;
 
 /// The format of all that is in a data directory or a backup. It is raised whenever any byte there comes to mean something
 /// else, be it of a file's frame, a record, an operation or a part of the state: an older program refuses a newer format
 /// and leaves it as it is. What a segment's header, a snapshot's and the incarnation's file look like as a whole, up to
 /// their checks, stays, so that each version can tell.
-pub(super) const FORMAT: u8 = 4;
+pub(super) const FORMAT: u8 = 5;
 
-/// The format that a directory keeps until something in it needs [`FORMAT`]: so long, its replica can go back to the release
-/// before. The incarnation's file keeps it for good, since that release looks at every segment's header before it changes
-/// anything.
+/// The format of a new directory, and the last one with SHA-256 as the check of records. The incarnation's file keeps it for
+/// good, since each release looks at every segment's header before it changes anything.
 pub(super) const FORMAT_BEFORE: u8 = 3;
+
+/// The format that operations and states of a level need. Files get a newer format only when the level calls for it. Until
+/// then their replica can go back to the release before.
+pub(super) fn format_for(level: Level) -> u8 {
+    match level {
+        Level::INTEGERS | Level::WORK => FORMAT_BEFORE,
+        Level::WIDE => 4,
+        _ => FORMAT,
+    }
+}
 
 /// The oldest format that is read. One that was released is read for good.
 const OLDEST: u8 = 2;

@@ -164,6 +164,27 @@ def test_why_a_queue_does_not_move(alone, page, look):
     look("groups")
 
 
+def test_rates_are_shown_with_their_periods(alone, page):
+    for count, period, shown in [(500, "86400s", "500 a day"), (1, "10s", "1 in 10 s"), (100, "60s", "100 a minute")]:
+        alone.call("SetQueue", queue=period, policy={"rate": {"count": count, "period": period}})
+        page.goto(alone.url(f"#/queues/{period}"))
+        expect(page.locator("#settings")).to_contain_text(f"Rate{shown}")
+
+
+def test_skipped_firings_are_shown(alone, page):
+    """A real one takes up to a minute, so this changes the replica's answer."""
+
+    def skipping(route):
+        answer = route.fetch().json()
+        answer["schedules"][0] |= {"skipped": "2", "lastSkippedTime": "2020-01-01T00:00:00Z"}
+        route.fulfill(json=answer)
+
+    alone.call("SetSchedule", schedule={"queue": "q", "name": "sync", "cron": "0 0 29 2 *"})
+    page.route("**/ListSchedules*", skipping)
+    page.goto(alone.url("#/queues/q"))
+    expect(page.locator("#schedules")).to_contain_text(re.compile(r"sync skipped 2 firings because its key was taken, .* ago"))
+
+
 def test_the_progress_of_a_copy(cluster, page, look):
     """A real copy is over too soon to be seen, so this changes the replica's answer."""
 

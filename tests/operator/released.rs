@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::backlog::{NONE_FAILS, Site};
 use crate::cluster::Cluster;
 use crate::replicas::pool::Pool;
-use crate::tool::{call, run};
+use crate::tool::{call, run, wait_for};
 
 /// The key of the cluster that left the directories, and its name.
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
@@ -130,8 +130,8 @@ async fn opened(format: &str) -> Cluster {
 }
 
 /// The same from its backup.
-async fn restored(format: &str) -> Cluster {
-    let mut cluster = Cluster::start_some(3, &[]);
+async fn restored(format: &str, replicas: usize) -> Cluster {
+    let mut cluster = Cluster::start_some(replicas, &[]);
     for (id, replica) in cluster.replicas.iter().enumerate() {
         let (backup, id) = (released(&format!("{format}/all.backup")), id.to_string());
         let (backup, data) = (backup.to_str().unwrap(), replica.data.to_str().unwrap());
@@ -203,6 +203,85 @@ async fn released_items_outlast_a_backlog() {
 
 #[tokio::test]
 async fn released_backups_are_restored_whole() {
-    holds_all(&restored("format-2").await);
-    holds_all_jobs(&restored("format-3").await).await;
+    holds_all(&restored("format-2", 3).await);
+    holds_all_jobs(&restored("format-3", 3).await).await;
+    holds_all_options(&restored("format-4", 3).await);
+}
+
+/// What a command prints at a replica: its standard output and its standard error.
+fn printed(cluster: &Cluster, id: usize, line: &str) -> (String, String) {
+    let line = format!("{line} --timeout 60s --endpoints {}", cluster.replicas[id].grpc);
+    let ran = run(&Vec::from_iter(line.split(' ')));
+    assert_eq!(ran.exit, 0, "{ran:?}");
+    (ran.out, ran.err)
+}
+
+fn objects(cluster: &Cluster, id: usize, line: &str) -> Vec<Value> {
+    let (out, _) = printed(cluster, id, &format!("{line} --json"));
+    out.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// Whether they are equal, apart from further keys.
+fn has_all(value: &Value, held: &Value) -> bool {
+    match (value, held) {
+        (_, Value::Object(held)) => held.iter().all(|(key, held)| has_all(&value[key], held)),
+        (Value::Array(all), Value::Array(held)) => {
+            all.len() == held.len() && all.iter().zip(held).all(|(it, held)| has_all(it, held))
+        }
+        _ => value == held,
+    }
+}
+
+/// Each replica has every queue and item of format 4. The kept key and the rate's debt still count.
+fn holds_all_options(cluster: &Cluster) {
+    let held: Value =
+        serde_json::from_slice(&fs::read(released("format-4/contents.json")).unwrap()).unwrap();
+    for id in 0..cluster.replicas.len() {
+        let queues = ["mail", "slow", "sync"].map(|name| {
+            let items = objects(cluster, id, &format!("peek {name}"));
+            json!({ "queue": objects(cluster, id, &format!("set {name}"))[0], "items": items })
+        });
+        assert!(has_all(&json!(queues), &held), "{queues:?}");
+    }
+    assert_eq!(objects(cluster, 0, "send mail x --key once")[0]["ids"], json!([0]));
+    assert!(objects(cluster, 0, "receive slow").is_empty());
+}
+
+#[tokio::test]
+async fn directories_of_format_4_open_whole_and_change_to_format_5() {
+    let mut cluster = opened("format-4").await;
+    holds_all_options(&cluster);
+    for replica in &cluster.replicas {
+        wait_for("a segment of format 5", || {
+            let files = fs::read_dir(&replica.data).unwrap().flatten();
+            let mut contents = files.filter_map(|file| fs::read(file.path()).ok());
+            if contents.any(|it| it.starts_with(b"FTQLOG\0\x05")) {
+                Ok(())
+            } else {
+                Err(Value::Null)
+            }
+        });
+    }
+    restart(&mut cluster).await;
+    holds_all_options(&cluster);
+}
+
+/// The backup's schedule is overdue, so this need not wait for a minute. A single replica raises the level before it fires.
+#[tokio::test]
+async fn a_firing_that_its_key_blocks_is_shown_as_skipped() {
+    let cluster = restored("format-4", 1).await;
+    let schedule = wait_for("a firing", || {
+        let schedule = objects(&cluster, 0, "schedule list sync").remove(0);
+        let has_fired = ["last_time_ms", "skipped"].iter().any(|key| !schedule[key].is_null());
+        if has_fired { Ok(schedule) } else { Err(schedule) }
+    });
+    assert!(
+        schedule["last_time_ms"].is_null() && schedule["last_skipped_time_ms"].is_u64(),
+        "{schedule}"
+    );
+    let (table, note) = printed(&cluster, 0, "schedule list sync");
+    assert!(
+        table.contains("never") && note.starts_with("often of sync was skipped "),
+        "{table}{note}"
+    );
 }

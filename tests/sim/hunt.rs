@@ -271,10 +271,17 @@ fn timers_are_punctual() {
     run_all(PUNCTUAL, |seed| Some(World::new(Options::punctual(seed), None).run()));
 }
 
-/// Calls go on while replicas are upgraded one by one. The level rises once the last one is. Then half of these clusters change their list.
+/// Calls go on while replicas are upgraded one by one, from 0.2.0 and from 0.3.0. The level rises once the last one is. Then half
+/// of these clusters change their list.
 #[test]
 fn rolling_upgrades() {
     run_all(20, |seed| Some(World::new(Options::before_upgrade(seed), None).run_upgrade()));
+    let total = run_all(20, |seed| {
+        Some(World::new(Options::before_upgrade_with_jobs(seed), None).run_upgrade())
+    });
+    for path in ["old_rate_reached", "rate_reached"] {
+        assert!(total.seeds < 20 || total.taken.of(path) > 0, "no seed took this path: {path}");
+    }
 }
 
 /// Disks and memory run short under a backlog, files of bodies are slow, and disks are replaced.

@@ -43,19 +43,20 @@ fn batch(random: &mut Random, time: u64) -> Batch {
 
 fn policy(random: &mut Random) -> SettingChanges {
     let mut some = |values: &[u32]| random.per_mille(300).then(|| random.pick(values));
-    SettingChanges {
+    let changes = SettingChanges {
         max_attempts: some(&[2, 20]),
         max_items: some(&[0, 0, 10, 40]).map(u64::from),
         max_bytes: some(&[0, 0, 400]).map(u64::from),
         max_leased: some(&[0, 2, 6]),
-        max_per_hour: some(&[0, 0, 45_000, 100_000]),
+        max_per_period: some(&[0, 0, 45_000, 83]),
         max_leased_per_group: some(&[0, 1, 1, 2]),
         max_retry_delay: some(&[1, 2]),
         retry_jitter: some(&[0, 1]).map(|on| on == 1),
         keep_keys: some(&[0, 0, 0, 2]),
         keep_dead: some(&[0, 1, 2]),
         ..SettingChanges::default()
-    }
+    };
+    SettingChanges { rate_period: (changes.max_per_period == Some(83)).then_some(3), ..changes }
 }
 
 fn schedule(random: &mut Random) -> Schedule {
@@ -66,6 +67,7 @@ fn schedule(random: &mut Random) -> Schedule {
         item: Content::with_options(1, &options(random), Vec::new(), SCHEDULED),
         next: Occurrence::default(),
         last: 0,
+        skips: Default::default(),
     }
 }
 

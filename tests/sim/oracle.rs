@@ -8,8 +8,8 @@ use ftqueue::testing::work::{
     State, Which, Work,
 };
 use ftqueue::testing::{
-    Action, Command, Incarnation, Limits, Member, Name, Operation, Queues, ReplicaId, Reply,
-    RequestName, Upkeep, decode_operations,
+    Action, Command, Incarnation, Level, Limits, Member, Name, Operation, Queues, ReplicaId, Reply,
+    RequestName, SlotBatch, Upkeep, decode_operations,
 };
 
 use crate::check::Model;
@@ -98,14 +98,19 @@ impl Run {
     }
 
     fn changes(&mut self) -> SettingChanges {
+        let has_periods = self.unbroken.level() >= Level::RATES;
+        let rate_period = self.maybe(300, &[1, 2, 5]).filter(|_| has_periods);
+        let counts =
+            if rate_period.is_some() { [0, 1, 2, 3, 7] } else { [0, 0, 1_000, 3_600, 9_000] };
         SettingChanges {
+            rate_period,
             paused: self.maybe(500, &[false, false, false, true]),
             lease: self.maybe(500, &[1, 3]),
             max_attempts: self.maybe(300, &[0, 1, 3]),
             max_items: self.maybe(300, &[0, 5, 40]),
             max_bytes: self.maybe(300, &[0, 0, 60]),
             max_leased: self.maybe(300, &[0, 1, 4]),
-            max_per_hour: self.maybe(300, &[0, 0, 1_000, 3_600, 9_000]),
+            max_per_period: self.maybe(if rate_period.is_some() { 1_000 } else { 300 }, &counts),
             max_leased_per_group: self.maybe(300, &[0, 1, 1, 2]),
             retry_delay: self.maybe(300, &[1, 3]),
             max_retry_delay: self.maybe(300, &[2, 5]),
@@ -177,6 +182,7 @@ impl Run {
                     item: self.item(false),
                     next,
                     last: 0,
+                    skips: Default::default(),
                 };
                 Work::SetSchedule { queue, schedule }
             }
@@ -205,10 +211,16 @@ impl Run {
         self.now += self.random.below(40);
         // The members' calendars differ a little.
         let now = self.now - self.random.below(30);
-        match self.random.below(20) {
+        match self.random.below(26) {
             0..9 => Upkeep::Tick { from: self.clock },
             9 => Upkeep::Sweep { at: self.clock },
             10..17 => Upkeep::Due { now },
+            17..23 if self.unbroken.level() >= Level::RATES => {
+                let (queue, is_fraction) = (self.random.pick(&[1, 2]), self.random.per_mille(300));
+                let batch =
+                    SlotBatch { queue, is_fraction, until: self.clock + self.random.below(5) };
+                Upkeep::Refill { batch, count: self.random.between(1, 2) }
+            }
             _ => {
                 let version = self.unbroken.firings().next().map_or(1, |(_, version, _)| version)
                     - self.random.below(2);
@@ -348,7 +360,12 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
     for seed in 0..from_environment("FTQ_RUNS").unwrap_or(200) {
         println!("seed {seed}");
         let mut run = Run::new(seed, seen);
-        for _ in 0..400 {
+        // Some runs keep the effects of release 0.3.0 to their end.
+        let upgrade = run.random.pick(&[0, 100, 200, 400]);
+        for step in 0..400 {
+            if step == upgrade {
+                run.execute(Upkeep::Raise { level: Level::RATES }.into());
+            }
             let command = run.command();
             run.execute(command);
         }

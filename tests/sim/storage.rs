@@ -373,10 +373,18 @@ fn a_changed_bit_is_found() {
     assert!(found > 2_000, "{found} were found");
 }
 
-/// Whichever step the power fails at, the log opens. It has the operation that raises the level only in a segment of format 4,
-/// which the release before refuses.
+/// Whichever step the power fails at, the log opens. It has the operation that raises the level only in a segment of the new
+/// format, which the release before refuses.
 #[test]
 fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
+    let before = Operation::new(Action::Create { label: 1 }, None);
+    assert_eq!(formats_after_crashes(before, Level::WIDE), [(3, 2), (4, 2), (4, 3)]);
+    let before = Operation::new(Upkeep::Raise { level: Level::WIDE }, None);
+    assert_eq!(formats_after_crashes(before, Level::RATES), [(4, 2), (5, 2), (5, 3)]);
+}
+
+/// The newest format and the number of records, for each outcome.
+fn formats_after_crashes(before: Operation, level: Level) -> Vec<(u8, usize)> {
     let view = ViewNumber { round: 1, proposer: ReplicaId(1) };
     let entry = |seq, operation: Operation| {
         let mut payload = Vec::new();
@@ -391,8 +399,8 @@ fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
     };
     let records = [
         Record::Promise(view),
-        entry(1, Operation::new(Action::Create { label: 1 }, None)),
-        entry(2, Operation::new(Upkeep::Raise { level: Level::WIDE }, None)),
+        entry(1, before),
+        entry(2, Operation::new(Upkeep::Raise { level }, None)),
     ];
     let mut outcomes = std::collections::BTreeSet::new();
     for seed in 0..200 {
@@ -411,7 +419,7 @@ fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
         let formats = disk.list().unwrap().into_iter().map(|name| disk.read(&name).unwrap()[7]);
         outcomes.insert((formats.max().unwrap(), read.len()));
     }
-    assert_eq!(Vec::from_iter(outcomes), [(3, 2), (4, 2), (4, 3)]);
+    Vec::from_iter(outcomes)
 }
 
 /// A long segment is read a part at a time, and batches lie across the parts.

@@ -1,6 +1,7 @@
 """Each call of the plain client, against real replicas."""
 
 import asyncio
+import dataclasses
 import inspect
 import pickle
 import re
@@ -89,6 +90,18 @@ def test_queues_are_set_listed_and_deleted(client):
     assert [queue.name for queue in client.list_queues()] == ["1x"]
     with pytest.raises(ftqueue.NotFound):
         client.get_queue("1")
+
+
+def test_a_rate_has_any_period(client):
+    policy = client.set_queue("q", rate=ftqueue.Rate(500, timedelta(days=1))).policy
+    assert (policy.rate, policy.max_per_hour) == ((500, 86_400), 21)
+    assert client.set_queue("q", **dataclasses.asdict(policy)).policy == policy
+    for settings, per_hour in [({"rate": (7, 3_600)}, 7), ({"max_per_hour": 9}, 9), ({"rate": (0, 10)}, 0)]:
+        assert client.set_queue("q", rate=(1, 10)).policy.rate == (1, 10)
+        policy = client.set_queue("q", **settings).policy
+        assert (policy.rate, policy.max_per_hour) == (None, per_hour)
+    with pytest.raises(ftqueue.InvalidRequest, match=r"policy\.rate\.period"):
+        client.set_queue("q", rate=(1, 0.5))
 
 
 def test_schedules_are_set_listed_and_deleted(client):

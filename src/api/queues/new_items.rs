@@ -49,8 +49,7 @@ impl Check {
     }
 
     pub(super) fn schedule(&mut self, schedule: proto::Schedule) -> Work {
-        let proto::Schedule { queue, name, cron, time_zone, item, next_time: _, last_time: _ } =
-            schedule;
+        let proto::Schedule { queue, name, cron, time_zone, item, .. } = schedule;
         let (queue, name) = (self.name("schedule.queue", queue), self.name("schedule.name", name));
         let zone = if time_zone.is_empty() { "UTC".to_owned() } else { time_zone };
         if let Err(invalid) = crate::cron::check(&cron, &zone) {
@@ -73,7 +72,9 @@ impl Check {
         let item = self.item(&item, 0, field).unwrap_or_else(|| Content::new(0, Vec::new(), &[]));
         let (name, cron, zone, next) =
             (name.into(), cron.into(), zone.into(), Occurrence::default());
-        Work::SetSchedule { queue, schedule: Schedule { name, cron, zone, item, next, last: 0 } }
+        let schedule =
+            Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
+        Work::SetSchedule { queue, schedule }
     }
 
     fn item(

@@ -48,8 +48,9 @@ pub(super) fn item(item: Item) -> proto::Item {
 
 /// A schedule of this queue.
 pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
-    let Schedule { name, cron, zone, item, next, last } = schedule;
+    let Schedule { name, cron, zone, item, next, last: _, skips } = schedule;
     let options = item.options();
+    let time = |time: u64| (time > 0).then(|| timestamp(time));
     proto::Schedule {
         queue: queue.to_owned(),
         name: name.to_string(),
@@ -66,7 +67,9 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
             ttl: options.ttl.map(Duration::from_millis).map(duration),
         }),
         next_time: Some(timestamp(next.time)),
-        last_time: (*last > 0).then(|| timestamp(*last)),
+        last_time: time(schedule.last_pushed()),
+        skipped: skips.count,
+        last_skipped_time: time(skips.last),
     }
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::request::{Check, seconds};
 use super::times::duration;
+use crate::operation::work::limits::HOUR;
 use crate::operation::work::{QueueSummary, SettingChanges, State, Work};
 use crate::proto;
 
@@ -13,6 +14,7 @@ impl Check {
         let proto::SetQueueRequest { queue, paused, lease_duration, max_attempts, policy } =
             request;
         let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
+        let (max_per_period, rate_period) = self.rate(&policy);
         // A duration that is negative or far too long stays out of range.
         let seconds = |duration: Option<_>| duration.map(|it| seconds(it).unwrap_or(u32::MAX));
         let changes = SettingChanges {
@@ -22,7 +24,8 @@ impl Check {
             max_items: policy.max_items,
             max_bytes: policy.max_bytes,
             max_leased: policy.max_leased,
-            max_per_hour: policy.max_per_hour,
+            max_per_period,
+            rate_period,
             max_leased_per_group: policy.max_leased_per_group,
             retry_delay: seconds(policy.retry_delay),
             max_retry_delay: seconds(policy.max_retry_delay),
@@ -33,6 +36,26 @@ impl Check {
         self.in_range(&changes, str::to_owned);
         Work::Set { queue, changes }
     }
+
+    /// The count and the period. An hour is left out, so that such a rate can be set during an upgrade.
+    fn rate(&mut self, policy: &proto::Policy) -> (Option<u32>, Option<u32>) {
+        let Some(proto::Rate { count, period }) = policy.rate else {
+            return (policy.max_per_hour, None);
+        };
+        // Rounding would change the rate. 0 is out of range.
+        let period = period.filter(|it| it.nanos == 0).and_then(seconds).unwrap_or(0);
+        // A policy that was read can be sent back.
+        if policy.max_per_hour.is_some_and(|given| given != per_hour(count, period)) {
+            self.wrong("policy.max_per_hour", "differs from policy.rate: give only one of them");
+        }
+        (Some(count), (count > 0 && period != HOUR).then_some(period))
+    }
+}
+
+/// Rounded up, so that a slow rate does not look like no limit.
+fn per_hour(count: u32, period: u32) -> u32 {
+    let rounded = (u64::from(count) * u64::from(HOUR)).div_ceil(period.max(1).into());
+    rounded.try_into().unwrap_or(u32::MAX)
 }
 
 /// A queue as callers get it.
@@ -54,7 +77,11 @@ pub(in crate::api) fn queue(queue: &QueueSummary) -> proto::Queue {
             max_items: Some(settings.max_items),
             max_bytes: Some(settings.max_bytes),
             max_leased: Some(settings.max_leased),
-            max_per_hour: Some(settings.max_per_hour),
+            max_per_hour: Some(per_hour(settings.max_per_period, settings.rate_period)),
+            rate: (settings.rate_period != HOUR).then(|| proto::Rate {
+                count: settings.max_per_period,
+                period: seconds(settings.rate_period),
+            }),
             max_leased_per_group: Some(settings.max_leased_per_group),
             retry_delay: seconds(settings.retry_delay),
             max_retry_delay: seconds(settings.max_retry_delay),

@@ -416,7 +416,8 @@ mod tests {
             items: 5,
         };
         let mut bytes = Vec::new();
-        let mut backup = BackupWriter::begin(&mut bytes, &header).unwrap();
+        let mut backup =
+            BackupWriter::begin(&mut bytes, &header, crate::types::Level::HIGHEST).unwrap();
         backup.part(b"some of the state").unwrap();
         backup.end().unwrap();
         bytes

@@ -288,7 +288,8 @@ mod tests {
         };
         change(&mut header);
         let mut bytes = Vec::new();
-        let mut backup = BackupWriter::begin(&mut bytes, &header).unwrap();
+        let mut backup =
+            BackupWriter::begin(&mut bytes, &header, crate::types::Level::HIGHEST).unwrap();
         queues.encode(&mut |part| backup.part(part)).unwrap();
         backup.end().unwrap();
         bytes

@@ -109,6 +109,10 @@ pub(super) struct ScheduleRecord<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     last_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    skipped: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_skipped_time_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     ttl_ms: Option<u128>,
     #[serde(flatten)]
     content: ContentRecord<'a>,
@@ -123,6 +127,8 @@ impl<'a> From<&'a Schedule> for ScheduleRecord<'a> {
             time_zone: &schedule.time_zone,
             next_time_ms: schedule.next_time.map(since_1970),
             last_time_ms: schedule.last_time.map(since_1970),
+            skipped: Some(schedule.skipped).filter(|count| *count > 0),
+            last_skipped_time_ms: schedule.last_skipped_time.map(since_1970),
             ttl_ms: schedule.ttl.map(|ttl| ttl.as_millis()),
             content: ContentRecord {
                 group: schedule.group.as_deref(),
@@ -178,12 +184,20 @@ struct PolicyRecord {
     max_bytes: u64,
     max_leased: u32,
     max_per_hour: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rate: Option<RateRecord>,
     max_leased_per_group: u32,
     retry_delay_ms: u128,
     max_retry_delay_ms: u128,
     retry_jitter: bool,
     keep_keys_ms: u128,
     keep_dead_ms: u128,
+}
+
+#[derive(Serialize)]
+struct RateRecord {
+    count: u32,
+    period_ms: u128,
 }
 
 impl From<Policy> for PolicyRecord {
@@ -193,6 +207,9 @@ impl From<Policy> for PolicyRecord {
             max_bytes: policy.max_bytes,
             max_leased: policy.max_leased,
             max_per_hour: policy.max_per_hour,
+            rate: policy
+                .rate
+                .map(|it| RateRecord { count: it.count, period_ms: it.period.as_millis() }),
             max_leased_per_group: policy.max_leased_per_group,
             retry_delay_ms: policy.retry_delay.as_millis(),
             max_retry_delay_ms: policy.max_retry_delay.as_millis(),

@@ -7,12 +7,10 @@ use clap::Args;
 
 use super::items;
 use super::options::format_length;
+use super::rate::Rate;
 use crate::cli::flags::arguments::{duration, positive_duration};
 use crate::client::{Policy, QueueUpdate};
 use crate::operation::work::limits::LONGEST_DEFAULT_DELAY;
-
-/// The units of a rate, and how many of each an hour has.
-const UNITS: [(&str, u32); 3] = [("s", 3_600), ("m", 60), ("h", 1)];
 
 /// Changes to a policy.
 #[derive(Args, Debug)]
@@ -33,9 +31,9 @@ pub(super) struct PolicyArguments {
     #[arg(long, value_name = "N")]
     max_leased_per_group: Option<u32>,
 
-    /// The most jobs to start, such as 10/s, 30/m or 500/h; 0 for no limit
-    #[arg(long, value_name = "RATE", value_parser = per_hour)]
-    rate: Option<u32>,
+    /// The most jobs to start, such as 10/s, 100/min, 1/10s or 500/day; 0 for no limit
+    #[arg(long, value_name = "RATE")]
+    rate: Option<Rate>,
 
     /// The delay after the first failed attempt, from 1s to 12h; 1s in a new queue. It doubles with each further one
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
@@ -63,6 +61,10 @@ pub(super) struct PolicyArguments {
 }
 
 impl PolicyArguments {
+    pub(super) fn sets_keep_keys(&self) -> bool {
+        self.keep_keys.is_some()
+    }
+
     /// Adds the flags that were given.
     pub(super) fn apply(&self, update: QueueUpdate) -> QueueUpdate {
         let jitter = (self.retry_jitter || self.no_retry_jitter).then_some(self.retry_jitter);
@@ -71,7 +73,7 @@ impl PolicyArguments {
         let update = self.max_leased.into_iter().fold(update, QueueUpdate::max_leased);
         let update =
             self.max_leased_per_group.into_iter().fold(update, QueueUpdate::max_leased_per_group);
-        let update = self.rate.into_iter().fold(update, QueueUpdate::max_per_hour);
+        let update = self.rate.into_iter().fold(update, |update, rate| rate.apply(update));
         let update = self.retry_delay.into_iter().fold(update, QueueUpdate::retry_delay);
         let update = self.max_retry_delay.into_iter().fold(update, QueueUpdate::max_retry_delay);
         let update = jitter.into_iter().fold(update, QueueUpdate::retry_jitter);
@@ -82,8 +84,7 @@ impl PolicyArguments {
 
 /// What differs from the policy of a new queue, a phrase for each.
 pub(super) fn phrases(policy: &Policy) -> Vec<String> {
-    let Policy { max_items, max_bytes, max_leased, max_per_hour, keep_keys, keep_dead, .. } =
-        *policy;
+    let Policy { max_items, max_bytes, max_leased, keep_keys, keep_dead, .. } = *policy;
     let delays = [policy.retry_delay, policy.max_retry_delay];
     let [first, longest] = delays.map(format_length);
     let are_usual = delays.map(|delay| delay.as_secs()) == [1, LONGEST_DEFAULT_DELAY.into()];
@@ -97,7 +98,7 @@ pub(super) fn phrases(policy: &Policy) -> Vec<String> {
             1 => None,
             most => Some(format!("{most} at a time per group")),
         },
-        (max_per_hour > 0).then(|| format!("rate {}", format_rate(max_per_hour))),
+        Rate::of(policy).map(|rate| format!("rate {rate}")),
         (!are_usual || policy.retry_jitter)
             .then(|| format!("retries after {first} to {longest}{jitter}")),
         (!keep_keys.is_zero()).then(|| format!("keys kept for {}", format_length(keep_keys))),
@@ -109,45 +110,4 @@ pub(super) fn phrases(policy: &Policy) -> Vec<String> {
 fn size(text: &str) -> Result<u64, String> {
     let size = text.parse::<ByteSize>().map(|size| size.0);
     size.map_err(|_| "expected a number with a unit, such as 500MB or 2GiB".to_owned())
-}
-
-/// Reads a rate such as `10/s`.
-fn per_hour(text: &str) -> Result<u32, String> {
-    const EXPECTED: &str = "expected a whole number and /s, /m or /h, such as 10/s; or 0";
-    if text == "0" {
-        return Ok(0);
-    }
-    let (count, unit) = text.split_once('/').ok_or(EXPECTED)?;
-    let (_, in_an_hour) = UNITS.into_iter().find(|(name, _)| *name == unit).ok_or(EXPECTED)?;
-    let count: u64 = count.parse().map_err(|_| EXPECTED)?;
-    let rate = u32::try_from(count.saturating_mul(in_an_hour.into()));
-    rate.map_err(|_| format!("at most {}/{unit}", u32::MAX / in_an_hour))
-}
-
-fn format_rate(per_hour: u32) -> String {
-    let exact = UNITS.into_iter().find(|(_, in_an_hour)| per_hour.is_multiple_of(*in_an_hour));
-    let (unit, in_an_hour) = exact.unwrap_or(("h", 1));
-    format!("{}/{unit}", per_hour / in_an_hour)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::test_tools::Random;
-
-    #[test]
-    fn a_rate_is_shown_as_it_can_be_typed() {
-        let mut random = Random::new(1);
-        for _ in 0..10_000 {
-            let (unit, in_an_hour) = UNITS[(random.next() % 3) as usize];
-            let count = random.next() >> (random.next() % 64);
-            let expected = u32::try_from(u128::from(count) * u128::from(in_an_hour)).ok();
-            assert_eq!(per_hour(&format!("{count}/{unit}")).ok(), expected);
-            assert_eq!(expected.map(|rate| per_hour(&format_rate(rate)).unwrap()), expected);
-        }
-        assert_eq!((per_hour("0"), format_rate(5_400).as_str()), (Ok(0), "90/m"));
-        for wrong in ["", "10", "/s", "10/", "10/d", "-1/s", "0.5/s", "1/s/s"] {
-            assert!(per_hour(wrong).is_err(), "{wrong}");
-        }
-    }
 }

@@ -117,6 +117,7 @@ async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let schedule = NewSchedule::new(cron, job).time_zone(time_zone);
     match caller.client.set_schedule(&of.queue, &name, schedule).await {
         Ok(set) => {
+            super::skips::warn_for_schedule(&caller.client, &set.answer).await;
             let next = local(set.answer.next_time, &set.answer);
             let text = format!("{} of {}: next {next}", shown_apart(&name), named(&of.queue));
             caller.done(&text, &ScheduleRecord::from(&set.answer))
@@ -146,6 +147,7 @@ async fn list(of: &ScheduledQueue) -> io::Result<Exit> {
             ]);
         }
         writeln!(io::stdout(), "{}", table.trim_fmt())?;
+        schedules.iter().for_each(|it| super::skips::tell_of(it, |time| local(time, it)));
     }
     Ok(Exit::Ok)
 }

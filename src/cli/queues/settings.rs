@@ -56,7 +56,12 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         names::set(&caller.client, &queue.name, update).await
     };
     match set {
-        Ok(queue) => caller.done(&settings_of(&queue), &QueueRecord::from(&queue)),
+        Ok(queue) => {
+            if policy.sets_keep_keys() {
+                super::skips::warn_for_queue(&caller.client, &queue).await;
+            }
+            caller.done(&settings_of(&queue), &QueueRecord::from(&queue))
+        }
         Err(error) => {
             let exit = names::failed(&caller, "set", &queue.name, &error).await?;
             if error.reason() == "QUEUE_NOT_FOUND" && !caller.json {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use prost::Message;
 
-use super::older::{explained, has_options, push_by_commit, require};
+use super::older::{New, explained, has_options, push_by_commit, require};
 use crate::client::ask::on_the_wire;
 use crate::client::link::{Link, decode};
 use crate::client::{Answered, Ask, Failure};
@@ -83,7 +83,7 @@ macro_rules! nameless {
                 patience: Duration,
             ) -> Result<Answered<$response>, Failure> {
                 $(let patience = match $new(self) {
-                    Some(what) => require(&link, what, patience).await?,
+                    Some(new) => require(&link, new, patience).await?,
                     None => patience,
                 };)?
                 let answer: $response = call!(link, $method, self, patience);
@@ -154,12 +154,13 @@ fn wait_of(request: &ReceiveRequest) -> Duration {
     wait.unwrap_or_default()
 }
 
-fn policy(request: &SetQueueRequest) -> Option<&'static str> {
-    request.policy.is_some().then_some("a queue's policy")
+fn policy(request: &SetQueueRequest) -> Option<New> {
+    let has_rate = request.policy.as_ref()?.rate.is_some();
+    Some(if has_rate { New::Rate } else { New::Since0_3("a queue's policy") })
 }
 
-fn key(request: &RemoveItemsRequest) -> Option<&'static str> {
-    (!request.key.is_empty()).then_some("keys")
+fn key(request: &RemoveItemsRequest) -> Option<New> {
+    (!request.key.is_empty()).then_some(New::Since0_3("keys"))
 }
 
 fn answered<T>(sequence: u64, duplicate: bool, answer: T) -> Result<Answered<T>, Failure> {

@@ -15,7 +15,7 @@ use std::time::{Duration, SystemTime};
 pub use self::commit::Commit;
 pub use self::jobs::{Job, NewJob, ReceiveOptions, Received};
 pub use self::schedules::{NewSchedule, Schedule};
-pub use self::settings::{Policy, QueueInfo, QueueUpdate};
+pub use self::settings::{Policy, QueueInfo, QueueUpdate, Rate};
 pub use self::types::{
     Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Release, Remove,
 };

@@ -1,7 +1,7 @@
 //! A replica of release 0.2.0 ignores fields that it does not know. These keep it from dropping what a caller asked for.
 //!
 //! It does refuse the method `Commit`. So items with options travel in a commit, and other requests with new fields follow an
-//! empty commit on the same connection.
+//! empty commit on the same connection. Release 0.3.0 ignores `Policy.rate` in the same way.
 
 use std::time::Duration;
 
@@ -12,7 +12,17 @@ use tonic::Code;
 use crate::client::link::Link;
 use crate::client::{Answered, Ask, Failure, Outcome};
 use crate::operation::RequestName;
-use crate::proto::{Batch, CommitRequest, CommitResponse, NewItem, PushRequest, PushResponse};
+use crate::proto::{
+    Batch, CommitRequest, CommitResponse, NewItem, Policy, PushRequest, PushResponse, Rate,
+    SetQueueRequest,
+};
+
+/// What a request has that an earlier release would ignore.
+pub(super) enum New {
+    /// Something that came with 0.3.0, in words.
+    Since0_3(&'static str),
+    Rate,
+}
 
 /// Whether an item has more than a body and headers.
 pub(super) fn has_options(item: &NewItem) -> bool {
@@ -41,18 +51,43 @@ pub(super) async fn push_by_commit(
     Ok(Answered { answer: PushResponse { ids, sequence, duplicate }, sequence, duplicate })
 }
 
-/// Fails unless the replica is new enough to know `what`. Executes nothing. Gives what is left of `patience`.
+/// Fails unless the replica knows what is new. Executes nothing. Gives what is left of `patience`.
 pub(super) async fn require(
     link: &Link,
-    what: &str,
+    new: New,
     patience: Duration,
 ) -> Result<Duration, Failure> {
-    let (begun, empty) = (Instant::now(), CommitRequest::default().encode_to_vec());
+    let begun = Instant::now();
+    let checked = match new {
+        New::Since0_3(what) => require_commit(link, what, patience).await,
+        New::Rate => require_rate(link, patience).await,
+    };
+    checked.map_err(|failure| Failure { outcome: Outcome::NotExecuted, ..failure })?;
+    Ok(patience.saturating_sub(begun.elapsed()))
+}
+
+async fn require_commit(link: &Link, what: &str, patience: Duration) -> Result<(), Failure> {
+    let empty = CommitRequest::default().encode_to_vec();
     match link.clone().unary("/ftqueue.v1.Queues/Commit", empty, patience).await {
-        Err(failure) if failure.code != Code::InvalidArgument => {
-            Err(Failure { outcome: Outcome::NotExecuted, ..explained(failure, what) })
-        }
-        _ => Ok(patience.saturating_sub(begun.elapsed())),
+        Err(failure) if failure.code != Code::InvalidArgument => Err(explained(failure, what)),
+        _ => Ok(()),
+    }
+}
+
+/// Every release refuses a queue without a name. One that knows rates also objects to a rate without a period.
+async fn require_rate(link: &Link, patience: Duration) -> Result<(), Failure> {
+    let policy = Policy { rate: Some(Rate { count: 1, period: None }), ..Policy::default() };
+    let invalid = SetQueueRequest { policy: Some(policy), ..Default::default() }.encode_to_vec();
+    match link.clone().unary("/ftqueue.v1.Queues/SetQueue", invalid, patience).await {
+        Err(failure) if failure.code != Code::InvalidArgument => Err(failure),
+        Err(failure) if !failure.message.contains("policy.rate") => Err(Failure {
+            code: Code::Unimplemented,
+            reason: "METHOD_UNKNOWN".to_owned(),
+            message: "this replica is too old for a rate with this period: upgrade all replicas to 0.4.0 or later"
+                .to_owned(),
+            ..failure
+        }),
+        _ => Ok(()),
     }
 }
 

@@ -40,8 +40,12 @@ pub struct Schedule {
     pub time_zone: String,
     /// When it fires next; none if its cron has no further time.
     pub next_time: Option<SystemTime>,
-    /// The time for which it fired last, if it has.
+    /// The time for which it last sent a job, if it has.
     pub last_time: Option<SystemTime>,
+    /// How many firings sent nothing, because its key was taken.
+    pub skipped: u64,
+    /// The time of the last of those.
+    pub last_skipped_time: Option<SystemTime>,
     /// The body of its jobs.
     pub body: Vec<u8>,
     /// Their headers.
@@ -66,6 +70,8 @@ impl From<proto::Schedule> for Schedule {
             time_zone: given(schedule.time_zone).unwrap_or_else(|| "UTC".to_owned()),
             next_time: time(schedule.next_time),
             last_time: time(schedule.last_time),
+            skipped: schedule.skipped,
+            last_skipped_time: time(schedule.last_skipped_time),
             body: item.body.into(),
             headers: item.headers.into_iter().collect(),
             group: given(item.group),

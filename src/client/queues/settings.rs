@@ -51,10 +51,19 @@ impl QueueUpdate {
         self.policy(|policy| policy.max_leased = Some(items))
     }
 
-    /// The most hand-outs in an hour; 0 for no limit. They are spread evenly: 36,000 means 10 in each second.
+    /// The most hand-outs in an hour; 0 for no limit. They are spread evenly: with 36,000, no second has more than 10.
+    /// It replaces [`Self::rate`].
     #[must_use]
     pub fn max_per_hour(self, items: u32) -> Self {
-        self.policy(|policy| policy.max_per_hour = Some(items))
+        self.policy(|policy| (policy.max_per_hour, policy.rate) = (Some(items), None))
+    }
+
+    /// The same for any period, in whole seconds from 1 s to 366 days: no span of that length has more hand-outs. It replaces
+    /// [`Self::max_per_hour`], and needs replicas of release 0.4.0 or later.
+    #[must_use]
+    pub fn rate(self, count: u32, period: Duration) -> Self {
+        let rate = proto::Rate { count, period: Some(duration(period)) };
+        self.policy(|policy| (policy.max_per_hour, policy.rate) = (None, Some(rate)))
     }
 
     /// The most items of one group that are leased at once; 0 for no limit. The default of 1 keeps each group in order.
@@ -117,8 +126,10 @@ pub struct Policy {
     pub max_bytes: u64,
     /// The most items that are leased at once; 0 for no limit.
     pub max_leased: u32,
-    /// The most hand-outs in an hour; 0 for no limit.
+    /// The most hand-outs in an hour; 0 for no limit. Rounded up, if there is a [`Self::rate`].
     pub max_per_hour: u32,
+    /// The same limit as it was set, if its period is not an hour.
+    pub rate: Option<Rate>,
     /// The most items of one group that are leased at once; 0 for no limit.
     pub max_leased_per_group: u32,
     /// The delay after the first failed attempt.
@@ -133,6 +144,16 @@ pub struct Policy {
     pub keep_dead: Duration,
 }
 
+/// A limit on hand-outs, such as 500 a day.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Rate {
+    /// The most hand-outs in a period; at least 1.
+    pub count: u32,
+    /// Whole seconds, from 1 s to 366 days.
+    pub period: Duration,
+}
+
 impl From<proto::Policy> for Policy {
     fn from(policy: proto::Policy) -> Self {
         let length = |time: Option<_>| time.and_then(proto::length).unwrap_or_default();
@@ -141,6 +162,7 @@ impl From<proto::Policy> for Policy {
             max_bytes: policy.max_bytes(),
             max_leased: policy.max_leased(),
             max_per_hour: policy.max_per_hour(),
+            rate: policy.rate.map(|it| Rate { count: it.count, period: length(it.period) }),
             max_leased_per_group: policy.max_leased_per_group(),
             retry_delay: length(policy.retry_delay),
             max_retry_delay: length(policy.max_retry_delay),

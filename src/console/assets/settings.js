@@ -3,7 +3,7 @@
 import { call } from "./api.js";
 import { preview } from "./body.js";
 import { h } from "./dom.js";
-import { bytes, count, exactSpan, moment, relative, seconds } from "./format.js";
+import { bytes, count, counted, exactSpan, moment, relative, seconds } from "./format.js";
 import { command, facts, none, section, table } from "./parts.js";
 import { line } from "./text.js";
 
@@ -29,6 +29,13 @@ function rateLimit(perHour) {
   return perHour % 60 === 0 ? `${count(perHour / 60)} a minute` : `${count(perHour)} an hour`;
 }
 
+/** Such as "500 a day" or "1 in 10 s". @param {{ count: number, period: string }} rate */
+function periodLimit(rate) {
+  const period = seconds(rate.period);
+  const unit = { 1: "a second", 60: "a minute", 86400: "a day" }[period];
+  return `${count(rate.count)} ${unit ?? `in ${exactSpan(period)}`}`;
+}
+
 /** @param {Settings} settings */
 function settingList({ leaseDuration, maxAttempts, policy = {} }) {
   /** @type {(amount: number | string | undefined, format: (amount: number) => string, off?: string) => import("./dom.js").Content} */
@@ -43,7 +50,7 @@ function settingList({ leaseDuration, maxAttempts, policy = {} }) {
     ["Most bytes", unlessZero(policy.maxBytes, bytes)],
     ["Most leases", unlessZero(policy.maxLeased, count)],
     ["Most leases of a group", unlessZero(policy.maxLeasedPerGroup, count)],
-    ["Rate", unlessZero(policy.maxPerHour, rateLimit)],
+    ["Rate", policy.rate ? periodLimit(policy.rate) : unlessZero(policy.maxPerHour, rateLimit)],
     ["Keys are kept", unlessZero(seconds(policy.keepKeys), exactSpan, "while the item waits")],
     ["Dead items are kept", unlessZero(seconds(policy.keepDead), exactSpan, "until they are removed")],
   ]);
@@ -71,6 +78,21 @@ export function scheduleSection(queue, loaded) {
   const content = loaded.show(({ schedules, nextPageToken }, now) => {
     /** @param {string | undefined} time */
     const when = (time) => (time ? h("span", { title: moment(Date.parse(time), now) }, relative(Date.parse(time), now)) : none());
+    /** @param {Schedule} schedule */
+    const skips = ({ name, skipped, lastSkippedTime }) =>
+      lastSkippedTime &&
+      h(
+        "p.pages",
+        { key: `skips ${name}` },
+        h(
+          "span",
+          {},
+          line(name),
+          ` skipped ${counted(Number(skipped), "firing")} because its key was taken, the last one `,
+          when(lastSkippedTime),
+          ".",
+        ),
+      );
     return (
       schedules && [
         table(schedules, (schedule) => schedule.name, [
@@ -84,6 +106,7 @@ export function scheduleSection(queue, loaded) {
           { title: "last", style: "number medium", cell: (schedule) => when(schedule.lastTime) },
           { title: "next", style: "number", cell: (schedule) => when(schedule.nextTime) },
         ]),
+        schedules.map(skips),
         nextPageToken &&
           h("p.pages", {}, h("span", {}, "There are more. See all with ", command("schedule", "list", queue), ".")),
       ]

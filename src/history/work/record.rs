@@ -84,11 +84,18 @@ struct Policy {
     max_per_hour: Option<Number>,
     #[serde(alias = "keepDead")]
     keep_dead: Option<Span>,
+    rate: Option<Rate>,
+}
+
+#[derive(Deserialize)]
+struct Rate {
+    count: Option<Number>,
 }
 
 impl Policy {
     fn has_limits(&self) -> bool {
-        [self.max_leased, self.max_per_hour].iter().flatten().any(|limit| limit.0 > 0)
+        let rate = self.rate.as_ref().and_then(|rate| rate.count);
+        [self.max_leased, self.max_per_hour, rate].iter().flatten().any(|limit| limit.0 > 0)
             || self.keep_dead.is_some_and(|span| span.0 > 0)
     }
 }

@@ -132,5 +132,5 @@ fn queue(queue: &work::QueueSummary) -> ListedQueue {
 }
 
 fn has_limits(settings: &Settings) -> bool {
-    settings.max_leased > 0 || settings.max_per_hour > 0 || settings.keep_dead > 0
+    settings.max_leased > 0 || settings.max_per_period > 0 || settings.keep_dead > 0
 }

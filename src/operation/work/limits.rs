@@ -41,6 +41,8 @@ pub const MAX_TOUCHED: usize = 1_000;
 /// How many bytes of items an answer has at most, unless it has a single item.
 pub const MAX_ANSWER: usize = 1 << 20;
 
+/// The period of a rate that names none, in seconds.
+pub const HOUR: u32 = 3_600;
 /// The lease of a queue that nobody has set, in seconds.
 pub const DEFAULT_LEASE: u32 = 60;
 /// The attempts of an item in a queue that nobody has set.

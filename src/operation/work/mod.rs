@@ -16,7 +16,7 @@ pub use self::content::Content;
 pub(crate) use self::content::MAX_CONTENT;
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
 pub(super) use self::schedule::time;
-pub use self::schedule::{Occurrence, Schedule};
+pub use self::schedule::{Occurrence, Schedule, Skips};
 pub use self::tables::{ItemOptions, SettingChanges, Settings};
 use super::options::Options as _;
 use crate::types::Level;

@@ -22,6 +22,19 @@ pub struct Schedule {
     pub next: Occurrence,
     /// The time for which it fired last, in milliseconds since 1970; 0 for never, and in a call.
     pub last: u64,
+    /// None in a call, so only snapshots have them.
+    pub skips: Skips,
+}
+
+/// The firings of a schedule that pushed nothing, because the item's key was taken. Times are milliseconds since 1970.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Skips {
+    /// How many there were.
+    pub count: u64,
+    /// The time of the last one; 0 for none.
+    pub last: u64,
+    /// The time of the last firing before that one that did push; 0 for none.
+    pub last_pushed: u64,
 }
 
 /// A time that a cron expression names. Both numbers are milliseconds since 1970, up to [`LATEST`].
@@ -34,6 +47,12 @@ pub struct Occurrence {
 }
 
 impl Schedule {
+    /// The time for which it last pushed its item, in milliseconds since 1970; 0 for never.
+    pub fn last_pushed(&self) -> u64 {
+        if self.skips.last == self.last { self.skips.last_pushed } else { self.last }
+    }
+
+    /// Appends all but the skips.
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
         [&self.name, &self.cron, &self.zone].into_iter().for_each(|it| text(it, writer));
         write_content(&self.item, writer);
@@ -47,7 +66,31 @@ impl Schedule {
         if item.payload_len() > MAX_SCHEDULED + 4 * MAX_HEADERS || item.options().due(0).is_some() {
             return Err(Malformed("a schedule's item is too long, or has a time"));
         }
-        Ok(Self { name, cron, zone, item, next: Occurrence::decode(reader)?, last: time(reader)? })
+        let (next, last) = (Occurrence::decode(reader)?, time(reader)?);
+        Ok(Self { name, cron, zone, item, next, last, skips: Skips::default() })
+    }
+}
+
+impl Skips {
+    /// Appends nothing if there are none.
+    pub(crate) fn encode(self, writer: &mut Writer<'_>) {
+        if self.count > 0 {
+            [self.count, self.last, self.last_pushed].into_iter().for_each(|it| writer.varint(it));
+        }
+    }
+
+    /// Reads the rest of a snapshot's part.
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        if reader.is_empty() {
+            return Ok(Self::default());
+        }
+        match reader.varint()? {
+            // Each has a time of its own.
+            count @ 1..=LATEST => {
+                Ok(Self { count, last: time(reader)?, last_pushed: time(reader)? })
+            }
+            _ => Err(Malformed("a schedule's number of skips is impossible")),
+        }
     }
 }
 

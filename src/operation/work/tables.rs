@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use super::limits::{
-    DEFAULT_ATTEMPTS, DEFAULT_LEASE, LATEST, LEASE, LONGEST_DEFAULT_DELAY, MAX_AHEAD, MAX_DELAY,
-    MAX_KEEP, MAX_LIMIT, MAX_NAME,
+    DEFAULT_ATTEMPTS, DEFAULT_LEASE, HOUR, LATEST, LEASE, LONGEST_DEFAULT_DELAY, MAX_AHEAD,
+    MAX_DELAY, MAX_KEEP, MAX_LIMIT, MAX_NAME,
 };
 use crate::operation::options::options;
 
@@ -29,8 +29,8 @@ options! {
         max_bytes: u64 = 0, 5, WIDE, 0..=MAX_LIMIT, "policy.max_bytes" "is 256 TiB or more; 0 stands for no limit";
         /// The most items that are leased at once; 0 for no limit.
         max_leased: u32 = 0, 6, WIDE, 0..=u32::MAX, "policy.max_leased" "is too great";
-        /// The most hand-outs in 3,600 ticks; 0 for no limit.
-        max_per_hour: u32 = 0, 7, WIDE, 0..=u32::MAX, "policy.max_per_hour" "is too great";
+        /// The most hand-outs in `rate_period`; 0 for no limit. A change that gives no period sets it to an hour.
+        max_per_period: u32 = 0, 7, WIDE, 0..=u32::MAX, "policy.max_per_hour" "is too great";
         /// The most items of one group that are leased at once; 0 for no limit.
         max_leased_per_group: u32 = 1, 8, WIDE, 0..=u32::MAX, "policy.max_leased_per_group" "is too great";
         /// The delay after the first failed attempt, in seconds. It doubles with each further one.
@@ -44,6 +44,9 @@ options! {
         keep_keys: u32 = 0, 12, WIDE, 0..=MAX_KEEP, "policy.keep_keys" "is out of its range: 0 s to 366 days";
         /// How long a dead item stays, in seconds; 0 for ever.
         keep_dead: u32 = 0, 13, WIDE, 0..=MAX_KEEP, "policy.keep_dead" "is out of its range: 0 s to 366 days";
+        /// The period of `max_per_period`, in seconds.
+        rate_period: u32 = HOUR, 14, RATES, 1..=MAX_KEEP,
+            "policy.rate.period" "must be whole seconds, from 1 s to 366 days";
     }
 }
 

@@ -4,8 +4,8 @@ use super::queues::counted;
 use super::{Each, KEPT_KEY, SCHEDULE, text, unsigned};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::operation::QueueId;
-use crate::operation::work::Schedule;
 use crate::operation::work::limits::MAX_NAME;
+use crate::operation::work::{Schedule, Skips};
 use crate::queue::schedules::Stored;
 use crate::queue::{Queues, StoredQueue};
 
@@ -31,6 +31,7 @@ impl Queues {
             unsigned(SCHEDULE, *version, &mut writer);
             writer.varint(*next_try);
             schedule.encode(&mut writer);
+            schedule.skips.encode(&mut writer);
             each(part)?;
         }
         Ok(())
@@ -48,7 +49,9 @@ impl Queues {
 
     pub(super) fn take_schedule(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         let (version, next_try) = (reader.varint()?, counted(reader)?);
-        let stored = Stored { schedule: Schedule::decode(reader)?, version, next_try };
+        let mut schedule = Schedule::decode(reader)?;
+        schedule.skips = Skips::decode(reader)?;
+        let stored = Stored { schedule, version, next_try };
         let queue = self.queues.last_key_value().ok_or(Malformed("a schedule is of no queue"))?;
         if version > self.schedules.last_version || !self.schedules.insert(*queue.0, stored) {
             return Err(Malformed("a schedule contradicts the rest of the state"));

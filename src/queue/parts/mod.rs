@@ -8,13 +8,14 @@
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
 //! answer        number | what was asked | sequence | result              numbers rising
 //! queue     5 | id | name | next item id | settings | items that joined the line again      in the order of the ids
-//!             | debt, its tick, since when dead items are removed, two turns; unless all are 0
+//!             | debt, its tick, since when dead items are removed, two turns; unless all are 0 and nothing follows
+//!             | three times: held slots of the rate, their tick; if any is held
 //! integers  6 | first id | integers, each zigzag, to the end of the part                    of the queue before
 //! contents  7 | first id | contents, each with its length, to the end of the part           likewise
 //! record    8 | id | lease | …                                                              likewise
 //!             | worker, expires, has expired, turn of its group; if it has options or a worker
 //! key      11 | tick of its ack | key                                                       likewise
-//! schedule 12 | version | next try | schedule                                               likewise
+//! schedule 12 | version | next try | schedule | skips, if any                               likewise
 //! upload    9 | origin | upload | bytes, to the end of the part
 //! body     10 | number | content, to the end of the part                                    last, numbers rising
 //! ```

@@ -12,6 +12,7 @@ use crate::queue::fresh::{Run, Value, Values};
 use crate::queue::line::Line;
 use crate::queue::record::{Error, Record, Stand, short};
 use crate::queue::records::Records;
+use crate::queue::slots::Slots;
 
 /// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
 const NO_SETTINGS: u8 = 0;
@@ -57,9 +58,11 @@ pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
         work.settings.untagged().into_iter().for_each(|number| writer.varint(number));
     }
     writer.varint(queue.line().joined());
-    if work.counters() != [0; 5] {
+    let slots = work.slots.numbers();
+    if work.counters() != [0; 5] || slots.is_some() {
         work.counters().into_iter().for_each(|number| writer.varint(number));
     }
+    slots.into_iter().flatten().flatten().for_each(|number| writer.varint(number));
 }
 
 pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malformed> {
@@ -78,17 +81,17 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
     if joined >= MOST {
         return Err(Malformed("too many items have joined the line again"));
     }
-    let mut counters = [0; 5];
-    if !reader.is_empty() {
-        for counter in &mut counters {
-            *counter = counted(reader)?;
+    let (mut counters, mut slots) = ([0; 5], [[0; 2]; 3]);
+    for numbers in [&mut counters[..], slots.as_flattened_mut()] {
+        if !reader.is_empty() {
+            for number in numbers {
+                *number = counted(reader)?;
+            }
         }
     }
-    Ok(StoredQueue::restored(
-        name,
-        Line::new(next_id, joined),
-        Records::restored(settings, counters),
-    ))
+    let mut work = Records::restored(settings, counters);
+    work.slots = Slots::restored(slots);
+    Ok(StoredQueue::restored(name, Line::new(next_id, joined), work))
 }
 
 /// Reads a number that can be counted on without overflow.
@@ -168,10 +171,11 @@ pub(super) fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Wr
         Error::LeaseEnded => writer.u8(1),
         Error::NotKept => writer.u8(3),
         Error::Expired => writer.u8(4),
-        Error::Told(error) => {
-            writer.u8(2);
-            writer.count(error.len());
-            writer.bytes(error.as_bytes());
+        Error::ExpiredAfterLease => writer.u8(5),
+        Error::Told(text) | Error::ExpiredAfter(text) => {
+            writer.u8(if matches!(error, Error::Told(_)) { 2 } else { 6 });
+            writer.count(text.len());
+            writer.bytes(text.as_bytes());
         }
     }
     match value {
@@ -235,6 +239,8 @@ pub(super) fn decode_record(
         2 => Error::Told(text(reader, MAX_ERROR)?),
         3 => Error::NotKept,
         4 => Error::Expired,
+        5 => Error::ExpiredAfterLease,
+        6 => Error::ExpiredAfter(text(reader, MAX_ERROR)?),
         _ => return Err(Malformed("an item's error is unknown")),
     };
     let value = match reader.u8()? {

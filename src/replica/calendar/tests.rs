@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::config::Config;
-use crate::operation::work::{Batch, Content, Done, ItemOptions, Riders, Schedule, State, Work};
+use crate::operation::work::{
+    Batch, Content, Done, ItemOptions, Riders, Schedule, SettingChanges, State, Work,
+};
 use crate::operation::{Operation, Reply};
 use crate::replica::calls::open::Call;
 use crate::replica::{CallId, Effect, Event, Readiness, Refusal, Replica, Space};
@@ -158,7 +160,8 @@ impl Alone {
     fn schedule(&mut self, name: &str, zone: &str) -> u64 {
         let (name, cron, zone) = (name.into(), "* * * * *".into(), zone.into());
         let (item, next) = (item(None, None), Default::default());
-        let schedule = Schedule { name, cron, zone, item, next, last: 0 };
+        let schedule =
+            Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
         self.begin(Work::SetSchedule { queue: "mail".into(), schedule })
     }
 }
@@ -227,7 +230,8 @@ fn all_schedules_fire_once_a_minute_beside_some_that_cannot_be_read() {
         // As a newer version sends it: it is due before all others.
         let (name, cron, zone) = (format!("new{number}").into(), "* * * * *".into(), "Moon".into());
         let (item, next) = (item(None, None), Default::default());
-        let schedule = Schedule { name, cron, zone, item, next, last: 0 };
+        let schedule =
+            Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
         let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
         alone.replica.queues.deliver(alone.replica.me, &operation);
     }
@@ -317,4 +321,56 @@ fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
     alone.tell(room(99));
     alone.pass(1_100);
     assert_eq!(alone.count(State::Ready), 1);
+}
+
+/// When the items of a backlog are handed out, in milliseconds. The worker takes `work` for each, and once rests for a while.
+fn hand_outs(per_hour: u32, work: u64, total: usize) -> [Vec<u64>; 2] {
+    let mut alone = Alone::start();
+    let changes = SettingChanges { max_per_period: Some(per_hour), ..Default::default() };
+    alone.call(Work::Set { queue: "mail".into(), changes });
+    for _ in 0..(2 * total).div_ceil(100) {
+        alone.call(push(vec![item(None, None); 100]));
+    }
+    [(); 2].map(|()| {
+        alone.pass(10_900);
+        let next = |_| {
+            let (done, _) = alone.call(receive(&[]));
+            assert_eq!(done.handed_out().len(), 1);
+            let time = alone.now;
+            alone.pass(work);
+            time
+        };
+        (0..total).map(next).collect()
+    })
+}
+
+#[test]
+fn no_span_has_more_hand_outs_than_the_rate_and_a_backlog_gets_nine_tenths() {
+    // 5/s with a quick and a slow worker, 100/s, 100/min, 1/10s, 3/4s.
+    for (per_hour, work, total) in [
+        (18_000, 0, 50),
+        (18_000, 150, 50),
+        (360_000, 2, 600),
+        (6_000, 0, 50),
+        (360, 0, 4),
+        (2_700, 0, 12),
+    ] {
+        let runs = hand_outs(per_hour, work, total);
+        let (times, per_hour) = (runs.concat(), u64::from(per_hour));
+        for (first, begin) in times.iter().enumerate() {
+            for (count, end) in (1..).zip(&times[first..]) {
+                let most = (((end - begin) / 1_000 + 1) * per_hour).div_ceil(3_600);
+                assert!(count <= most, "{count} in {} ms at {per_hour}/h", end - begin);
+            }
+        }
+        for times in runs {
+            // The first second's share is there at once.
+            let later = total as u64 - per_hour.div_ceil(3_600);
+            let took = times[total - 1] - times[per_hour.div_ceil(3_600) as usize - 1];
+            assert!(
+                10 * later * 3_600_000 >= 9 * per_hour * took,
+                "{later} in {took} ms at {per_hour}/h"
+            );
+        }
+    }
 }

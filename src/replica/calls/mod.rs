@@ -7,11 +7,13 @@
 //! uploads  operations that are longer than a message leave in pieces
 //! parked   receives that wait for items
 //! ticks    the replicated clock that ends leases and delays
+//! refills  the slots of rates are freed on time
 //! ```
 
 pub(super) mod open;
 mod overload;
 pub(super) mod parked;
+pub(super) mod refills;
 #[cfg(test)]
 mod tests;
 pub(super) mod ticks;

@@ -181,6 +181,7 @@ impl Replica {
     pub(in crate::replica) fn serve_workers(&mut self, now: Instant) {
         self.wake_parked(now);
         self.tick(now);
+        self.refill(now);
         self.keep_calendar(now);
     }
 

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::refills::Refills;
 use crate::operation::Upkeep;
 use crate::planted::planted;
 use crate::replica::Replica;
@@ -37,6 +38,7 @@ impl Replica {
     /// This replica stood still, or its clock jumped: nothing tells how much of a second has passed.
     pub(in crate::replica) fn count_second_again(&mut self, now: Instant) {
         self.ticks.since = now;
+        self.refills = Refills::default();
     }
 
     /// Some of what is overdue was ended: the next sweep need not wait.

@@ -69,7 +69,7 @@ pub(super) struct Packed {
 pub(crate) struct Unsent {
     /// What is no caller's. It goes first: there is little of it.
     upkeep: VecDeque<Waiting>,
-    /// What the calendar calls for. There can be much of it, so it takes at most half of a message.
+    /// What the calendar and rates call for. There can be much of it, so it takes at most half of a message.
     timed: VecDeque<(Discriminant<Upkeep>, Waiting)>,
     /// Receives that must not leave yet, each with the time of the calendar when it came, once that is known.
     held: BTreeMap<CallId, (Operation, Option<u64>)>,
@@ -126,7 +126,7 @@ impl Unsent {
         self.upkeep.insert(place, waiting);
     }
 
-    /// Sends `Due` or `Fire`.
+    /// Sends `Due`, `Fire` or `Refill`.
     pub(crate) fn add_timed(&mut self, upkeep: Upkeep) {
         let (kind, waiting) = (discriminant(&upkeep), Waiting::new(Operation::new(upkeep, None)));
         self.bytes += waiting.len();

@@ -8,7 +8,7 @@ use crate::replica::Replica;
 use crate::replica::event::Unavailable;
 use crate::types::{Incarnation, Level, MAX_PLACES, Member, ReplicaId};
 
-/// The first byte of the newest datagrams that the release before opens.
+/// The first byte of the newest datagrams that release 0.2.0 opens.
 const VERSION_BEFORE: u8 = 7;
 
 /// What is known of the others' levels.
@@ -21,7 +21,7 @@ pub(super) struct Upgrade {
 }
 
 impl Replica {
-    /// Whether this replica acts as one of the release before, which would not open this datagram.
+    /// Whether this replica acts as one of release 0.2.0, which would not open this datagram.
     pub(super) fn is_too_new(&self, datagram: &[u8]) -> bool {
         self.config.level < Level::WIDE && datagram.first() > Some(&VERSION_BEFORE)
     }

@@ -42,6 +42,8 @@ impl Contents<'_> {
         let mut parts = in_memory(|each| self.encode_all_but_queues(each));
         parts.extend(if queues.is_empty() { self.queues_in_parts() } else { queues });
         parts.extend(in_memory(|each| self.encode_loose(each)));
+        let of_entries = self.undelivered.iter().map(|entry| entry.level_of_files());
+        let of_list = (!self.configuration.is_first()).then_some(Level::WIDE);
         Replacement {
             promised: self.promised,
             delivered: self.delivered_through,
@@ -49,9 +51,7 @@ impl Contents<'_> {
             disk: self.disk,
             boundaries: self.boundaries.last(usize::MAX),
             parts,
-            is_wide: self.queues.level() >= Level::WIDE
-                || !self.configuration.is_first()
-                || self.undelivered.iter().any(|entry| entry.is_wide()),
+            level: of_entries.chain(of_list).fold(self.queues.level(), Level::max),
         }
     }
 

@@ -88,7 +88,12 @@ impl Replica {
             command @ (Command::Configure(_) | Command::InForce(_)) => {
                 self.log.configure(command).map(|outcome| self.configured(outcome))
             }
-            _ => self.queues.deliver(name.member(), operation),
+            _ => {
+                let executed = self.queues.deliver(name.member(), operation);
+                let is_own = name.member() == self.me;
+                self.refills.note(self.queues.drain_taken().filter(|_| is_own));
+                executed
+            }
         }
     }
 

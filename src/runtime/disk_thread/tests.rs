@@ -333,7 +333,7 @@ async fn a_replacement_stands_for_what_waited_before_it() {
     let (promised, delivered) = (ViewNumber::NONE, Seq(9));
     let (boundaries, parts) = (Vec::new(), Vec::new());
     disk.replace(Arc::new(Replacement {
-        is_wide: false,
+        level: crate::types::Level::WORK,
         promised,
         delivered,
         last: delivered,

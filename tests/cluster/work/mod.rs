@@ -9,6 +9,7 @@ mod library;
 mod options;
 mod processes;
 mod proxy;
+mod rates;
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, Stdio};

@@ -239,7 +239,7 @@ pub(crate) fn check_answers(
         let mut promises = Promises::new(options.limits);
         for (entry, operation) in operations(ledger.entries()) {
             check_times(&operation, ledger.time_of(entry), options);
-            promises.follow(&operation);
+            promises.follow(&operation, ledger.time_of(entry));
         }
         table.seen.extend(promises.seen);
         check_expiries(work, jobs);

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use ftqueue::testing::work::{Done, Item, ItemOptions, Settings, State, Work};
 use ftqueue::testing::{
-    Action, Command, Incarnation, Limits, Member, Operation, Queues, Rejection, ReplicaId, Reply,
-    Upkeep,
+    Action, Command, Incarnation, Level, Limits, Member, Operation, Queues, Rejection, ReplicaId,
+    Reply, Upkeep,
 };
 
 use crate::jobs::SCHEDULED;
+use crate::options::{MILLISECOND, SECOND};
 use crate::workers::QUEUES;
 
 type Group = Option<Arc<str>>;
@@ -40,6 +41,8 @@ struct Watched {
     has_kept_keys: bool,
     /// Hand-outs by the value of the clock, since the rate was changed.
     handed: BTreeMap<u64, u64>,
+    /// From `Level::RATES` on: when each was first executed.
+    handed_at: Vec<u64>,
     /// Items that have lost their place in the order of ids.
     retried: BTreeSet<u64>,
     /// By group and priority: the items of idle groups that waited when it was last served.
@@ -51,6 +54,8 @@ struct Watched {
 /// See the module.
 pub(super) struct Promises {
     state: Queues,
+    /// When the present operation was first executed.
+    now: u64,
     queues: [Watched; QUEUES.len()],
     /// When each schedule fired last, by queue and name.
     fired: BTreeMap<(usize, Arc<str>), u64>,
@@ -60,7 +65,7 @@ pub(super) struct Promises {
 impl Promises {
     pub(super) fn new(limits: Limits) -> Self {
         let (queues, fired, seen) = Default::default();
-        Self { state: Queues::new(limits), queues, fired, seen }
+        Self { state: Queues::new(limits), now: 0, queues, fired, seen }
     }
 
     fn hit(&mut self, name: &'static str) {
@@ -88,7 +93,8 @@ impl Promises {
     }
 
     /// Takes the next operation of the order.
-    pub(super) fn follow(&mut self, operation: &Operation) {
+    pub(super) fn follow(&mut self, operation: &Operation, executed_at: u64) {
+        self.now = executed_at;
         match &operation.command {
             Command::Work(work) => self.follow_work(operation, work),
             Command::Upkeep(upkeep) if matches!(**upkeep, Upkeep::Fire { .. }) => {
@@ -132,8 +138,10 @@ impl Promises {
         match (work, &done) {
             (Work::Set { queue, .. }, Done::Settings(summary)) => {
                 let watched = &mut self.queues[place(queue)];
-                if watched.settings.max_per_hour != summary.settings.max_per_hour {
+                let rate = |it: &Settings| (it.max_per_period, it.rate_period);
+                if rate(&watched.settings) != rate(&summary.settings) {
                     watched.handed.clear();
+                    watched.handed_at.clear();
                 }
                 watched.settings = summary.settings;
                 watched.has_kept_keys |= summary.settings.keep_keys > 0;
@@ -195,12 +203,13 @@ impl Promises {
             let queue = place(&item.queue.to_string());
             let list = &mut lists[queue];
             let index = list.iter().position(|it| it.item.id == item.id).expect("it is listed");
-            let clock = self.state.clock();
+            let (clock, is_old) = (self.state.clock(), self.state.level() < Level::RATES);
             let watched = &mut self.queues[queue];
             let checked = [
                 ("group_in_order", watched.check_order(list, &list[index])),
                 ("group_waited_its_turn", watched.check_turns(list, &list[index])),
-                ("rate_reached", watched.check_rate(clock)),
+                ("old_rate_reached", is_old && watched.check_rate_by_ticks(clock)),
+                ("rate_reached", !is_old && watched.check_rate(self.now)),
             ];
             list[index].item.state = State::Leased;
             checked.into_iter().filter(|(_, did)| *did).for_each(|(name, _)| self.hit(name));
@@ -297,9 +306,29 @@ impl Watched {
         !waiting.is_empty()
     }
 
-    /// Any k values of the clock see at most k seconds' share, rounded up.
-    fn check_rate(&mut self, clock: u64) -> bool {
-        let rate = u64::from(self.settings.max_per_hour);
+    /// Any k seconds of true time see at most k seconds' share, rounded up.
+    fn check_rate(&mut self, now: u64) -> bool {
+        // A replica's clock can be a thousandth fast.
+        const LEAST_SECOND: u64 = SECOND - SECOND / 1_000;
+        let [count, period] =
+            [self.settings.max_per_period, self.settings.rate_period].map(u64::from);
+        self.handed_at.push(now);
+        let mut is_reached = false;
+        for (sum, since) in (1..).zip(self.handed_at.iter().rev()).filter(|_| count > 0) {
+            let most = (((now - since) / LEAST_SECOND + 1) * count).div_ceil(period);
+            assert!(
+                sum <= most,
+                "{sum} hand-outs in {} ms at {count} in {period} s",
+                (now - since) / MILLISECOND
+            );
+            is_reached |= sum == most;
+        }
+        is_reached
+    }
+
+    /// Release 0.3.0 promised that only for k values of the replicated clock.
+    fn check_rate_by_ticks(&mut self, clock: u64) -> bool {
+        let rate = u64::from(self.settings.max_per_period);
         *self.handed.entry(clock).or_default() += 1;
         let (mut sum, mut is_reached) = (0, false);
         for (since, count) in self.handed.iter().rev().filter(|_| rate > 0) {

@@ -7,7 +7,7 @@ mod jobs;
 mod stalls;
 mod swarm;
 
-use ftqueue::testing::{Limits, MAX_TRANSFER};
+use ftqueue::testing::{Level, Limits, MAX_TRANSFER};
 
 pub(crate) use backlog::{Backlog, Keeping};
 pub(crate) use changes::seed_with_changes;
@@ -128,6 +128,8 @@ pub(crate) struct Options {
     pub(crate) earlier: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
     pub(crate) not_upgraded: Vec<usize>,
+    /// The level of their release.
+    pub(crate) level_before: Level,
 }
 
 impl Options {
@@ -230,6 +232,7 @@ impl Options {
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
+            level_before: Level::WORK,
         };
         stalls
             .into_options(drawn)
@@ -357,6 +360,7 @@ impl Options {
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
+            level_before: Level::WORK,
         }
     }
 
@@ -373,7 +377,7 @@ impl Options {
         self
     }
 
-    /// A cluster of the release before under a load that does not end, with workers. From seed 11 on, it has spare machines.
+    /// A cluster of release 0.2.0 under a load that does not end, with workers. From seed 11 on, it has spare machines.
     pub(crate) fn before_upgrade(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x7570_6772_6164_6500);
         let first = random.pick(&[3, 3, 5]);
@@ -394,6 +398,24 @@ impl Options {
             not_upgraded: (0..first).collect(),
             ..Self::lossy(replicas, random.pick(&[0, 10, 50]))
         }
+    }
+
+    /// The same for release 0.3.0, whose jobs have options and policies.
+    pub(crate) fn before_upgrade_with_jobs(seed: u64) -> Self {
+        let before = Self::before_upgrade(seed);
+        let (operations, think) = (before.operations, before.think);
+        let mut options = Self {
+            level_before: Level::WIDE,
+            operations,
+            think,
+            pushes: 500,
+            ..before.with_jobs()
+        };
+        if let Some(jobs) = &mut options.jobs {
+            jobs.clocks.fill(Default::default());
+            jobs.is_wild = false;
+        }
+        options
     }
 
     /// A local network under load, that loses datagrams.

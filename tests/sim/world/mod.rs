@@ -554,7 +554,7 @@ impl World {
         memories.sort_unstable();
         let of_majority = Some(memories[memories.len() / 2]);
         let mut replicas = self.whole().into_iter().flat_map(|at| &self.nodes[at].replica);
-        self.levels().all(|level| level == Level::WIDE)
+        self.levels().all(|level| level == Level::HIGHEST)
             && replicas.all(|replica| replica.queues().memory_limit() == of_majority)
     }
 

@@ -260,7 +260,7 @@ pub(super) fn new_replica(
     config.joins = machine.joins;
     config.planted = planted;
     if options.not_upgraded.contains(&index) {
-        config.level = Level::WORK;
+        config.level = options.level_before;
     } else if options.earlier.contains(&index) {
         config.level = Level::INTEGERS;
     }

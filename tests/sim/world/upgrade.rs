@@ -28,12 +28,12 @@ impl World {
             }
         }
         assert!(
-            self.levels().all(|level| level == Level::WORK),
+            self.levels().all(|level| level == self.options.level_before),
             "jobs run at the level of the release before"
         );
         self.upgrade(first);
         self.step_until("the level is raised", |world| {
-            world.levels().all(|level| level == Level::WIDE)
+            world.levels().all(|level| level == Level::HIGHEST)
         });
         self.check_calls_went_on();
         self.list.is_away = false;

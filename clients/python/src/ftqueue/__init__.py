@@ -25,7 +25,7 @@ from .errors import (
     Unsupported,
 )
 from .leases import LeaseKeeper
-from .values import Item, ItemOptions, NewItem, Page, Policy, Queue, QueueSettings, Received, Schedule, State
+from .values import Item, ItemOptions, NewItem, Page, Policy, Queue, QueueSettings, Rate, Received, Schedule, State
 
 sys.meta_path.append(_generated.Finder())
 
@@ -52,6 +52,7 @@ __all__ = [
     "Policy",
     "Queue",
     "QueueSettings",
+    "Rate",
     "Received",
     "Reject",
     "Retry",

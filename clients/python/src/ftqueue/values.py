@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta
-from typing import Literal, TypedDict, TypeVar
+from typing import Literal, NamedTuple, TypedDict, TypeVar
 
 Seconds = float | timedelta
 State = Literal["ready", "leased", "delayed", "dead"]
@@ -80,6 +80,15 @@ class Item:
     body_lost: bool
 
 
+class Rate(NamedTuple):
+    """A limit on hand-outs, such as `Rate(500, timedelta(days=1))`. No span of the period's length has more."""
+
+    items: int
+    """0 for no limit."""
+    period: Seconds
+    """Whole seconds, from 1 s to 366 days."""
+
+
 class QueueSettings(TypedDict, total=False):
     """The settings of a queue. One that is left out stays as it is. 0 turns a limit off."""
 
@@ -93,6 +102,8 @@ class QueueSettings(TypedDict, total=False):
     max_leased: int
     max_per_hour: int
     """The most hand-outs in an hour. They are spread evenly."""
+    rate: Rate | tuple[int, Seconds] | None
+    """The same limit for any period. Give only one of the two."""
     max_leased_per_group: int
     """1 in a new queue, which keeps each group in order."""
     retry_delay: Seconds
@@ -119,6 +130,8 @@ class Policy:
     retry_jitter: bool
     keep_keys: float
     keep_dead: float
+    rate: Rate | None = None
+    """Only if its period is not an hour. `max_per_hour` is then rounded up."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -149,6 +162,10 @@ class Schedule:
     item: NewItem
     next_time: datetime | None
     last_time: datetime | None
+    """The time for which it last pushed its item."""
+    skipped: int = 0
+    """How many firings pushed nothing, because the item's key was taken."""
+    last_skipped_time: datetime | None = None
 
 
 class Received(list[Item]):

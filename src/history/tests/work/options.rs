@@ -28,6 +28,7 @@ fn a_queue_with_options_is_left_out_and_others_are_not() {
         ["Push", r#""queue":"Q","items":[{"delay":"5s","body":"YQ=="}]"#, r#""ids":["9"]"#],
         ["Push", r#""queue":"Q","items":[{"key":"k"}]"#, r#""ids":["0"]"#],
         ["SetQueue", r#""queue":"Q","policy":{"maxPerHour":1}"#, r#""queue":{"name":"Q"}"#],
+        ["SetQueue", r#""queue":"Q","policy":{"rate":{"count":1}}"#, r#""queue":{"name":"Q"}"#],
         ["ListQueues", "", r#""queues":[{"name":"Q","policy":{"keepDead":"1s"}}]"#],
         ["ListItems", r#""queue":"Q""#, r#""items":[{"queue":"Q","id":9,"priority":-1}]"#],
         ["Commit", r#""pushes":[{"queue":"Q","items":[{}]}]"#, ""],

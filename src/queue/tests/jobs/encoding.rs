@@ -44,7 +44,15 @@ fn random_work(random: &mut Random) -> Work {
                 ("* * * * *".into(), "UTC".into(), Occurrence { time: 60_000, local: 9 });
             Work::SetSchedule {
                 queue: name(random),
-                schedule: Schedule { name: "s".into(), cron, zone, item, next, last: 0 },
+                schedule: Schedule {
+                    name: "s".into(),
+                    cron,
+                    zone,
+                    item,
+                    next,
+                    last: 0,
+                    skips: Default::default(),
+                },
             }
         }
         18 => Work::DeleteSchedule { queue: name(random), name: "s".into() },

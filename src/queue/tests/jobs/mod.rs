@@ -4,6 +4,7 @@
 
 mod backlog;
 mod encoding;
+mod levels;
 mod memory;
 mod model;
 mod options;

@@ -87,7 +87,7 @@ fn a_tenant_with_many_slow_jobs_takes_only_its_share_of_the_workers() {
 }
 
 #[test]
-fn a_rate_is_kept_and_reached_in_every_span_of_ticks() {
+fn before_the_upgrade_a_rate_is_kept_and_reached_in_every_span_of_ticks() {
     for rate in [60, 1_000, 3_600, 9_000, 36_000] {
         let mut queues = Queues::new(Limits::DEFAULT);
         for _ in 0..13 {
@@ -96,7 +96,7 @@ fn a_rate_is_kept_and_reached_in_every_span_of_ticks() {
         let mut counts = Vec::new();
         for _ in 0..120 {
             // Setting the same rate again forgives no debt.
-            set(&mut queues, SettingChanges { max_per_hour: Some(rate), ..Default::default() });
+            set(&mut queues, SettingChanges { max_per_period: Some(rate), ..Default::default() });
             counts.push(receive(&mut queues, "q", 100, Some(999)).len() as u32);
             tick(&mut queues);
         }
@@ -166,7 +166,15 @@ fn schedules_are_limited_and_a_refused_one_is_tried_a_minute_later() {
     let at = |time| Occurrence { time, local: time };
     let mut schedule = |name: usize| {
         let (name, cron, zone) = (name.to_string().into(), "* * * * *".into(), "UTC".into());
-        let schedule = Schedule { name, cron, zone, item: content("a"), next: at(60_000), last: 0 };
+        let schedule = Schedule {
+            name,
+            cron,
+            zone,
+            item: content("a"),
+            next: at(60_000),
+            last: 0,
+            skips: Default::default(),
+        };
         call(&mut queues, Work::SetSchedule { queue: "q".into(), schedule }).map(drop)
     };
     assert!((0..MAX_SCHEDULES).all(|name| schedule(name).is_ok()));

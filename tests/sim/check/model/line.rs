@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ftqueue::testing::work::{Content, Item, QueueSummary, Released, Schedule, Settings, State};
-use ftqueue::testing::{Name, QueueId, Rejection};
+use ftqueue::testing::{Level, Name, QueueId, Rejection};
+
+use super::rate::Rate;
 
 type Group = Option<Arc<str>>;
 
@@ -63,7 +65,9 @@ pub(super) struct Line {
     /// Places and turns rise; each new one is above all before it.
     counter: u64,
     turns: BTreeMap<Group, u64>,
-    debt: u64,
+    pub(super) rate: Rate,
+    /// That of the whole state.
+    pub(super) level: Level,
     /// With the ticks of their acks.
     kept_keys: BTreeMap<Arc<str>, u64>,
     keeps_dead_since: u64,
@@ -76,7 +80,7 @@ pub(super) fn bytes_of(content: &Content) -> u64 {
 }
 
 impl Line {
-    pub(super) fn new(name: Name, next_id: u64) -> Self {
+    pub(super) fn new(name: Name, next_id: u64, level: Level) -> Self {
         let (items, schedules, turns, kept_keys, settings) = Default::default();
         Self {
             name,
@@ -86,7 +90,8 @@ impl Line {
             schedules,
             counter: 0,
             turns,
-            debt: 0,
+            rate: Rate::default(),
+            level,
             kept_keys,
             keeps_dead_since: 0,
         }
@@ -98,9 +103,7 @@ impl Line {
     }
 
     pub(super) fn set(&mut self, settings: Settings, clock: u64) {
-        if settings.max_per_hour != self.settings.max_per_hour {
-            self.debt = 0;
-        }
+        self.rate.set(&self.settings, &settings);
         if self.settings.keep_dead == 0 {
             self.keeps_dead_since = clock;
         }
@@ -185,8 +188,7 @@ impl Line {
     }
 
     pub(super) fn allows(&self) -> bool {
-        let rate = u64::from(self.settings.max_per_hour);
-        !self.settings.paused && self.can_lease_more() && (rate == 0 || self.debt < rate)
+        !self.settings.paused && self.can_lease_more() && self.rate.allows(&self.settings)
     }
 
     /// How many items it hands out, one after the other.
@@ -199,10 +201,10 @@ impl Line {
         count
     }
 
-    pub(super) fn serve(&mut self, id: u64) {
+    pub(super) fn serve(&mut self, id: u64, clock: u64) {
         self.counter += 1;
         self.turns.insert(self.items[&id].group.clone(), self.counter);
-        self.debt += if self.settings.max_per_hour > 0 { 3_600 } else { 0 };
+        self.rate.serve(&self.settings, (clock, self.level));
     }
 
     pub(super) fn hand_out(
@@ -212,7 +214,7 @@ impl Line {
         worker: Option<Arc<str>>,
         clock: u64,
     ) {
-        self.serve(id);
+        self.serve(id, clock);
         let seconds = seconds.unwrap_or(self.settings.lease);
         let item = self.item(id);
         (item.lease, item.worker, item.attempts) = (lease, worker, item.attempts + 1);
@@ -277,7 +279,7 @@ impl Line {
     }
 
     pub(super) fn tick(&mut self, clock: u64) {
-        self.debt = self.debt.saturating_sub(self.settings.max_per_hour.into());
+        self.rate.tick(&self.settings, clock);
         self.sweep(clock);
     }
 
@@ -388,9 +390,13 @@ impl Line {
     }
 
     fn take_back(&mut self, id: u64, delay: u32, clock: u64) {
+        let keeps_error = self.level >= Level::RATES;
         let item = self.item(id);
         if item.has_expired {
-            item.error = Some("expired".into());
+            item.error = Some(match item.error.take().filter(|_| keeps_error) {
+                Some(error) => format!("expired; last error: {error}").into(),
+                None => "expired".into(),
+            });
             self.bury(id, clock);
         } else if delay == 0 {
             self.make_ready(id);

@@ -1,6 +1,7 @@
 //! The queues, too simple to be wrong: plain lists that are searched, without an index. It knows no limit of the cluster.
 
 mod line;
+mod rate;
 mod schedules;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +10,7 @@ use ftqueue::testing::work::{
     By, Content, Done, NewIds, Released, Riders, SettingChanges, Settings, State, Which, Work,
     limits,
 };
-use ftqueue::testing::{Action, Answer, Name, QueueId, Rejection, Upkeep};
+use ftqueue::testing::{Action, Answer, Level, Name, QueueId, Rejection, Upkeep};
 
 use self::line::{Line, bytes_of};
 
@@ -24,6 +25,7 @@ pub(crate) struct Model {
     /// Whether a call of `Queues` came: from the first one on callers see ids.
     has_worked: bool,
     last_version: u64,
+    level: Level,
 }
 
 impl Model {
@@ -50,7 +52,7 @@ impl Model {
             Action::Pop { .. } => {
                 let item = item.transpose()?;
                 if let Some(id) = first {
-                    line.serve(id);
+                    line.serve(id, self.clock);
                     line.finish(id, self.clock);
                 }
                 Answer::Item(item)
@@ -168,6 +170,15 @@ impl Model {
                 );
             }
             Upkeep::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
+            Upkeep::Raise { level } => {
+                self.level = self.level.max(*level);
+                self.queues.values_mut().for_each(|line| line.level = self.level);
+            }
+            Upkeep::Refill { batch, count } => {
+                if let Some(line) = self.queues.get_mut(&batch.queue) {
+                    line.rate.refill(*batch, *count);
+                }
+            }
             _ => {}
         }
     }
@@ -299,7 +310,10 @@ impl Model {
             return id;
         }
         self.last_id += 1;
-        self.queues.insert(self.last_id, Line::new(Name::from(name), self.highest_item.max(1)));
+        self.queues.insert(
+            self.last_id,
+            Line::new(Name::from(name), self.highest_item.max(1), self.level),
+        );
         self.last_id
     }
 
@@ -310,9 +324,13 @@ impl Model {
 }
 
 fn changed(settings: Settings, changes: &SettingChanges) -> Settings {
+    let settings = match changes.max_per_period {
+        Some(_) => Settings { rate_period: 3_600, ..settings },
+        None => settings,
+    };
     macro_rules! changed {
         ($($name:ident)*) => { Settings { $($name: changes.$name.unwrap_or(settings.$name)),* } };
     }
-    changed!(paused lease max_attempts max_items max_bytes max_leased max_per_hour max_leased_per_group retry_delay
-        max_retry_delay retry_jitter keep_keys keep_dead)
+    changed!(paused lease max_attempts max_items max_bytes max_leased max_per_period max_leased_per_group retry_delay
+        max_retry_delay retry_jitter keep_keys keep_dead rate_period)
 }

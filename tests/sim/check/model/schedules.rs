@@ -1,5 +1,6 @@
 //! The schedules of the model.
 
+use ftqueue::testing::Level;
 use ftqueue::testing::work::{Content, Done, ItemOptions, Occurrence, Schedule};
 
 use super::Model;
@@ -9,7 +10,7 @@ impl Model {
         self.make(queue);
         let mut schedule = Schedule { last: 0, ..new.clone() };
         if let Some((_, old)) = self.line(queue).unwrap().schedules.get(&new.name) {
-            schedule.last = old.last;
+            (schedule.last, schedule.skips) = (old.last, old.skips);
             if old.cron == new.cron && old.zone == new.zone {
                 schedule.next = old.next;
             }
@@ -27,7 +28,15 @@ impl Model {
         let options = ItemOptions { due_time: Some(at), ..schedule.item.options() };
         let item =
             Content::with_options(now, &options, schedule.item.headers(), schedule.item.body());
+        let is_taken = options.key.is_some_and(|key| self.line(&queue).unwrap().is_taken(&key));
         if at <= schedule.last || self.store(&[], &[(&queue, &[item])]).is_ok() {
+            if at > schedule.last && is_taken && self.level >= Level::RATES {
+                let skips = &mut schedule.skips;
+                if skips.last < schedule.last {
+                    skips.last_pushed = schedule.last;
+                }
+                (skips.count, skips.last) = (skips.count + 1, at);
+            }
             (schedule.next, schedule.last) = (next, schedule.last.max(at));
         }
         self.keep(&queue, schedule);

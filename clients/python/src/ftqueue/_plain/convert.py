@@ -6,7 +6,7 @@ from typing import Any, get_args
 
 from google.protobuf.duration_pb2 import Duration
 
-from ..values import Item, NewItem, Policy, Queue, QueueSettings, Schedule, Seconds, State
+from ..values import Item, NewItem, Policy, Queue, QueueSettings, Rate, Schedule, Seconds, State
 from . import pb
 
 MAX_ITEMS = 100
@@ -98,6 +98,14 @@ def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
     if unknown := settings.keys() - QueueSettings.__annotations__.keys():
         raise TypeError(f"a queue has no setting {min(unknown)!r}")
     given: dict[str, Any] = {key: value for key, value in settings.items() if value is not None}
+    if "rate" in given:
+        count, period = given.pop("rate")
+        # An answer does not repeat these two as a rate, so it could not show that an old replica has ignored them.
+        if count == 0 or seconds(period) == 3_600:
+            if given.setdefault("max_per_hour", count) != count:
+                raise ValueError("max_per_hour differs from rate: give only one of them")
+        else:
+            given["rate"] = {"count": count, "period": duration(period)}
     return pb.SetQueueRequest(
         queue=name,
         paused=given.pop("paused", None),
@@ -132,6 +140,8 @@ def item(message: pb.Item) -> Item:
 def queue(message: pb.Queue) -> Queue:
     policy = {name: getattr(message.policy, name) for name in Policy.__annotations__}
     policy |= {name: _length(policy[name]) for name in _DURATIONS}
+    rate = message.policy.rate
+    policy["rate"] = Rate(rate.count, _length(rate.period)) if rate.count else None
     return Queue(
         name=message.name,
         queue_id=message.queue_id,
@@ -158,4 +168,6 @@ def schedule(message: pb.Schedule) -> Schedule:
         item=NewItem(new.body, headers=dict(new.headers), group=new.group, key=new.key, priority=new.priority, ttl=ttl),
         next_time=_time(message, "next_time"),
         last_time=_time(message, "last_time"),
+        skipped=message.skipped,
+        last_skipped_time=_time(message, "last_skipped_time"),
     )

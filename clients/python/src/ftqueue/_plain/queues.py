@@ -21,11 +21,13 @@ def set_queue(session: Session, queue: str, **settings: Unpack[QueueSettings]) -
     """Changes the settings that are given, and creates the queue if needed. Returns the queue as it is now.
 
     Raises:
-        Unsupported: The replicas know only `paused`, `lease` and `max_attempts`. They have applied those.
+        Unsupported: The replicas are too old for `rate`, or for any policy. They have applied the other settings.
     """
     request = convert.set_queue(queue, settings)
 
     def lacks(answer: pb.SetQueueResponse) -> str | None:
+        if request.policy.HasField("rate") and not answer.queue.policy.HasField("rate"):
+            return "a rate with this period"
         return "a queue's policy" if request.HasField("policy") and not answer.queue.HasField("policy") else None
 
     return convert.queue((yield from session.call("SetQueue", request, lacks=lacks)).queue)

@@ -1,6 +1,7 @@
 """The queues and schedules that an app declares."""
 
 import dataclasses
+import logging
 from collections.abc import Iterable
 
 from .._plain import convert, queues
@@ -8,6 +9,8 @@ from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import NotFound
 from ..values import NewItem, QueueSettings
+
+log = logging.getLogger("ftqueue")
 
 # Marks the item of a declared schedule, so that pruning spares those that an operator has set.
 _MARK = "declared-in-code"
@@ -31,10 +34,16 @@ class Declared:
 
     def store(self, session: Session, prune: Iterable[str] = ()) -> Steps[None]:
         """Sets all that is declared. In the queues of `prune`, deletes the schedules that no longer are."""
+        keep_keys: dict[str, float] = {}
         for name, settings in self._queues.items():
-            yield from queues.set_queue(session, name, **settings)
+            if policy := (yield from queues.set_queue(session, name, **settings)).policy:
+                keep_keys[name] = policy.keep_keys
         for (queue, name), (cron, time_zone, item) in self._schedules.items():
             yield from queues.set_schedule(session, queue, name, cron, item, time_zone=time_zone)
+            # No two firings are closer than a minute.
+            if item.key and keep_keys.get(queue, 0) >= 60:
+                message = "schedule %r has a key, so it skips each firing within %d s after a job: queue %r keeps keys"
+                log.warning(message, name, keep_keys[queue], queue)
         for queue in prune:
             try:
                 stored = yield from queues.list_schedules(session, queue)

@@ -1,0 +1,58 @@
+//! A hand-out holds a slot of its queue's rate. The replica that was called measures the time, and frees the slot by `Refill`.
+//!
+//! Nothing here is repeated or handed over: if this replica fails, ticks free the slot up to two seconds later.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::operation::{SlotBatch, Upkeep};
+use crate::planted::planted;
+use crate::queue::Taken;
+use crate::replica::Replica;
+use crate::types::Instant;
+
+/// A slot is held so much longer, because some jobs take longer than others to reach their workers.
+const MARGIN: Duration = Duration::from_millis(20);
+/// Times are rounded up to this, in nanoseconds, so that a high rate needs few operations.
+const STEP: u64 = 10_000_000;
+/// Ticks are exact enough for a slot that is held longer.
+const LONGEST: Duration = Duration::from_secs(60);
+
+/// The slots that this replica's calls hold.
+#[derive(Debug, Default)]
+pub(crate) struct Refills {
+    /// Those whose time is not counted yet.
+    new: Vec<Taken>,
+    /// How many to free when.
+    due: BTreeMap<(Instant, SlotBatch), u64>,
+}
+
+impl Refills {
+    /// A call of this replica has taken these.
+    pub(in crate::replica) fn note(&mut self, taken: impl Iterator<Item = Taken>) {
+        self.new.extend(taken.filter(|taken| taken.time <= LONGEST));
+    }
+
+    /// When the next ones are freed.
+    pub(in crate::replica) fn due(&self) -> Option<Instant> {
+        self.due.first_key_value().map(|((at, _), _)| *at)
+    }
+}
+
+impl Replica {
+    /// Starts to count for the slots that were just taken, and frees those whose time is over.
+    pub(in crate::replica) fn refill(&mut self, now: Instant) {
+        let is_hasty = planted!(self, RefillEarly);
+        for Taken { batch, count, time } in self.refills.new.drain(..) {
+            let at = now + if is_hasty { time / 2 } else { time + MARGIN };
+            let at = Instant(at.0.next_multiple_of(STEP));
+            *self.refills.due.entry((at, batch)).or_default() += count;
+        }
+        while let Some(first) = self.refills.due.first_entry().filter(|it| it.key().0 <= now) {
+            let ((_, batch), count) = first.remove_entry();
+            if self.queues.holds(batch) && !self.leaving {
+                self.calls.unsent.add_timed(Upkeep::Refill { batch, count });
+            }
+        }
+    }
+}
