@@ -163,6 +163,8 @@ pub enum PlantedBug {
     WakeOne,
     /// What was handed to a caller that is gone stays leased.
     KeepForGone,
+    /// The slots of a rate are freed after half of their time.
+    RefillEarly,
     /// The level is raised while a replica of the release before is heard.
     WidenEarly,
     /// A replica that was put back to the release before still counts as upgraded.
@@ -249,7 +251,7 @@ pub enum PlantedBug {
 
 impl PlantedBug {
     /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
-    pub const ALL: [Self; 114] = [
+    pub const ALL: [Self; 117] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -326,6 +328,7 @@ impl PlantedBug {
         Self::WaitUnwatched,
         Self::WakeOne,
         Self::KeepForGone,
+        Self::RefillEarly,
         Self::WidenEarly,
         Self::OverlookDowngrade,
         Self::CommitWithoutBefore,

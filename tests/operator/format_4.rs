@@ -178,5 +178,5 @@ async fn directories_open_whole() {
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    holds_all(&restored("format-4").await).await;
+    holds_all(&restored("format-4", 3).await).await;
 }
