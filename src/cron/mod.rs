@@ -6,14 +6,18 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod fields;
+mod phrases;
+mod spelling;
 #[cfg(test)]
 mod tests;
+mod zones;
 
 use jiff::Timestamp;
-use jiff::tz::{AmbiguousOffset, Offset, TimeZone, TimeZoneDatabase};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
-use crate::operation::work::Occurrence;
-use crate::operation::work::limits::LATEST;
+pub(crate) use self::zones::zone_warning;
+use crate::operation::work::limits::{LATEST, MAX_CRON, MAX_NAME};
+use crate::operation::work::{Occurrence, Schedule};
 
 /// The next occurrence of a schedule that has none within the calendar.
 pub(crate) const NEVER: Occurrence = Occurrence { time: LATEST, local: LATEST };
@@ -27,12 +31,44 @@ pub(crate) struct Invalid {
     pub(crate) why: String,
 }
 
-/// Checks a cron expression and the name of a zone. An empty name is UTC.
+/// Checks an expression and the name of a zone as a caller wrote them, and gives both as they are stored. An empty name is the
+/// zone that the expression begins with, or else UTC.
 ///
 /// # Errors
 /// If the expression is malformed or never occurs, or the zone is unknown.
-pub(crate) fn check(cron: &str, zone: &str) -> Result<(), Invalid> {
-    Timetable::new(cron, zone).map(drop)
+pub(crate) fn normalize(cron: &str, zone: &str) -> Result<(String, String), Invalid> {
+    let invalid = |why| Invalid { field: "cron", why };
+    if cron.len() > MAX_CRON + MAX_NAME {
+        return Err(invalid(format!("is longer than {MAX_CRON} bytes")));
+    }
+    let (prefix, typed) = spelling::split_zone(cron);
+    let zone = match prefix {
+        Some(prefix) if zone.is_empty() || zone.eq_ignore_ascii_case(prefix) => {
+            zones::find(prefix).map_err(|why| invalid(format!("begins with a name that {why}")))?;
+            prefix
+        }
+        Some(_) => {
+            let why = "begins with a time zone that differs from time_zone: give only one of them";
+            return Err(invalid(why.to_owned()));
+        }
+        None => zone,
+    };
+    let cron = spelling::plain(typed);
+    if let Err(error) = Timetable::new(&cron, zone) {
+        let meant = phrases::cron_for(typed).filter(|_| error.field == "cron");
+        let advice = |meant| invalid(format!("is a phrase: write it as '{meant}'"));
+        return Err(meant.map_or(error, advice));
+    }
+    Ok((cron, if zone.is_empty() { "UTC" } else { zone }.to_owned()))
+}
+
+/// When a stored schedule fires next. That is its stored time, unless release 0.3.0 found that by its own rule for days.
+pub(crate) fn next_time(schedule: &Schedule) -> u64 {
+    // A page has up to 1,000 schedules, and few need to be parsed.
+    let mut days = schedule.cron.split_ascii_whitespace().skip(2).step_by(2);
+    let may_differ = days.any(|field| field.starts_with("*/"));
+    let table = may_differ.then(|| Timetable::new(&schedule.cron, &schedule.zone).ok()).flatten();
+    table.map_or(schedule.next, |table| table.confirmed(schedule.next)).time
 }
 
 /// The times that an expression names in a zone.
@@ -43,14 +79,12 @@ pub(crate) struct Timetable {
 }
 
 impl Timetable {
+    /// Reads what [`normalize`] gave.
+    ///
     /// # Errors
-    /// As [`check`].
+    /// As [`normalize`].
     pub(crate) fn new(cron: &str, zone: &str) -> Result<Self, Invalid> {
-        let known = TimeZoneDatabase::bundled().get(if zone.is_empty() { "UTC" } else { zone });
-        let zone = known.ok().filter(|zone| !zone.is_unknown()).ok_or_else(|| Invalid {
-            field: "time_zone",
-            why: "is not a known time zone: use a name such as UTC or Europe/Berlin".to_owned(),
-        })?;
+        let zone = zones::find(zone).map_err(|why| Invalid { field: "time_zone", why })?;
         let cron = fields::parse(cron).map_err(|why| Invalid { field: "cron", why })?;
         let follows_real_time = (0..24).all(|hour| cron.pattern.hour_match(hour).unwrap_or(false));
         Ok(Self { cron, zone, follows_real_time })
@@ -61,8 +95,23 @@ impl Timetable {
         self.next(time, 0)
     }
 
-    /// For a schedule that has been due since `due`: the latest occurrence up to `now`, and the first one after it.
+    /// A stored occurrence, or the first one after it if the expression does not name it. Release 0.3.0 stores such times: to it,
+    /// one day field is enough even if the other is a step such as `*/7`. It finds all our times as well, so none is missed.
+    fn confirmed(&self, stored: Occurrence) -> Occurrence {
+        let local = i64::try_from(stored.local).unwrap_or_default();
+        match self.next_local(local - 1) == Some(local) {
+            true => stored,
+            false => self.next(stored.time, stored.local),
+        }
+    }
+
+    /// For a schedule that has been due since `due`: the latest occurrence up to `now`, and the first one after it. The former
+    /// is 0 if there is none.
     pub(crate) fn firing(&self, due: Occurrence, now: u64) -> (u64, Occurrence) {
+        let (stored, due) = (due, self.confirmed(due));
+        if due != stored && due.time > now {
+            return (0, due);
+        }
         let (mut at, mut none_after) = (due.time.min(now), now);
         // An outage can have missed any number of occurrences, so the last one is found by halving.
         loop {

@@ -1,3 +1,5 @@
+use jiff::tz::TimeZoneDatabase;
+
 use super::*;
 use crate::test_tools::Random;
 
@@ -35,6 +37,93 @@ fn a_day_of_the_month_or_of_the_week_is_enough() {
 }
 
 #[test]
+fn a_day_field_that_begins_with_a_star_needs_the_other_one_too() {
+    let fires = |cron, times| assert_fires(cron, "", "2026-01-01T12:00Z", times);
+    fires("0 0 1-7 * */7", &["2026-01-04T00:00Z", "2026-02-01T00:00Z", "2026-03-01T00:00Z"]);
+    fires("0 0 */2 * MON", &["2026-01-05T00:00Z", "2026-01-19T00:00Z", "2026-02-09T00:00Z"]);
+}
+
+#[test]
+fn days_count_from_the_beginning_or_the_end_of_a_month() {
+    let fires = |cron, times| assert_fires(cron, "", "2028-01-20T00:00Z", times);
+    fires("0 0 1,L * *", &["2028-01-31T00:00Z", "2028-02-01T00:00Z", "2028-02-29T00:00Z"]);
+    fires("0 0 * * mon#1", &["2028-02-07T00:00Z", "2028-03-06T00:00Z"]);
+    for cron in ["0 0 * * 5L", "0 0 * * FRIL", "0 0 * * fri#l"] {
+        fires(cron, &["2028-01-28T00:00Z", "2028-02-25T00:00Z"]);
+    }
+    // Only without 29 February is the 22nd in the last week.
+    fires("0 0 */21 2 5L", &["2030-02-22T00:00Z"]);
+}
+
+#[test]
+fn a_time_of_the_earlier_rule_does_not_fire_and_hides_none() {
+    // Release 0.3.0 reads `0 0 1-7 * */7` like this.
+    let stored = Timetable::new("0 0 1-7 * 0", "").unwrap().first_after(at("2026-01-01T12:00Z"));
+    assert_eq!(stored.time, at("2026-01-02T00:00Z"));
+    let table = Timetable::new("0 0 1-7 * */7", "").unwrap();
+    let (sunday, next) = (at("2026-01-04T00:00Z"), at("2026-02-01T00:00Z"));
+    for (now, expected) in [
+        (stored.time, (0, sunday)),
+        (sunday - 1, (0, sunday)),
+        (sunday, (sunday, next)),
+        (sunday + 9 * DAY, (sunday, next)),
+    ] {
+        let (fired, next) = table.firing(stored, now);
+        assert_eq!((fired, next.time), expected);
+    }
+}
+
+#[test]
+fn other_spellings_become_plain_fields() {
+    for (typed, zone, stored) in [
+        (" 0  3 * * 1-5/2", "", (" 0  3 * * 1-5/2", "UTC")),
+        (" @Daily ", "Asia/Tokyo", ("0 0 * * *", "Asia/Tokyo")),
+        ("0/5 1,2/6 1/2 FEB/3 MON/2", "", ("0-59/5 1,2-23/6 1-31/2 FEB-12/3 MON-7/2", "UTC")),
+        ("0 0 ? * MON", "", ("0 0 * * MON", "UTC")),
+        ("CRON_TZ=Asia/Tokyo  @weekly", "", ("0 0 * * 0", "Asia/Tokyo")),
+        ("TZ=Asia/Tokyo 0 3 * * *", "Asia/Tokyo", ("0 3 * * *", "Asia/Tokyo")),
+    ] {
+        let (cron, zone) = normalize(typed, zone).unwrap();
+        assert_eq!((&*cron, &*zone), stored);
+    }
+    assert!(normalize("TZ=Asia/Tokyo 0 3 * * *", "UTC").unwrap_err().why.contains("differs"));
+    // What is stored must fit an operation.
+    let grows = format!("{}0/5 * * * *", "0/5,".repeat(40));
+    assert!(normalize(&grows, "").unwrap_err().why.contains("longer than 200"));
+}
+
+#[test]
+fn a_phrase_is_refused_with_its_cron() {
+    for (phrase, cron) in [
+        ("every hour", "0 * * * *"),
+        ("Every 15 minutes", "*/15 * * * *"),
+        ("@every 6h", "0 */6 * * *"),
+        ("daily", "0 0 * * *"),
+        ("every day at 5 pm", "0 17 * * *"),
+        ("every weekday at 12:30am", "30 0 * * MON-FRI"),
+        ("every Tuesday at noon", "0 12 * * TUE"),
+        ("monthly", "0 0 1 * *"),
+    ] {
+        assert_eq!(
+            normalize(phrase, "").unwrap_err().why,
+            format!("is a phrase: write it as '{cron}'")
+        );
+    }
+    let (mut random, mut advised) = (Random::new(3), 0);
+    let words =
+        ["every ", "@", "0", "2", "60", "m", "s", "h", "day", "sun", " at ", ":", "pm", " ", "é"];
+    for _ in 0..50_000 {
+        let phrase: String =
+            (0..=random.below(5)).map(|_| words[random.index(words.len())]).collect();
+        if let Some(cron) = phrases::cron_for(&phrase) {
+            advised += 1;
+            assert!(normalize(&cron, "").is_ok(), "{phrase}: {cron}");
+        }
+    }
+    assert!(advised > 500, "{advised}");
+}
+
+#[test]
 fn a_local_time_fires_once_though_two_databases_disagree() {
     let due =
         Timetable::new("0 9 * * *", "Etc/GMT-2").unwrap().first_after(at("2026-05-01T00:00Z"));
@@ -49,26 +138,36 @@ fn a_local_time_fires_once_though_two_databases_disagree() {
 fn a_refusal_names_the_field_and_the_mistake() {
     for (cron, why) in [
         ("", "needs 5 fields, not 0"),
-        ("@daily", "needs 5 fields, not 1"),
+        ("@reboot", "needs 5 fields, not 1"),
+        ("every 7 minutes", "needs 5 fields, not 3"),
+        ("CRON_TZ=Moon 0 0 * * *", "begins with a name that is not a known time zone"),
+        ("CRON_TZ=Asia/Tokyo", "needs 5 fields, not 0"),
+        ("/5 * * * *", "has an invalid minute"),
+        ("60/5 * * * *", "has an invalid minute"),
         ("0 0 0 * * *", "needs 5 fields, not 6"),
         ("60 * * * *", "has an invalid minute: use 0 to 59"),
         ("*/0 * * * *", "has an invalid minute"),
         ("*/90 * * * *", "has a step above 60 for the minute"),
         ("* 22-2 * * *", "has an invalid hour"),
         ("* 1,,2 * * *", "has an invalid hour"),
-        ("* * L * *", "has an invalid day of month"),
-        ("* * ? * *", "has an invalid day of month"),
+        ("* L * * *", "has an invalid hour"),
+        ("* * 15W * *", "has an invalid day of month"),
+        ("* * L-2 * *", "has an invalid day of month"),
         ("* * * MON *", "has an invalid month"),
-        ("* * * * 5#2", "has an invalid day of week"),
+        ("* * * * 5#6", "has an invalid day of week"),
+        ("* * * * 1-5#2", "has an invalid day of week"),
+        ("* * * * L", "has an invalid day of week"),
+        ("0 0 30 2 */2", "never occurs"),
+        ("0 0 */20 * MON#2", "never occurs"),
         ("* * * * +MON", "has an invalid day of week"),
         ("0 0 30,31 2 *", "never occurs"),
         (&"1,".repeat(101), "is longer than 200 bytes"),
     ] {
-        let invalid = check(cron, "UTC").unwrap_err();
+        let invalid = normalize(cron, "").unwrap_err();
         assert!(invalid.field == "cron" && invalid.why.starts_with(why), "{cron}: {invalid:?}");
     }
     for zone in ["Mars/Olympus", "Etc/Unknown", "+01:00", "../UTC"] {
-        assert_eq!(check("* * * * *", zone).unwrap_err().field, "time_zone", "{zone}");
+        assert_eq!(normalize("* * * * *", zone).unwrap_err().field, "time_zone", "{zone}");
     }
 }
 
@@ -85,11 +184,14 @@ fn junk_is_refused_or_has_a_next_time() {
                 _ => cron[place] = letters[random.index(letters.len())],
             }
         }
-        if let Ok(table) = Timetable::new(&String::from_utf8_lossy(&cron), "Pacific/Apia") {
+        if let Ok((cron, zone)) = normalize(&String::from_utf8_lossy(&cron), "Pacific/Apia") {
+            assert_eq!(normalize(&cron, &zone), Ok((cron.clone(), zone.clone())));
+            let table = Timetable::new(&cron, &zone).unwrap();
             accepted += 1;
             let now = random.of_any_length(45);
             let (fired, next) = table.firing(table.first_after(0), now);
-            assert!(fired <= now && now < next.time && next.time < now + 9 * 366 * DAY);
+            // 29 February falls on a given weekday at least every 40 years.
+            assert!(fired <= now && now < next.time && next.time < now + 40 * 366 * DAY);
             assert_eq!(table.first_after(u64::MAX), NEVER);
         }
     }
@@ -145,7 +247,7 @@ fn the_times_are_those_of_somebody_who_looks_at_the_clock_each_minute() {
             let civil = Offset::UTC.to_datetime(whole_second(local as i64).unwrap());
             let by_month = days.1.contains(&(civil.day() as u64));
             let by_week = weekdays.1.contains(&((local / DAY + 4) % 7));
-            let needs_both = days.0 == "*" || weekdays.0 == "*";
+            let needs_both = days.0.starts_with('*') || weekdays.0.starts_with('*');
             minutes.1.contains(&(civil.minute() as u64))
                 && hours.1.contains(&(civil.hour() as u64))
                 && if needs_both { by_month && by_week } else { by_month || by_week }

@@ -62,7 +62,7 @@ pub enum Upkeep {
         version: u64,
         /// What the calendar shows.
         now: u64,
-        /// The latest occurrence up to now: the item's due time.
+        /// The latest occurrence up to now: the item's due time. With 0, nothing is pushed.
         at: u64,
         /// The first occurrence after now.
         next: Occurrence,

@@ -52,10 +52,10 @@ impl Check {
         let proto::Schedule { queue, name, cron, time_zone, item, next_time: _, last_time: _ } =
             schedule;
         let (queue, name) = (self.name("schedule.queue", queue), self.name("schedule.name", name));
-        let zone = if time_zone.is_empty() { "UTC".to_owned() } else { time_zone };
-        if let Err(invalid) = crate::cron::check(&cron, &zone) {
+        let (cron, zone) = crate::cron::normalize(&cron, &time_zone).unwrap_or_else(|invalid| {
             self.wrong(format!("schedule.{}", invalid.field), invalid.why);
-        }
+            (cron, time_zone)
+        });
         let (item, field) = (item.unwrap_or_default(), |it| format!("schedule.item.{it}"));
         let bytes = item.body.len() + header_bytes(&item);
         if bytes > MAX_SCHEDULED {

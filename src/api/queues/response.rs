@@ -48,7 +48,7 @@ pub(super) fn item(item: Item) -> proto::Item {
 
 /// A schedule of this queue.
 pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
-    let Schedule { name, cron, zone, item, next, last } = schedule;
+    let Schedule { name, cron, zone, item, next: _, last } = schedule;
     let options = item.options();
     proto::Schedule {
         queue: queue.to_owned(),
@@ -65,7 +65,7 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
             key: text(options.key),
             ttl: options.ttl.map(Duration::from_millis).map(duration),
         }),
-        next_time: Some(timestamp(next.time)),
+        next_time: Some(timestamp(crate::cron::next_time(schedule))),
         last_time: (*last > 0).then(|| timestamp(*last)),
     }
 }

@@ -64,7 +64,7 @@ impl Replica {
         Some(firings.turn.comes_at(now, time, due, patience))
     }
 
-    /// Leaves out the schedules that only a newer version can read.
+    /// Leaves out the schedules that only another version can read.
     fn due_firings(&mut self, now: Instant, time: u64) -> Vec<Upkeep> {
         let next_warning = &mut self.calendar.firings.next_warning;
         let due = self.queues.firings().take_while(|(due, ..)| *due <= time);
@@ -77,8 +77,8 @@ impl Replica {
                 Err(invalid) if now >= *next_warning => {
                     *next_warning = now + WARN_EVERY;
                     tracing::warn!(
-                        replica = %self.me.id, schedule = ?schedule.name, field = invalid.field,
-                        "this version cannot read a schedule, so it leaves the firing to other replicas: upgrade it"
+                        replica = %self.me.id, schedule = ?schedule.name, field = invalid.field, why = invalid.why,
+                        "this version cannot read a schedule, so it leaves the firing to other replicas: upgrade it, or correct the schedule"
                     );
                 }
                 Err(_) => {}

@@ -247,6 +247,24 @@ fn all_schedules_fire_once_a_minute_beside_some_that_cannot_be_read() {
 }
 
 #[test]
+fn a_schedule_of_the_release_before_fires_only_on_the_days_of_crontab() {
+    let mut alone = Alone::start();
+    // `NOON` is on Friday, 15 January, at 8:00. Release 0.3.0 found the next day, though it is no Sunday.
+    let time = NOON + 24 * HOUR;
+    let (name, cron, zone) = ("third-sunday".into(), "0 8 15-21 * */7".into(), "UTC".into());
+    let (item, next) = (item(None, None), crate::operation::work::Occurrence { time, local: time });
+    let schedule = Schedule { name, cron, zone, item, next, last: 0 };
+    assert_eq!(crate::cron::next_time(&schedule), time + 24 * HOUR);
+    let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
+    alone.replica.queues.deliver(alone.replica.me, &operation);
+    for fired in [0, 1, 1] {
+        alone.offset += 24 * HOUR;
+        alone.pass(1_500);
+        assert_eq!(alone.count(State::Ready), fired);
+    }
+}
+
+#[test]
 fn a_receive_acks_once_and_waits_unless_a_lease_was_lost() {
     let mut alone = Alone::start();
     alone.call(push(vec![item(None, None)]));
