@@ -98,6 +98,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "types",
             "proto",
             "client",
+            "cron",
             "history",
             "entry",
             "callers",

@@ -10,6 +10,7 @@ mod options;
 mod peek;
 mod policy;
 mod schedule;
+mod schedule_body;
 mod send;
 mod settings;
 mod tables;

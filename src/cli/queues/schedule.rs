@@ -1,23 +1,30 @@
 //! `ftqueue schedule`: items that the cluster sends by itself, at fixed times.
 
-use std::ffi::OsString;
 use std::io::{self, Write as _};
-use std::os::unix::ffi::OsStringExt as _;
-use std::time::SystemTime;
+use std::iter::successors;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use serde::Serialize;
 use serde_json::json;
+use tokio::task::spawn_blocking;
 
-use super::json::ScheduleRecord;
+use super::json::{ScheduleRecord, since_1970};
 use super::options::{ItemArguments, short_text};
+use super::schedule_body::BodyArguments;
 use super::tables::table;
 use super::{Caller, named, names, print, queue_name, tell};
+use crate::cli::call::explain;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::client::{CallError, Client, NewSchedule, Schedule};
+use crate::client::{CallError, Client, NewJob, NewSchedule, Schedule};
+use crate::cron::{NEVER, Timetable, zone_warning};
 use crate::text::{shown, shown_apart};
+
+/// How many queues are asked for their schedules at a time. Each call waits for the disks.
+const AT_ONCE: usize = 16;
 
 /// The arguments of `schedule`.
 #[derive(Args, Debug)]
@@ -27,7 +34,8 @@ for the latest time that it missed.
 
 Examples:
   ftqueue schedule set reports nightly '30 2 * * *' sales --time-zone Europe/Berlin
-  ftqueue schedule list reports
+  ftqueue schedule list
+  ftqueue schedule fire reports nightly
   ftqueue schedule delete reports nightly")]
 pub(crate) struct ScheduleArguments {
     #[command(subcommand)]
@@ -36,12 +44,27 @@ pub(crate) struct ScheduleArguments {
 
 #[derive(Subcommand, Debug)]
 enum ScheduleCommand {
-    /// Create or replace a schedule, and print its next time
+    /// Create or replace a schedule, and print its next three times
     Set(SetArguments),
-    /// List the schedules of a queue
-    List(ScheduledQueue),
+    /// List the schedules of a queue, or of all queues
+    List(ListArguments),
+    /// Send a schedule's item now, and print its id. The schedule's times stay as they are
+    #[command(alias = "run")]
+    Fire(NamedSchedule),
     /// Delete a schedule. Items that it has sent stay in the queue
     Delete(NamedSchedule),
+}
+
+#[derive(Args, Debug)]
+struct ListArguments {
+    /// The queue's name; all queues if left out
+    #[arg(value_name = "QUEUE", value_parser = queue_name)]
+    queue: Option<String>,
+
+    #[command(flatten)]
+    connection: ConnectionArguments,
+    #[command(flatten)]
+    output: OutputArguments,
 }
 
 #[derive(Args, Debug)]
@@ -77,24 +100,27 @@ struct NamedSchedule {
 Creates the queue if needed. With the same CRON and time zone as before, the next time stays, so every deployment can run this \
 again. Use --key so that items do not pile up while no worker runs, and --group so that their jobs do not overlap.
 
+If neither day field begins with *, a day must match one of them. Otherwise it must match both, as in crontab. L is the last day \
+of a month, MON#1 its first Monday, and FRI#L its last Friday.
+
 Examples:
   ftqueue schedule set reports nightly '30 2 * * *' sales --time-zone Europe/Berlin
-  ftqueue schedule set sync often '*/5 * * * *' --key sync --group sync")]
+  ftqueue schedule set sync often '*/5 * * * *' --key sync --group sync
+  ftqueue schedule set invoices monthly '0 6 L * *' < body.json")]
 struct SetArguments {
     #[command(flatten)]
     schedule: NamedSchedule,
 
-    /// Minute, hour, day of month, month and day of week, in quotes: '30 2 * * MON-FRI'
+    /// Minute, hour, day of month, month and day of week, in quotes: '30 2 * * MON-FRI'. Or @hourly, @daily, @weekly, @monthly or @yearly
     #[arg(value_name = "CRON")]
     cron: String,
 
-    /// The item's body, up to 32 KiB; empty if left out
-    #[arg(value_name = "BODY", allow_negative_numbers = true)]
-    body: Option<OsString>,
+    #[command(flatten)]
+    body: BodyArguments,
 
-    /// The time zone of CRON, such as Europe/Berlin
-    #[arg(long, value_name = "ZONE", default_value = "UTC", value_parser = short_text)]
-    time_zone: String,
+    /// The time zone of CRON, such as Europe/Berlin [default: UTC]
+    #[arg(long, value_name = "ZONE", value_parser = short_text)]
+    time_zone: Option<String>,
 
     #[command(flatten)]
     item: ItemArguments,
@@ -105,6 +131,7 @@ pub(super) async fn run(arguments: ScheduleArguments) -> io::Result<Exit> {
     match arguments.command {
         ScheduleCommand::Set(arguments) => set(arguments).await,
         ScheduleCommand::List(arguments) => list(&arguments).await,
+        ScheduleCommand::Fire(arguments) => fire(&arguments).await,
         ScheduleCommand::Delete(arguments) => delete(&arguments).await,
     }
 }
@@ -113,41 +140,119 @@ async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let SetArguments { schedule: NamedSchedule { of, name }, cron, body, time_zone, item } =
         arguments;
     item.warn_of_clashes();
-    let (caller, job) = (of.caller(), item.job().with_body(body.unwrap_or_default().into_vec()));
-    let schedule = NewSchedule::new(cron, job).time_zone(time_zone);
+    let body = match spawn_blocking(|| body.read()).await?? {
+        Ok(body) => body,
+        Err(why) => {
+            tell(&why);
+            return Ok(Exit::Usage);
+        }
+    };
+    let (caller, job) = (of.caller(), item.job().with_body(body));
+    let schedule = NewSchedule::new(cron, job).time_zone(time_zone.unwrap_or_default());
     match caller.client.set_schedule(&of.queue, &name, schedule).await {
         Ok(set) => {
             let next = local(set.answer.next_time, &set.answer);
             let text = format!("{} of {}: next {next}", shown_apart(&name), named(&of.queue));
-            caller.done(&text, &ScheduleRecord::from(&set.answer))
+            show_set(&caller, text, &set.answer)
         }
         Err(error) => caller.failed("schedule set", &error),
     }
 }
 
-async fn list(of: &ScheduledQueue) -> io::Result<Exit> {
-    let caller = of.caller();
-    let schedules = match all(&caller.client, &of.queue).await {
-        Ok(schedules) => schedules,
-        Err(error) => return names::failed(&caller, "schedule list", &of.queue, &error).await,
+/// Prints `text` and the times after the next one, which show whether the cron means what its user thinks.
+fn show_set(caller: &Caller, mut text: String, schedule: &Schedule) -> io::Result<Exit> {
+    #[derive(Serialize)]
+    struct Record<'a> {
+        #[serde(flatten)]
+        schedule: ScheduleRecord<'a>,
+        next_times_ms: Vec<u64>,
+    }
+
+    if let Some(warning) = zone_warning(&schedule.time_zone) {
+        tell(&format!("warning: the time zone {} {warning}", shown(&schedule.time_zone)));
+    }
+    // A newer replica can accept what this program cannot read.
+    let table = Timetable::new(&schedule.cron, &schedule.time_zone).ok();
+    let after = |time: &u64| {
+        Some(table.as_ref()?.first_after(*time)).filter(|next| *next != NEVER).map(|next| next.time)
+    };
+    let times: Vec<_> = successors(schedule.next_time.map(since_1970), after).take(3).collect();
+    for time in times.iter().skip(1) {
+        let time = UNIX_EPOCH + Duration::from_millis(*time);
+        text += &format!("\n  then {}", local(Some(time), schedule));
+    }
+    caller.done(&text, &Record { schedule: schedule.into(), next_times_ms: times })
+}
+
+async fn list(ListArguments { queue, connection, output }: &ListArguments) -> io::Result<Exit> {
+    let caller = Caller::new(connection, *output);
+    let listed = match queue {
+        Some(queue) => all(&caller.client, queue).await,
+        None => of_all_queues(&caller.client).await,
+    };
+    let schedules = match (listed, queue) {
+        (Ok(schedules), _) => schedules,
+        (Err(error), None) => return caller.failed("schedule list", &error),
+        (Err(error), Some(queue)) => {
+            return names::failed(&caller, "schedule list", queue, &error).await;
+        }
     };
     if caller.json {
         schedules.iter().try_for_each(|schedule| print(&ScheduleRecord::from(schedule)))?;
     } else if schedules.is_empty() {
-        tell(&format!("{} has no schedules", named(&of.queue)));
+        let of_queue = queue.as_ref().map(|queue| format!("{} has no schedules", named(queue)));
+        tell(of_queue.as_deref().unwrap_or("there are no schedules"));
     } else {
-        let mut table = table(&["name", "cron", "next", "last"], 0..0);
+        let hidden = usize::from(queue.is_some());
+        let mut table = table(&["queue", "name", "cron", "next", "last"][hidden..], 0..0);
         for schedule in &schedules {
-            table.add_row([
+            let row = [
+                named(&schedule.queue),
                 shown_apart(&schedule.name),
                 format!("{}\n{}", shown(&schedule.cron), shown(&schedule.time_zone)),
                 local(schedule.next_time, schedule),
                 local(schedule.last_time, schedule),
-            ]);
+            ];
+            table.add_row(&row[hidden..]);
         }
         writeln!(io::stdout(), "{}", table.trim_fmt())?;
     }
     Ok(Exit::Ok)
+}
+
+async fn fire(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
+    let (caller, queue) = (of.caller(), &of.queue);
+    let schedules = match all(&caller.client, queue).await {
+        Ok(schedules) => schedules,
+        Err(error) => return names::failed(&caller, "schedule fire", queue, &error).await,
+    };
+    let Some(schedule) = schedules.into_iter().find(|schedule| schedule.name == *name) else {
+        tell(&format!("{} has no schedule {}", named(queue), shown_apart(name)));
+        return Ok(Exit::Refused);
+    };
+    let Schedule { body, headers, group, priority, key, ttl, .. } = schedule;
+    let key = key.unwrap_or_default();
+    let job = NewJob::new(body).group(group.unwrap_or_default()).priority(priority).key(&key);
+    let job = headers.into_iter().fold(job, |job, (key, value)| job.header(key, value));
+    // A schedule's jobs expect a due time. The shortest delay takes it from the cluster's clock, not from this machine's.
+    let job = ttl.into_iter().fold(job, NewJob::ttl).delay(Duration::from_millis(1));
+    match caller.client.send_jobs(queue, [job]).await {
+        Ok(sent) => {
+            let id = sent.answer[0];
+            if id == 0 && !caller.json {
+                let key = shown_apart(&key);
+                tell(&format!("skipped: the key {key} is taken in {}", named(queue)));
+            }
+            caller.done(&id.to_string(), &json!({ "queue": queue, "fired": name, "id": id }))
+        }
+        Err(error) if caller.json => caller.failed("schedule fire", &error),
+        Err(error) => {
+            let unknown = "unknown: the item may have been sent; see `ftqueue peek` before you run this again";
+            let (why, failure, place) = (error.message(), error.failure(), error.location());
+            tell(&explain("schedule fire", why, unknown, failure, place, &caller.client));
+            Ok(Exit::of_failure(failure))
+        }
+    }
 }
 
 async fn delete(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
@@ -181,6 +286,39 @@ pub(super) async fn all(client: &Client, queue: &str) -> Result<Vec<Schedule>, C
             return Ok(schedules);
         }
     }
+}
+
+/// The schedules of all queues that the caller can read.
+async fn of_all_queues(client: &Client) -> Result<Vec<Schedule>, CallError> {
+    let (mut schedules, mut next, mut unread) = (Vec::new(), None, 0);
+    loop {
+        let page = client.describe_queues("", 1_000, next.as_deref()).await?.answer;
+        for queues in page.entries.chunks(AT_ONCE) {
+            let calls = queues.iter().map(|queue| {
+                let (client, name) = (client.clone(), queue.name.clone());
+                tokio::spawn(async move { all(&client, &name).await })
+            });
+            for call in calls.collect::<Vec<_>>() {
+                match call.await.expect("a call does not panic") {
+                    Ok(more) => schedules.extend(more),
+                    // It was deleted meanwhile.
+                    Err(error) if error.reason() == "QUEUE_NOT_FOUND" => {}
+                    Err(error) if error.reason() == "RIGHT_MISSING" => unread += 1,
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        next = page.next;
+        if next.is_none() {
+            break;
+        }
+    }
+    if unread > 0 {
+        tell(&format!(
+            "some can be missing: the caller lacks the right read on {unread} of its queues"
+        ));
+    }
+    Ok(schedules)
 }
 
 /// A time in the schedule's zone, or in UTC if this program does not know that zone.

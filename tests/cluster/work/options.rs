@@ -143,7 +143,7 @@ async fn schedules_are_set_listed_and_deleted() {
     let set = [&["schedule", "set", "q", "yearly", "0 0 1 1 *"][..], &options].concat();
     let said = ok(&cluster, &set);
     assert!(
-        said.starts_with("yearly of q: next 2") && said.ends_with("-01-01 00:00 JST\n"),
+        said.starts_with("yearly of q: next 2") && said.matches("-01-01 00:00 JST\n").count() == 3,
         "{said}"
     );
     let mut listed = json(&cluster, &words("schedule list q"));
