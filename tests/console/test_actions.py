@@ -92,6 +92,23 @@ def test_retry_and_remove_by_error(alone, page):
     assert alone.counts("mail") == {"ready": 251}
 
 
+def test_retry_all_leaves_items_that_die_again(alone, page):
+    alone.push("mail", *["x"] * 1200)
+    alone.bury("mail", 1200, "no")
+
+    def kill_retried(route):
+        answer = route.fetch()
+        alone.bury("mail", 100, "again")
+        route.fulfill(response=answer)
+
+    page.goto(alone.url("#/queues/mail"))
+    page.route("**/RetryItems", kill_retried, times=1)
+    press(page, "Retry all…")
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#notice")).to_have_text("Retried 1,200 items.")
+    assert alone.counts("mail") == {"ready": 1100, "dead": 100}
+
+
 @pytest.mark.provokes("status of 404")
 def test_find_retry_and_remove_one_item(alone, page):
     alone.push("mail", "first", key="invoice-7")

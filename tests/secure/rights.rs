@@ -175,3 +175,30 @@ async fn the_challenge_of_the_metrics_has_the_parameters_of_rfc_6750() {
         );
     }
 }
+
+#[tokio::test]
+async fn commands_on_many_items_or_queues_do_what_the_rights_allow() {
+    let site = Site::new();
+    site.add_caller("operator", "manage = ['*']\nread = ['open']");
+    let cluster = site.start(1, &[]).await;
+    let admin = client(&cluster, site.options("admin"));
+    for _ in 0..11 {
+        admin.send_jobs("closed", ["x"; 100]).await.unwrap();
+        let options = ftqueue::ReceiveOptions::default().max_items(100);
+        let jobs = admin.receive_jobs(&["closed"], options).await.unwrap().answer.jobs;
+        let leases: Vec<_> = jobs.iter().map(|job| job.lease).collect();
+        admin.release(&leases, ftqueue::Release::failed("no").dead()).await.unwrap();
+    }
+    let retried = site.run(&cluster, "operator", &["retry", "closed"]);
+    assert_eq!(retried.out, "retried 1100 items of closed\n", "{retried:?}");
+
+    for queue in ["closed", "open"] {
+        admin.set_schedule(queue, "s", ftqueue::NewSchedule::new("0 0 1 1 *", "")).await.unwrap();
+    }
+    let (ca, token) = (site.path("ca.pem"), site.path("operator.token"));
+    let endpoints = crate::tool::endpoints(&cluster);
+    let flags = ["--endpoints", &endpoints, "--tls-ca", &ca, "--token-file", &token];
+    let listed = crate::tool::run(&[&["schedule", "list", "--json"][..], &flags].concat());
+    assert_eq!(listed.object()["queue"], "open");
+    assert!(listed.err.contains("lacks the right read on 1 of"), "{listed:?}");
+}

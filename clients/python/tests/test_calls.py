@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from support import counts, until
+from support import Fake, counts, forward, refuse, until
 
 import ftqueue
 from ftqueue import NewItem
@@ -53,6 +53,31 @@ def test_batches_and_listings_have_any_length(client):
     assert client.remove_items("q", ids=range(1, 151)) == 150
     assert client.remove_items("q", state="ready") == len(bodies) - 150
     assert client.push("q", []) == []
+
+
+@pytest.mark.parametrize("may_read", [True, False])
+def test_a_retry_of_all_items_leaves_those_that_die_again(cluster, client, may_read):
+    def bury():
+        return client.release(client.receive("q", max_items=100), dead=True)
+
+    client.push("q", ["x"] * 1_200)
+    for _ in range(12):
+        bury()
+    once = [bury] if may_read else []
+
+    def retry(request):
+        answer = forward(cluster.endpoints[0], "RetryItems", request)
+        while once:
+            once.pop()()
+        return answer
+
+    def passed_on(method):
+        return lambda request: forward(cluster.endpoints[0], method, request)
+
+    list_items = passed_on("ListItems") if may_read else refuse("PERMISSION_DENIED", "RIGHT_MISSING")
+    with Fake(RetryItems=retry, ListItems=list_items, ListQueues=passed_on("ListQueues")) as fake:
+        assert ftqueue.Client(fake.endpoint, timeout=30).retry_items("q") == 1_200
+    assert counts(client, "q") == ((1_100, 0, 0, 100) if may_read else (1_200, 0, 0, 0))
 
 
 def test_options_reach_the_replicas(client):

@@ -11,6 +11,7 @@ use super::{Caller, interruptible, items, named, names, peek, queue_name, schedu
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, ItemState, QueueUpdate, Remove};
+use crate::operation::work::limits::MAX_IDS;
 
 /// How many items a call touches at most: where it touched as many, there may be more.
 const MOST: u32 = 1_000;
@@ -37,7 +38,8 @@ impl QueueArguments {
 /// The arguments of `retry`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Each item gets the queue's full number of attempts again. `ftqueue peek NAME --state dead` shows why they failed.
+Each item gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
+--state dead` shows why they failed.
 
 Examples:
   ftqueue retry mail
@@ -47,31 +49,31 @@ pub(crate) struct RetryArguments {
     queue: QueueArguments,
 
     /// The ids of the items; without any, all dead items
-    #[arg(value_name = "ID", num_args = 0..=100)]
+    #[arg(value_name = "ID")]
     ids: Vec<u64>,
 }
 
 /// Runs `retry`.
 pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
-    let RetryArguments { queue, ids } = arguments;
-    let caller = queue.caller();
+    let RetryArguments { queue, mut ids } = arguments;
+    ids.sort_unstable();
+    ids.dedup();
+    let (caller, name) = (queue.caller(), &queue.name);
     let mut retried = 0;
-    loop {
-        match caller.client.retry_items(&queue.name, &ids).await {
-            Ok(more) => {
-                retried += u64::from(more.answer);
-                if ids.is_empty() && more.answer >= MOST {
-                    continue;
-                }
-                let text = format!("retried {} of {}", items(retried), named(&queue.name));
-                return caller.done(&text, &json!({ "retried": retried }));
-            }
-            Err(error) => {
-                return incomplete(&caller, &queue.name, ("retry", "retried"), retried, &error)
-                    .await;
-            }
+    let calls = async {
+        if ids.is_empty() {
+            caller.client.retry_all(name, |so_far| retried = so_far).await?;
         }
+        for ids in ids.chunks(MAX_IDS) {
+            retried += u64::from(caller.client.retry_items(name, ids).await?.answer);
+        }
+        Ok(())
+    };
+    if let Err(error) = calls.await {
+        return incomplete(&caller, name, ("retry", "retried"), retried, &error).await;
     }
+    let text = format!("retried {} of {}", items(retried), named(name));
+    caller.done(&text, &json!({ "retried": retried }))
 }
 
 /// The arguments of `purge`.

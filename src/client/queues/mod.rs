@@ -6,6 +6,7 @@ mod jobs;
 mod messages;
 mod older;
 mod receive;
+mod retry;
 mod schedules;
 mod settings;
 mod types;
@@ -228,7 +229,7 @@ impl Client {
     }
 
     /// Makes dead items ready, and gives their number; their attempts count from 0. Those with these ids, up to 100; without
-    /// ids the first 1,000. Not tried again where it may have been executed.
+    /// ids the first 1,000: for more, see [`Self::retry_all`]. Not tried again where it may have been executed.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.

@@ -12,6 +12,9 @@ import { line } from "./text.js";
 
 const FOR_GOOD = "This cannot be undone.";
 const AGAIN = "They become ready, and their attempts count from 0.";
+// The most items that a call lists or retries, and the most ids that it takes.
+const PAGE = 1000;
+const MOST_IDS = 100;
 
 /** @param {() => Promise<Content>} act */
 function atOnce(act) {
@@ -20,7 +23,7 @@ function atOnce(act) {
 
 /**
  * Repeats a step until it finds nothing or has done what the user agreed to. Without that bound, a purge would follow
- * producers for ever, and a retry would follow jobs that die again.
+ * producers for ever.
  * @param {Task} task
  * @param {"Retried" | "Removed"} verb
  * @param {number} agreed how many items the question named
@@ -75,12 +78,36 @@ export function removeItem(queue, item) {
   });
 }
 
+/**
+ * Retries the dead items, each once, and yields how many each call took. A call without ids takes the lowest ones, so a
+ * second such call would take those of the first that have died again.
+ * @param {QueueRow} queue
+ */
+async function* retrySteps({ name: queue, dead, may }) {
+  if (dead <= PAGE || !may.read) {
+    for (let left = dead; left > 0; left -= PAGE) yield (await call("RetryItems", { queue })).retried ?? 0;
+    return;
+  }
+  let pageToken = "";
+  do {
+    const page = await call("ListItems", { queue, state: stateName("dead"), pageSize: PAGE, pageToken });
+    const ids = (page.items ?? []).map(({ id }) => id);
+    while (ids.length > 0) {
+      const { retried } = await call("RetryItems", { queue, ids: ids.splice(0, MOST_IDS) });
+      // Somebody else can have been faster with these. More can follow.
+      if (retried) yield retried;
+    }
+    pageToken = page.nextPageToken ?? "";
+  } while (pageToken);
+}
+
 /** @param {QueueRow} queue */
-export function retryAll({ name: queue, dead }) {
-  ask(
-    { title: [`Retry ${counted(dead, "dead item")} of `, line(queue), "?"], content: h("p", {}, AGAIN), verb: "Retry" },
-    (task) => repeat(task, "Retried", dead, async () => (await call("RetryItems", { queue })).retried ?? 0),
-  );
+export function retryAll(queue) {
+  const title = [`Retry ${counted(queue.dead, "dead item")} of `, line(queue.name), "?"];
+  ask({ title, content: h("p", {}, AGAIN), verb: "Retry" }, (task) => {
+    const steps = retrySteps(queue);
+    return repeat(task, "Retried", queue.dead, async () => (await steps.next()).value ?? 0);
+  });
 }
 
 /**

@@ -1,11 +1,12 @@
 """The calls that manage queues, items and schedules. Each becomes a method of `Client` and of `AsyncClient`."""
 
+import contextlib
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar, Unpack
 
 from google.protobuf.json_format import MessageToDict
 
-from ..errors import NotFound
+from ..errors import Error, NotFound
 from ..values import Item, NewItem, Page, Queue, QueueSettings, Schedule, State
 from . import convert, pb
 from .items import hundreds
@@ -90,9 +91,42 @@ def remove_items(
 def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = None) -> Steps[int]:
     """Makes dead items ready again: those with these ids, or all. Returns how many.
 
+    An item that dies again meanwhile stays dead. More than 1,000 items are listed first, which needs the right `read`.
+    Without it, as many items are retried as were dead, but one that dies again can take the place of another.
+
     A try of unknown outcome is not repeated.
     """
-    return _change(session, "RetryItems", pb.RetryItemsRequest(queue=queue), ids, lambda answer: answer.retried)
+    request = pb.RetryItemsRequest(queue=queue)
+    if ids is not None:
+        return (yield from _change(session, "RetryItems", request, dict.fromkeys(ids), lambda answer: answer.retried))
+    dead = 0
+    # RetryItems then says whether the queue or a right is missing.
+    with contextlib.suppress(NotFound):
+        dead = (yield from get_queue(session, queue)).dead
+    # A call without ids takes the lowest ones. A second one would take those of the first that have died again.
+    if dead > _MAX_TOUCHED and (listed := (yield from _retry_listed(session, queue))) is not None:
+        return listed
+    total = 0
+    for _ in range(0, max(dead, 1), _MAX_TOUCHED):
+        total += (yield from session.call("RetryItems", request, repeatable=False)).retried
+    return total
+
+
+def _retry_listed(session: Session, queue: str) -> Steps[int | None]:
+    """Retries the dead items in the order of their ids. Returns None if the caller lacks the right to list them."""
+    request = pb.ListItemsRequest(queue=queue, state=convert.state("dead"), page_size=_MAX_TOUCHED)
+    total = 0
+    while True:
+        try:
+            page = yield from session.call("ListItems", request)
+        except Error as error:
+            if error.reason == "RIGHT_MISSING" and not request.page_token:
+                return None
+            raise
+        total += yield from retry_items(session, queue, ids=[item.id for item in page.items])
+        if not page.next_page_token:
+            return total
+        request.page_token = page.next_page_token
 
 
 def set_schedule(
@@ -101,7 +135,7 @@ def set_schedule(
     """Creates or replaces a schedule. With the same cron and time zone as before, its next time stays.
 
     Args:
-        cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`.
+        cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`; or a macro such as `@daily`.
         item: Up to 32 KiB, without `delay` or `due_time`.
         time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
     """

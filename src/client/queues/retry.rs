@@ -1,0 +1,78 @@
+//! Retries all dead items of a queue, each once.
+//!
+//! `RetryItems` without ids takes the dead items with the lowest ids. A second such call would take those of the first one that
+//! have died again. So more items than one call takes are listed in the order of their ids, and retried by id.
+
+use super::ItemState;
+use crate::client::{CallError, Client};
+use crate::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
+
+const PAGE: u32 = MAX_TOUCHED as u32;
+
+impl Client {
+    /// Makes all dead items ready, and gives their number; their attempts count from 0. An item that dies again meanwhile
+    /// stays dead. After each step, `progress` gets the number so far.
+    ///
+    /// More than 1,000 items are listed first, which needs the right `read`. Without it, as many items are retried as were
+    /// dead, but one that dies again can take the place of another.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue. What earlier steps did stays.
+    pub async fn retry_all(
+        &self,
+        queue: &str,
+        mut progress: impl FnMut(u64),
+    ) -> Result<u64, CallError> {
+        let mut retried = 0;
+        let mut add = |more: u32| {
+            retried += u64::from(more);
+            progress(retried);
+        };
+        let calls = self.count_dead(queue).await?.div_ceil(PAGE.into()).max(1);
+        if calls == 1 || !self.retry_listed(queue, &mut add).await? {
+            for _ in 0..calls {
+                add(self.retry_items(queue, &[]).await?.answer);
+            }
+        }
+        Ok(retried)
+    }
+
+    /// 0 if there is no such queue.
+    async fn count_dead(&self, queue: &str) -> Result<u64, CallError> {
+        let mut next = None;
+        loop {
+            let page = self.describe_queues(queue, PAGE, next.as_deref()).await?.answer;
+            let found = page.entries.iter().find(|it| it.name == queue);
+            if found.is_some() || page.next.is_none() {
+                return Ok(found.map_or(0, |it| it.dead));
+            }
+            next = page.next;
+        }
+    }
+
+    /// False if the caller lacks the right to list items.
+    async fn retry_listed(
+        &self,
+        queue: &str,
+        add: &mut impl FnMut(u32),
+    ) -> Result<bool, CallError> {
+        let mut next = None;
+        loop {
+            let listed = self.list_jobs(queue, Some(ItemState::Dead), PAGE, next.as_deref()).await;
+            let page = match listed {
+                Err(error) if next.is_none() && error.reason() == "RIGHT_MISSING" => {
+                    return Ok(false);
+                }
+                listed => listed?.answer,
+            };
+            let ids: Vec<u64> = page.entries.iter().map(|job| job.id).collect();
+            for ids in ids.chunks(MAX_IDS) {
+                add(self.retry_items(queue, ids).await?.answer);
+            }
+            next = page.next;
+            if next.is_none() {
+                return Ok(true);
+            }
+        }
+    }
+}
