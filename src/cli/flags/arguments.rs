@@ -101,7 +101,11 @@ const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// # Errors
 /// Says what was expected.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    // To humantime `5M` is five months, but it is far more likely to mean minutes.
+    if text.split(|letter: char| !letter.is_alphabetic()).any(|unit| unit == "M") {
+        return Err(
+            "M can mean minutes or months: write 1m for a minute, or 30d for a month".to_owned()
+        );
+    }
     match humantime::parse_duration(&text.to_ascii_lowercase()) {
         Ok(duration) if duration <= LONGEST => Ok(duration),
         Ok(_) => Err("at most 365d".to_owned()),
@@ -134,7 +138,10 @@ mod tests {
         assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
         assert_eq!(duration("5s"), Ok(Duration::from_secs(5)));
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
-        assert_eq!(duration("2M"), duration("2m"));
+        assert_eq!(duration("1H 2MIN 3MS"), duration("1h2m3ms"));
+        for ambiguous in ["1M", "1 M", "1h30M", "1M2d"] {
+            assert!(duration(ambiguous).unwrap_err().contains("minutes or months"), "{ambiguous}");
+        }
         assert_eq!(duration("1.5s"), duration("1500ms"));
         assert_eq!(duration("1h30m"), Ok(Duration::from_secs(5_400)));
         assert_eq!(duration("7d"), Ok(Duration::from_secs(604_800)));

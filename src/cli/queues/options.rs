@@ -80,8 +80,8 @@ pub(super) struct DueArguments {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     delay: Option<Duration>,
 
-    /// Hand the item out no sooner than at this time, such as 2027-03-01T09:00:00+01:00
-    #[arg(long, value_name = "RFC3339", value_parser = time, conflicts_with = "delay")]
+    /// Hand the item out no sooner than at this time, such as 2027-03-01T09:00:00+01:00 or '2027-03-01 08:00:00 UTC'
+    #[arg(long, value_name = "DATE", value_parser = time, conflicts_with = "delay")]
     at: Option<SystemTime>,
 }
 
@@ -132,8 +132,14 @@ fn header(text: &str) -> Result<(String, String), String> {
 }
 
 fn time(text: &str) -> Result<SystemTime, String> {
+    // `peek` and other programs print a blank before the zone.
+    let text = match text.rsplit_once(' ') {
+        Some((time, "UTC")) => format!("{time}Z"),
+        Some((time, offset)) if offset.starts_with(['+', '-']) => format!("{time}{offset}"),
+        _ => text.to_owned(),
+    };
     let time = text.parse::<Timestamp>().ok().and_then(|time| time.try_into().ok());
-    let expected = "expected a date, a time and an offset, such as 2027-03-01T09:00:00+01:00 or 2027-03-01T08:00:00Z";
+    let expected = "expected a date, a time and an offset, such as 2027-03-01T09:00:00+01:00 or '2027-03-01 08:00:00 UTC'";
     time.ok_or_else(|| expected.to_owned())
 }
 
@@ -150,10 +156,11 @@ mod tests {
 
     #[test]
     fn a_time_needs_its_offset() {
-        assert_eq!(
-            time("2027-03-01T09:00:00+01:00").unwrap(),
-            time("2027-03-01 08:00:00Z").unwrap()
-        );
+        for same in ["08:00:00Z", "08:00:00 UTC", "08:00 UTC", "03:00:00 -0500"] {
+            let expected = time("2027-03-01T09:00:00+01:00").unwrap();
+            assert_eq!(time(&format!("2027-03-01 {same}")), Ok(expected), "{same}");
+        }
+        assert!(time("2027-03-01 09:00 CST").is_err() && time("2027-03-01 UTC").is_err());
         for wrong in ["", "2027-03-01", "2027-03-01T09:00:00", "2027-02-30T09:00:00Z", "tomorrow"] {
             assert!(time(wrong).is_err(), "{wrong}");
         }
