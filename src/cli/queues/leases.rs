@@ -1,6 +1,8 @@
 //! `ftqueue receive`, `ack` and `release`: a worker in a script.
 
+use std::fs::File;
 use std::io::{self, IsTerminal as _, Write as _};
+use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use clap::Args;
@@ -8,13 +10,17 @@ use serde_json::json;
 
 use super::json::ItemRecord;
 use super::options::short_text;
-use super::{Caller, names, print, queue_name, tell};
+use super::{Caller, names, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{
     ConnectionArguments, OutputArguments, duration, positive_duration,
 };
-use crate::client::{Item, Receive, ReceiveOptions, Release};
-use crate::text::shown;
+use crate::client::{Answered, CallError, Job, Receive, ReceiveOptions, Release};
+use crate::operation::work::limits::MAX_IDS;
+use crate::text::{shown, shown_json};
+
+/// How many bytes a pipe takes whole or not at all, on any system.
+const PIPE_BUF: usize = 512;
 
 /// What `--timeout` is besides `--wait`.
 const TIMEOUT: &str =
@@ -76,25 +82,33 @@ pub(super) async fn receive(arguments: ReceiveArguments) -> io::Result<Exit> {
         names::tell_if_missing(&caller.client, &queue, tell).await;
     }
     for item in items {
-        let written = if output.json { print(&ItemRecord::from(&item)) } else { write(&item) };
-        if let Err(error) = written {
+        if let Err(error) = write(&item, output.json) {
             // Nobody knows of this item: others can have it at once. If that fails, they get it when its lease ends.
             drop(caller.client.release(&[item.lease], Release::untried()).await);
+            tell(&format!("item {} could not be written, and is given back", item.id));
             return Err(error);
         }
     }
     Ok(Exit::Ok)
 }
 
-fn write(item: &Item) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    writeln!(out, "{}", item.lease)?;
-    if out.is_terminal() {
-        writeln!(out, "{}", shown(&item.body))?;
+/// Fails if the reader cannot have the item. A reader that leaves after the beginning, as `head -1` does, has the lease.
+fn write(item: &Job, json: bool) -> io::Result<()> {
+    // Without a buffer, it is known which bytes were written.
+    let mut out = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let bytes = if json {
+        (shown_json(serde_json::to_string(&ItemRecord::from(item))?) + "\n").into_bytes()
+    } else if out.is_terminal() {
+        format!("{}\n{}\n", item.lease, shown(&item.body)).into_bytes()
     } else {
-        out.write_all(&item.body)?;
+        [format!("{}\n", item.lease).as_bytes(), &item.body].concat()
+    };
+    let (beginning, rest) = bytes.split_at(bytes.len().min(PIPE_BUF));
+    out.write_all(beginning)?;
+    match out.write_all(rest) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        written => written,
     }
-    out.flush()
 }
 
 /// The arguments of `ack`.
@@ -107,7 +121,7 @@ Example:
   ftqueue ack 17")]
 pub(crate) struct AckArguments {
     /// The leases, as `receive` printed them
-    #[arg(value_name = "LEASE", required = true, num_args = 1..=100)]
+    #[arg(value_name = "LEASE", required = true)]
     leases: Vec<u64>,
 
     #[command(flatten)]
@@ -119,10 +133,7 @@ pub(crate) struct AckArguments {
 /// Runs `ack`.
 pub(super) async fn ack(arguments: AckArguments) -> io::Result<Exit> {
     let caller = Caller::new(&arguments.connection, arguments.output);
-    match caller.client.ack(&arguments.leases).await {
-        Ok(acked) => ended(&caller, &acked.answer, acked.sequence),
-        Err(error) => caller.failed("ack", &error),
-    }
+    end(&caller, "ack", &arguments.leases, async |leases| caller.client.ack(leases).await).await
 }
 
 /// The arguments of `release`.
@@ -137,7 +148,7 @@ Example:
   ftqueue release \"$lease\" --error 'no such address'")]
 pub(crate) struct ReleaseArguments {
     /// The leases, as `receive` printed them
-    #[arg(value_name = "LEASE", required = true, num_args = 1..=100)]
+    #[arg(value_name = "LEASE", required = true)]
     leases: Vec<u64>,
 
     /// What went wrong: `ftqueue peek` shows it
@@ -173,10 +184,37 @@ pub(super) async fn release(arguments: ReleaseArguments) -> io::Result<Exit> {
     if dead {
         release = release.dead();
     }
-    match caller.client.release(&leases, release).await {
-        Ok(released) => ended(&caller, &released.answer, released.sequence),
-        Err(error) => caller.failed("release", &error),
+    let call = async |leases: &[u64]| caller.client.release(leases, release.clone()).await;
+    end(&caller, "release", &leases, call).await
+}
+
+/// Ends any number of leases, with as many calls as that takes.
+async fn end(
+    caller: &Caller,
+    what: &str,
+    leases: &[u64],
+    call: impl AsyncFn(&[u64]) -> Result<Answered<Vec<u64>>, CallError>,
+) -> io::Result<Exit> {
+    let (mut lost, mut sequence) = (Vec::new(), 0);
+    for (place, some) in leases.chunks(MAX_IDS).enumerate() {
+        match call(some).await {
+            Ok(answered) => {
+                lost.extend(answered.answer);
+                sequence = answered.sequence;
+            }
+            Err(error) => {
+                let exit = caller.failed(what, &error)?;
+                if place > 0 {
+                    let (done, lost) = (place * MAX_IDS, lost.len());
+                    tell(&format!(
+                        "  before   done for the first {done} leases, of which {lost} no longer counted"
+                    ));
+                }
+                return Ok(exit);
+            }
+        }
     }
+    ended(caller, &lost, sequence)
 }
 
 /// Tells which leases did not count.

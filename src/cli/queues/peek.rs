@@ -81,24 +81,24 @@ pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
         Ok(more) => more,
         Err(error) => return names::failed(&caller, "peek", &arguments.queue, &error).await,
     };
-    if caller.json {
-        return Ok(Exit::Ok);
-    }
-    if rows.is_empty() {
+    if !rows.is_empty() {
+        print_table(rows)?;
+    } else if !caller.json {
         tell(&format!("{} holds no such items", named(&arguments.queue)));
-        return Ok(Exit::Ok);
     }
-    let (listed, mut header) =
-        (rows.len(), vec!["id", "state", "attempts", "body", "details", "last error"]);
+    if more {
+        tell(&format!("there are more than these {}: see --limit", arguments.limit));
+    }
+    Ok(Exit::Ok)
+}
+
+fn print_table(mut rows: Vec<Vec<String>>) -> io::Result<()> {
+    let mut header = vec!["id", "state", "attempts", "body", "details", "last error"];
     if rows.iter().all(|row| row[DETAILS].is_empty()) {
         header.remove(DETAILS);
         rows.iter_mut().for_each(|row| drop(row.remove(DETAILS)));
     }
-    writeln!(io::stdout(), "{}", table(&header, 0..1).add_rows(rows).trim_fmt())?;
-    if more {
-        tell(&format!("there are more than these {listed}: see --limit"));
-    }
-    Ok(Exit::Ok)
+    writeln!(io::stdout(), "{}", table(&header, 0..1).add_rows(rows).trim_fmt())
 }
 
 fn row(job: &Job) -> Vec<String> {

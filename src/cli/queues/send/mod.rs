@@ -3,7 +3,9 @@
 mod batches;
 mod lines;
 mod source;
+mod tally;
 
+use std::cell::Cell;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::pin::{Pin, pin};
@@ -167,10 +169,14 @@ pub(super) async fn run(arguments: SendArguments) -> io::Result<Exit> {
 async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Result<Exit> {
     let client = arguments.connection.client();
     let mut signals = Signals::new()?;
+    let is_interrupted = Cell::new(false);
     let mut stop = pin!(async {
         signals.next().await;
+        is_interrupted.set(true);
     });
     let mut source = arguments.source();
+    // The last line of the last batch that was sent.
+    let mut done = 0;
     let (called, batch) = loop {
         let sent = batches.counts.sent();
         let batch = tokio::select! {
@@ -178,6 +184,7 @@ async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Resul
             () = &mut stop => {
                 // No call is in flight.
                 tell(&format!("interrupted; {} sent", items(sent)));
+                source.tell_unsent(done);
                 return Ok(Exit::Refused);
             }
             batch = source.next() => batch,
@@ -204,12 +211,16 @@ async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Resul
         {
             break (called, batch);
         }
+        done = batch.last;
     };
     let failure = called.result.as_ref().expect_err("only a failure ends the loop");
     if arguments.output.json {
         print(&FailedRecord::new(failure))?;
     }
     tell_failure(arguments, &client, &called, failure, &batch, batches.counts.sent());
+    if is_interrupted.get() {
+        source.tell_unsent(if failure.outcome == Outcome::Unknown { batch.last } else { done });
+    }
     Ok(Exit::of_failure(failure))
 }
 

@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::lines::Lines;
+use super::tally::Tally;
 use crate::cli::queues::tell;
 use crate::client::NewJob;
 use crate::operation::work::limits::{MAX_BODY, MAX_ITEMS};
@@ -47,6 +48,7 @@ pub(super) struct Source {
     read: usize,
     /// None if the bodies are not lines.
     lines: Option<LineOptions>,
+    tally: Tally,
     told_of_empty: bool,
     told_of_blank: bool,
     told_of_waiting: bool,
@@ -84,16 +86,26 @@ impl Source {
 
     /// Each line of standard input as an item. Where `waits` is false they go out as soon as they come.
     pub(super) fn lines(template: NewJob, waits: bool, options: LineOptions) -> Self {
+        let tally = Tally::default();
+        let counter = tally.clone();
         let source = Self::start(template, waits, move |tell| {
-            let refusal = check_file(options.raw).err().map(Err);
-            for line in refusal.into_iter().chain(Lines::new(io::stdin().lock(), options.raw)) {
+            let refusal = check_file(options.raw, &counter).err().map(Err);
+            let input = BufReader::new(counter.count(io::stdin().lock()));
+            for line in refusal.into_iter().chain(Lines::new(input, options.raw)) {
                 let goes_on = line.is_ok();
                 if !tell(line) || !goes_on {
                     break;
                 }
             }
         });
-        Self { lines: Some(options), ..source }
+        Self { lines: Some(options), tally, ..source }
+    }
+
+    /// Tells that the lines after this one were not sent, if the bodies are lines.
+    pub(super) fn tell_unsent(&self, line: usize) {
+        if self.lines.is_some() {
+            tell(&format!("  not sent {}", self.tally.after(line)));
+        }
     }
 
     /// Reads on a thread of its own, which can block: it ends with the process.
@@ -111,6 +123,7 @@ impl Source {
             waits,
             read: 0,
             lines: None,
+            tally: Tally::default(),
             told_of_empty: false,
             told_of_blank: false,
             told_of_waiting: false,
@@ -208,12 +221,12 @@ impl Source {
 }
 
 /// If standard input is a file, reads it once in advance, so that a bad line does not leave half an import.
-fn check_file(raw: bool) -> io::Result<()> {
+fn check_file(raw: bool, tally: &Tally) -> io::Result<()> {
     let mut input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     if input.metadata()?.is_file()
         && let Ok(start) = input.stream_position()
     {
-        Lines::new(BufReader::new(&input), raw).try_for_each(|line| line.map(drop))?;
+        Lines::new(BufReader::new(tally.count(&input)), raw).try_for_each(|line| line.map(drop))?;
         input.seek(SeekFrom::Start(start))?;
     }
     Ok(())
