@@ -17,9 +17,21 @@ pub(crate) fn shown(bytes: impl AsRef<[u8]>) -> String {
     shown
 }
 
-/// A name as [`shown`] has it, and [set apart](set_apart) if needed.
+/// A name as [`shown`] has it, and [set apart](set_apart) if needed. Unicode can write `é` as one character or as two, which
+/// gives two names that look the same. In a name that is not in the usual form (NFC), the characters that can differ are escaped.
+#[cfg(feature = "server")]
 pub(crate) fn shown_apart(name: &str) -> String {
-    set_apart(shown(name))
+    use unicode_normalization::char::canonical_combining_class;
+    use unicode_normalization::{IsNormalized, is_nfc, is_nfc_quick};
+
+    if is_nfc(name) {
+        return set_apart(shown(name));
+    }
+    let escaped = |char: char| match is_nfc_quick([char].into_iter()) {
+        IsNormalized::Yes if canonical_combining_class(char) == 0 => char.to_string(),
+        _ => char.escape_unicode().to_string(),
+    };
+    set_apart(shown(name).chars().map(escaped).collect())
 }
 
 /// Puts shown text in quotes if it begins or ends with a blank, which a table or a sentence would hide. So does text that could
@@ -101,6 +113,19 @@ mod tests {
         ] {
             assert_eq!(shown(bytes), expected);
         }
+    }
+
+    #[test]
+    fn names_that_differ_only_in_their_unicode_form_look_different() {
+        for (usual, other, expected) in [
+            ("caf\u{e9}", "cafe\u{301}", r"cafe\u{301}"),
+            ("\u{c5}", "\u{212b}", r"\u{212b}"),
+            ("\u{ac00}", "\u{1100}\u{1161}", "\u{1100}\\u{1161}"),
+            ("q\u{323}\u{307}", "q\u{307}\u{323}", r"q\u{307}\u{323}"),
+        ] {
+            assert_eq!([shown_apart(usual), shown_apart(other)], [usual, expected]);
+        }
+        assert_eq!(shown_apart("हिन्दी"), "हिन्दी");
     }
 
     #[test]

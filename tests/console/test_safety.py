@@ -196,3 +196,11 @@ def test_another_site_can_neither_act_nor_read(alone, page, other_site):
     expect(cells(page, "queues", "mail").first).to_be_visible()
     assert page.evaluate(attempts, [remove, alone.url("status.json"), message])[0] == 200
     assert alone.counts("mail") == {}
+
+
+def test_the_two_unicode_forms_of_a_name_look_different(alone, page):
+    for name in ("caf\u00e9", "cafe\u0301", "\u212b"):
+        alone.push(name, "x")
+    page.goto(alone.url())
+    for shown in ("caf\u00e9", "cafe\\u{301}", "\\u{212b}"):
+        expect(page.get_by_role("link", name=shown, exact=True).first).to_be_visible()

@@ -24,13 +24,25 @@ function marked(text, hidden) {
 }
 
 /**
+ * What is escaped in a line. Unicode can write "é" as one character or as two, which gives two names that look the same.
+ * So text that is not in the usual form (NFC) also shows the characters that can differ.
+ * @param {string} text
+ */
+function hiddenIn(text) {
+  if (text.normalize() === text) return IN_A_LINE;
+  const replaced = [...text].filter((character) => character.normalize() !== character).join("");
+  return new RegExp(`(${HIDDEN}|^ | $|[\\p{M}\\u1160-\\u11ff${replaced}])`, "u");
+}
+
+/**
  * Text on one line. Its direction cannot affect what is around it.
  * @param {string} text
  * @param {number} most characters; the rest is cut off
  */
 export function line(text, most = 200) {
   const characters = [...text.slice(0, 2 * most + 2)];
-  return h("bdi", {}, marked(characters.slice(0, most).join(""), IN_A_LINE), characters.length > most && "…");
+  const shown = characters.slice(0, most).join("");
+  return h("bdi", {}, marked(shown, hiddenIn(shown)), characters.length > most && "…");
 }
 
 /** Text with its line breaks. @param {string} text */
