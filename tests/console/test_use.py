@@ -1,7 +1,7 @@
 """Links, the keyboard, themes, and polls that do not disturb."""
 
 import pytest
-from browser import cells, press, two_polls
+from browser import press, two_polls
 from playwright.sync_api import expect
 
 
@@ -11,7 +11,7 @@ def test_a_poll_takes_away_neither_focus_nor_selection_nor_typed_text(alone, pag
     page.goto(alone.url("#/?sort=ready"))
     names = page.locator("#queues .name")
     expect(names).to_have_text(["a", "b", "c"])
-    cells(page, "queues", "10").nth(1).select_text()
+    page.locator("#queues tbody tr").nth(2).locator("td").nth(1).select_text()
     names.nth(2).focus()
     alone.push("c", *["x"] * 50)
     expect(names).to_have_text(["c", "a", "b"])
