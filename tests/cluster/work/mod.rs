@@ -9,6 +9,8 @@ mod library;
 mod options;
 mod processes;
 mod proxy;
+mod schedules;
+mod scripts;
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, Stdio};

@@ -23,6 +23,8 @@ pub(super) enum Mode {
     LosesAnswer,
     /// It never answers a receive with acks, or passes it on.
     HoldsReceives,
+    /// After the first retry in the queue `q`, 100 items die before the caller gets its answer.
+    KillsFirstRetried,
 }
 
 #[derive(Clone)]
@@ -60,7 +62,7 @@ impl Proxy {
         match self.mode {
             Mode::Older => request.acks.clear(),
             Mode::HoldsReceives => std::future::pending().await,
-            Mode::Faithful | Mode::LosesAnswer => {}
+            Mode::Faithful | Mode::LosesAnswer | Mode::KillsFirstRetried => {}
         }
         let mut answer = replica.receive(request).await?;
         answer.get_mut().acks_done &= self.mode != Mode::Older;
@@ -106,6 +108,18 @@ macro_rules! service {
                 self.to("set_queue").set_queue(request).await
             }
 
+            async fn retry_items(&self, request: Request<RetryItemsRequest>) -> Answer<RetryItemsResponse> {
+                let mut replica = self.to("retry_items");
+                let answer = replica.retry_items(request.into_inner()).await?;
+                if self.mode == Mode::KillsFirstRetried && self.count("retry_items") == 1 {
+                    let receive = ReceiveRequest { queues: vec!["q".into()], max_items: 100, ..Default::default() };
+                    let items = replica.receive(receive).await?.into_inner().items;
+                    let leases = items.iter().map(|item| item.lease).collect();
+                    replica.release(ReleaseRequest { leases, dead: true, ..Default::default() }).await?;
+                }
+                Ok(answer)
+            }
+
             async fn receive(&self, request: Request<ReceiveRequest>) -> Answer<ReceiveResponse> {
                 let request = request.into_inner();
                 if request.acks.is_empty() {
@@ -126,7 +140,6 @@ service! {
         list_queues ListQueuesRequest ListQueuesResponse,
         list_items ListItemsRequest ListItemsResponse,
         remove_items RemoveItemsRequest RemoveItemsResponse,
-        retry_items RetryItemsRequest RetryItemsResponse,
     ]
     later: [
         commit CommitRequest CommitResponse,
