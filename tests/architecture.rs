@@ -99,6 +99,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "types",
             "proto",
             "client",
+            "cron",
             "history",
             "entry",
             "callers",

@@ -48,7 +48,7 @@ pub(super) fn item(item: Item) -> proto::Item {
 
 /// A schedule of this queue.
 pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
-    let Schedule { name, cron, zone, item, next, last: _, skips } = schedule;
+    let Schedule { name, cron, zone, item, next: _, last: _, skips } = schedule;
     let options = item.options();
     let time = |time: u64| (time > 0).then(|| timestamp(time));
     proto::Schedule {
@@ -66,7 +66,7 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
             key: text(options.key),
             ttl: options.ttl.map(Duration::from_millis).map(duration),
         }),
-        next_time: Some(timestamp(next.time)),
+        next_time: Some(timestamp(crate::cron::next_time(schedule))),
         last_time: time(schedule.last_pushed()),
         skipped: skips.count,
         last_skipped_time: time(skips.last),

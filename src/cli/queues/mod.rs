@@ -11,6 +11,7 @@ mod peek;
 mod policy;
 mod rate;
 mod schedule;
+mod schedule_body;
 mod send;
 mod settings;
 mod skips;

@@ -10,6 +10,8 @@ mod options;
 mod processes;
 mod proxy;
 mod rates;
+mod schedules;
+mod scripts;
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, Stdio};
