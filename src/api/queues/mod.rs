@@ -133,7 +133,7 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         (call.patience, call.wait) = (patience, Some(Wait { most, since }));
         let mut room = Reservation::of(&request, call.patience, &self.answers);
-        let ReceiveRequest { queues, max_items, lease_duration, wait: _, acks, worker } =
+        let ReceiveRequest { queues, max_items, lease_duration, wait: _, acks, worker, as_text } =
             request.into_inner();
         let queues = check.queues(queues);
         let most = check.most_items(max_items);
@@ -151,7 +151,7 @@ impl Queues for QueuesService {
             unanswerable(&answered.done)
         };
         room.for_received(&mut items, &self.executor).await?;
-        let items = items.into_iter().map(response::item).collect();
+        let items = items.into_iter().map(|item| response::item(item, as_text)).collect();
         Ok(room.respond(ReceiveResponse { items, sequence, lost, acks_done }))
     }
 
@@ -253,7 +253,8 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         let mut room = Reservation::of(&request, call.patience, &self.answers);
         let mut check = Check::default();
-        let ListItemsRequest { queue, state, page_size, page_token } = request.into_inner();
+        let ListItemsRequest { queue, state, page_size, page_token, as_text } =
+            request.into_inner();
         let queue = check.name("queue", queue);
         let state = check.state(state);
         let most = check.page_size(page_size);
@@ -265,7 +266,7 @@ impl Queues for QueuesService {
             unanswerable(&answered.done)
         };
         bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
-        Ok(room.respond(response::page(items, next, sequence)))
+        Ok(room.respond(response::page(items, next, sequence, as_text)))
     }
 
     async fn get_item(
@@ -275,7 +276,7 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         let mut room = Reservation::of(&request, call.patience, &self.answers);
         let mut check = Check::default();
-        let GetItemRequest { queue, by } = request.into_inner();
+        let GetItemRequest { queue, by, as_text } = request.into_inner();
         let work = Work::GetItem { queue: check.name("queue", queue), by: check.by(by) };
         call.patience = room.for_items(1).await?;
         let answered = self.execute(call, check, work).await?;
@@ -285,7 +286,7 @@ impl Queues for QueuesService {
         bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
         // It can have left while its body was read.
         let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
-        let item = Some(response::item(items.pop().ok_or(gone)?));
+        let item = Some(response::item(items.pop().ok_or(gone)?, as_text));
         Ok(room.respond(GetItemResponse { item, sequence }))
     }
 
@@ -330,11 +331,12 @@ impl Queues for QueuesService {
         let mut check = Check::default();
         let schedule = request.into_inner().schedule.unwrap_or_default();
         let queue = schedule.queue.clone();
+        let as_text = schedule.item.as_ref().is_some_and(|item| !item.text.is_empty());
         let work = check.schedule(schedule);
         call.patience = room.for_schedules(1).await?;
         let answered = self.execute(call, check, work).await?;
         let Done::Schedules(set, _) = &answered.done else { unanswerable(&answered.done) };
-        let schedule = set.first().map(|schedule| response::schedule(&queue, schedule));
+        let schedule = set.first().map(|schedule| response::schedule(&queue, schedule, as_text));
         Ok(room.respond(SetScheduleResponse { schedule, sequence: answered.sequence }))
     }
 
@@ -360,7 +362,8 @@ impl Queues for QueuesService {
         let mut call = Call::of(&request);
         let mut room = Reservation::of(&request, call.patience, &self.answers);
         let mut check = Check::default();
-        let ListSchedulesRequest { queue: name, page_size, page_token } = request.into_inner();
+        let ListSchedulesRequest { queue: name, page_size, page_token, as_text } =
+            request.into_inner();
         let queue = check.name("queue", name.clone());
         let most = check.page_size(page_size);
         let after = check.name_token(page_token).unwrap_or_default();
@@ -372,7 +375,8 @@ impl Queues for QueuesService {
         };
         let last = page.last().filter(|_| is_more);
         let next_page_token = last.map(|last| last.name.to_string()).unwrap_or_default();
-        let schedules = page.iter().map(|schedule| response::schedule(&name, schedule)).collect();
+        let schedules =
+            page.iter().map(|schedule| response::schedule(&name, schedule, as_text)).collect();
         Ok(room.respond(ListSchedulesResponse { schedules, next_page_token, sequence }))
     }
 }

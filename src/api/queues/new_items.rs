@@ -57,11 +57,12 @@ impl Check {
             self.wrong(format!("schedule.{}", invalid.field), invalid.why);
         }
         let (item, field) = (item.unwrap_or_default(), |it| format!("schedule.item.{it}"));
-        let bytes = item.body.len() + header_bytes(&item);
+        let (body_field, body) = body(&item);
+        let bytes = body.len() + header_bytes(&item);
         if bytes > MAX_SCHEDULED {
             let allowed =
                 format!("has {bytes} bytes with its headers, but may have up to {MAX_SCHEDULED}");
-            self.wrong(field("body"), allowed);
+            self.wrong(field(body_field), allowed);
         }
         for (name, is_set) in
             [("delay", item.delay.is_some()), ("due_time", item.due_time.is_some())]
@@ -82,11 +83,13 @@ impl Check {
         now: u64,
         field: impl Fn(&'static str) -> String,
     ) -> Option<Content> {
-        let proto::NewItem { body, headers, .. } = item;
+        let ((body_field, body), headers) = (body(item), &item.headers);
         let (options, bytes) = (options(item, now), header_bytes(item));
-        if body.len() > MAX_BODY {
+        if !item.body.is_empty() && !item.text.is_empty() {
+            self.wrong(field("text"), "is set as well as body: give one of them");
+        } else if body.len() > MAX_BODY {
             let allowed = format!("has {} bytes, but may have up to {MAX_BODY}", body.len());
-            self.wrong(field("body"), allowed);
+            self.wrong(field(body_field), allowed);
         } else if headers.len() > MAX_HEADERS {
             let allowed =
                 format!("has {} headers, but may have up to {MAX_HEADERS}", headers.len());
@@ -106,7 +109,8 @@ impl Check {
 
 /// An option at its default is left out, so that the item stays plain. A time that cannot be read stays out of range.
 fn options(item: &proto::NewItem, now: u64) -> ItemOptions {
-    let proto::NewItem { group, delay, due_time, priority, key, ttl, body: _, headers: _ } = item;
+    let proto::NewItem { group, delay, due_time, priority, key, ttl, body: _, text: _, headers: _ } =
+        item;
     let text = |text: &str| (!text.is_empty()).then(|| Arc::from(text));
     let length = |length| times::length(length).unwrap_or(u64::MAX);
     let time = |time| times::time(time).filter(|time| *time <= now + MAX_AHEAD).unwrap_or(u64::MAX);
@@ -118,6 +122,11 @@ fn options(item: &proto::NewItem, now: u64) -> ItemOptions {
         key: text(key),
         ttl: ttl.map(length),
     }
+}
+
+/// The field that has an item's body, and the body.
+fn body(item: &proto::NewItem) -> (&'static str, &[u8]) {
+    if item.text.is_empty() { ("body", &item.body) } else { ("text", item.text.as_bytes()) }
 }
 
 fn header_bytes(item: &proto::NewItem) -> usize {

@@ -73,7 +73,7 @@ impl Check {
         }
         // The second one would be told that it is lost.
         if ids.iter().collect::<BTreeSet<_>>().len() < ids.len() {
-            self.wrong(field, "has a number twice");
+            self.wrong(field, "has a number twice: give each one once");
         }
     }
 
@@ -117,7 +117,7 @@ impl Check {
     pub(super) fn wait(&mut self, wait: Option<&prost_types::Duration>) -> Option<Duration> {
         let read = proto::length(*wait?);
         if read.is_none() {
-            self.wrong("wait", "is negative");
+            self.wrong("wait", "is negative, but must be 0 s or more");
         }
         read
     }
@@ -135,7 +135,7 @@ impl Check {
         }
         let delay = read.flatten();
         match (untried, dead) {
-            (true, true) => self.wrong("dead", "is set as well as untried: an item is either"),
+            (true, true) => self.wrong("dead", "is set as well as untried: give one of them"),
             (false, true) => return Released::Dead,
             (true, false) => return Released::Untried(delay.unwrap_or(0)),
             (false, false) => {}
@@ -150,7 +150,7 @@ impl Check {
             // More than there may be is no mistake by the usual rules of paging.
             Ok(size) => size.min(u32::try_from(MAX_TOUCHED).unwrap_or(u32::MAX)),
             Err(_) => {
-                self.wrong("page_size", "is negative");
+                self.wrong("page_size", format!("is {size}, but may be 0 to {MAX_TOUCHED}"));
                 PAGE
             }
         }
@@ -167,7 +167,7 @@ impl Check {
             Ok(id) => id,
             Err(_) if token.is_empty() => 0,
             Err(_) => {
-                self.wrong("page_token", "is none that an answer had");
+                self.wrong("page_token", "must be the next_page_token of an answer, or empty");
                 0
             }
         }
@@ -182,7 +182,7 @@ impl Check {
             Ok(proto::item::State::Delayed) => Some(State::Delayed),
             Ok(proto::item::State::Dead) => Some(State::Dead),
             Err(_) => {
-                self.wrong("state", format!("is {state}, which is no state"));
+                self.wrong("state", format!("is {state}, but must be a state, such as STATE_DEAD"));
                 None
             }
         }

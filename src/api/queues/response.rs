@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use prost::Message as _;
 
 use super::times::{duration, now, timestamp};
@@ -12,7 +13,7 @@ use crate::operation::work::{Content, Item, Schedule, State};
 use crate::proto;
 
 /// An item.
-pub(super) fn item(item: Item) -> proto::Item {
+pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
     let Item { queue, id, lease, content, attempts, last_error, state, time_left, expires, worker } =
         item;
     let (options, push_time) = (content.options(), content.push_time());
@@ -25,18 +26,21 @@ pub(super) fn item(item: Item) -> proto::Item {
         (State::Leased | State::Delayed, _) => Some(time_left),
         (State::Ready | State::Dead, _) => None,
     };
+    let body_lost = content.stub().is_some();
+    let (body, body_text) = body(&content, as_text && !body_lost);
     proto::Item {
         id,
         lease,
         queue: queue.to_string(),
-        body: content.shared_body(),
+        body,
+        text: body_text,
         headers: headers(&content),
         attempts,
         last_error: text(last_error),
         time_left: time_left.map(duration),
         push_time: (push_time > 0).then(|| timestamp(push_time)),
         state: state_of(state).into(),
-        body_lost: content.stub().is_some(),
+        body_lost,
         group: text(options.group),
         due_time: due.map(timestamp),
         priority: options.priority.unwrap_or(0),
@@ -47,16 +51,18 @@ pub(super) fn item(item: Item) -> proto::Item {
 }
 
 /// A schedule of this queue.
-pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
+pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto::Schedule {
     let Schedule { name, cron, zone, item, next, last } = schedule;
     let options = item.options();
+    let (body, body_text) = body(item, as_text);
     proto::Schedule {
         queue: queue.to_owned(),
         name: name.to_string(),
         cron: cron.to_string(),
         time_zone: zone.to_string(),
         item: Some(proto::NewItem {
-            body: item.shared_body(),
+            body,
+            text: body_text.unwrap_or_default(),
             headers: headers(item),
             group: text(options.group),
             delay: None,
@@ -67,6 +73,14 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule) -> proto::Schedule {
         }),
         next_time: Some(timestamp(next.time)),
         last_time: (*last > 0).then(|| timestamp(*last)),
+    }
+}
+
+/// The fields `body` and `text`. Only one has the body, so an answer takes the same room in both forms.
+fn body(content: &Content, as_text: bool) -> (Bytes, Option<String>) {
+    match as_text.then(|| str::from_utf8(content.body())) {
+        Some(Ok(text)) => (Bytes::new(), Some(text.to_owned())),
+        _ => (content.shared_body(), None),
     }
 }
 
@@ -85,11 +99,12 @@ pub(super) fn page(
     items: Vec<Item>,
     mut next: Option<u64>,
     sequence: u64,
+    as_text: bool,
 ) -> proto::ListItemsResponse {
     let next_page_token = u64::MAX.to_string();
     let mut page = proto::ListItemsResponse { items: Vec::new(), next_page_token, sequence };
     let mut bytes = page.encoded_len();
-    for item in items.into_iter().map(item) {
+    for item in items.into_iter().map(|it| item(it, as_text)) {
         let length = item.encoded_len();
         // With its tag and its length.
         bytes += 1 + prost::length_delimiter_len(length) + length;

@@ -169,7 +169,7 @@ impl Client {
     ) -> Result<Answered<Page<Job>>, CallError> {
         let (page_size, page_token) = page(size, after);
         let (queue, state) = (queue.to_owned(), number(state));
-        let request = ListItemsRequest { queue, state, page_size, page_token };
+        let request = ListItemsRequest { queue, state, page_size, page_token, as_text: false };
         let read = |answer: crate::proto::ListItemsResponse| {
             Some(Page::new(answer.items, answer.next_page_token))
         };
@@ -194,7 +194,7 @@ impl Client {
     }
 
     async fn get(&self, queue: &str, by: By) -> Result<Answered<Job>, CallError> {
-        let request = GetItemRequest { queue: queue.to_owned(), by: Some(by) };
+        let request = GetItemRequest { queue: queue.to_owned(), by: Some(by), as_text: false };
         self.call(request).await.typed(|answer| answer.item.map(Job::from))
     }
 

@@ -16,7 +16,7 @@ use crate::proto::{Batch, CommitRequest, CommitResponse, NewItem, PushRequest, P
 
 /// Whether an item has more than a body and headers.
 pub(super) fn has_options(item: &NewItem) -> bool {
-    let NewItem { body: _, headers: _, group, delay, due_time, priority, key, ttl } = item;
+    let NewItem { body: _, text: _, headers: _, group, delay, due_time, priority, key, ttl } = item;
     let has_time = delay.is_some() || due_time.is_some() || ttl.is_some();
     has_time || *priority != 0 || !group.is_empty() || !key.is_empty()
 }

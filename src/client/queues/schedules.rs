@@ -129,7 +129,8 @@ impl Client {
         after: Option<&str>,
     ) -> Result<Answered<Page<Schedule>>, CallError> {
         let (page_size, page_token) = page(size, after);
-        let request = ListSchedulesRequest { queue: queue.to_owned(), page_size, page_token };
+        let request =
+            ListSchedulesRequest { queue: queue.to_owned(), page_size, page_token, as_text: false };
         let called = self.call(request).await;
         called.typed(|answer| Some(Page::new(answer.schedules, answer.next_page_token)))
     }

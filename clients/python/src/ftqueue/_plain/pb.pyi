@@ -345,7 +345,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 
 class NewItem(_message.Message):
-    __slots__ = ("body", "headers", "group", "delay", "due_time", "priority", "key", "ttl")
+    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -354,6 +354,7 @@ class NewItem(_message.Message):
         value: str
         def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     BODY_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
     HEADERS_FIELD_NUMBER: _ClassVar[int]
     GROUP_FIELD_NUMBER: _ClassVar[int]
     DELAY_FIELD_NUMBER: _ClassVar[int]
@@ -362,6 +363,7 @@ class NewItem(_message.Message):
     KEY_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
     body: bytes
+    text: str
     headers: _containers.ScalarMap[str, str]
     group: str
     delay: _duration_pb2.Duration
@@ -369,10 +371,10 @@ class NewItem(_message.Message):
     priority: int
     key: str
     ttl: _duration_pb2.Duration
-    def __init__(self, body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("id", "lease", "queue", "body", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "expire_time", "worker")
+    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "expire_time", "worker")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[Item.State]
@@ -396,6 +398,7 @@ class Item(_message.Message):
     LEASE_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     BODY_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
     HEADERS_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
@@ -413,6 +416,7 @@ class Item(_message.Message):
     lease: int
     queue: str
     body: bytes
+    text: str
     headers: _containers.ScalarMap[str, str]
     attempts: int
     last_error: str
@@ -426,7 +430,7 @@ class Item(_message.Message):
     key: str
     expire_time: _timestamp_pb2.Timestamp
     worker: str
-    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ...) -> None: ...
 
 class PushRequest(_message.Message):
     __slots__ = ("queue", "items", "request")
@@ -479,20 +483,22 @@ class CommitResponse(_message.Message):
     def __init__(self, skipped: _Optional[int] = ..., duplicate: _Optional[bool] = ..., sequence: _Optional[int] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ReceiveRequest(_message.Message):
-    __slots__ = ("queues", "max_items", "lease_duration", "wait", "acks", "worker")
+    __slots__ = ("queues", "max_items", "lease_duration", "wait", "acks", "worker", "as_text")
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
     LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
     WAIT_FIELD_NUMBER: _ClassVar[int]
     ACKS_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
+    AS_TEXT_FIELD_NUMBER: _ClassVar[int]
     queues: _containers.RepeatedScalarFieldContainer[str]
     max_items: int
     lease_duration: _duration_pb2.Duration
     wait: _duration_pb2.Duration
     acks: _containers.RepeatedScalarFieldContainer[int]
     worker: str
-    def __init__(self, queues: _Optional[_Iterable[str]] = ..., max_items: _Optional[int] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., acks: _Optional[_Iterable[int]] = ..., worker: _Optional[str] = ...) -> None: ...
+    as_text: bool
+    def __init__(self, queues: _Optional[_Iterable[str]] = ..., max_items: _Optional[int] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., acks: _Optional[_Iterable[int]] = ..., worker: _Optional[str] = ..., as_text: _Optional[bool] = ...) -> None: ...
 
 class ReceiveResponse(_message.Message):
     __slots__ = ("items", "sequence", "lost", "acks_done")
@@ -667,16 +673,18 @@ class ListQueuesResponse(_message.Message):
     def __init__(self, queues: _Optional[_Iterable[_Union[Queue, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class ListItemsRequest(_message.Message):
-    __slots__ = ("queue", "state", "page_size", "page_token")
+    __slots__ = ("queue", "state", "page_size", "page_token", "as_text")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    AS_TEXT_FIELD_NUMBER: _ClassVar[int]
     queue: str
     state: Item.State
     page_size: int
     page_token: str
-    def __init__(self, queue: _Optional[str] = ..., state: _Optional[_Union[Item.State, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    as_text: bool
+    def __init__(self, queue: _Optional[str] = ..., state: _Optional[_Union[Item.State, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., as_text: _Optional[bool] = ...) -> None: ...
 
 class ListItemsResponse(_message.Message):
     __slots__ = ("items", "next_page_token", "sequence")
@@ -689,14 +697,16 @@ class ListItemsResponse(_message.Message):
     def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class GetItemRequest(_message.Message):
-    __slots__ = ("queue", "id", "key")
+    __slots__ = ("queue", "id", "key", "as_text")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    AS_TEXT_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ...) -> None: ...
+    as_text: bool
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., as_text: _Optional[bool] = ...) -> None: ...
 
 class GetItemResponse(_message.Message):
     __slots__ = ("item", "sequence")
@@ -789,14 +799,16 @@ class DeleteScheduleResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ...) -> None: ...
 
 class ListSchedulesRequest(_message.Message):
-    __slots__ = ("queue", "page_size", "page_token")
+    __slots__ = ("queue", "page_size", "page_token", "as_text")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    AS_TEXT_FIELD_NUMBER: _ClassVar[int]
     queue: str
     page_size: int
     page_token: str
-    def __init__(self, queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    as_text: bool
+    def __init__(self, queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., as_text: _Optional[bool] = ...) -> None: ...
 
 class ListSchedulesResponse(_message.Message):
     __slots__ = ("schedules", "next_page_token", "sequence")
