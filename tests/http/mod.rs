@@ -4,3 +4,5 @@ mod calls;
 mod monitor;
 mod port;
 mod refusals;
+mod spellings;
+mod text;

@@ -42,11 +42,11 @@ impl Port {
     }
 
     /// Sends a request, and leaves the response to the caller.
-    pub(super) fn begin(&self, line: &str, headers: &str, body: &str) -> TcpStream {
+    pub(super) fn begin(&self, line: &str, headers: &str, body: impl AsRef<[u8]>) -> TcpStream {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         stream.set_read_timeout(Some(LIMIT)).unwrap();
         let head = format!("{line} HTTP/1.1\r\nConnection: close\r\n{}{headers}\r\n", self.headers);
-        stream.write_all((head + body).as_bytes()).unwrap();
+        stream.write_all(&[head.as_bytes(), body.as_ref()].concat()).unwrap();
         stream
     }
 
@@ -54,12 +54,17 @@ impl Port {
         Said::read(self.begin(&format!("GET {path}"), "", ""))
     }
 
-    pub(super) fn begin_post(&self, method: &str, headers: &str, body: &str) -> TcpStream {
-        let headers = format!("{headers}Content-Length: {}\r\n", body.len());
+    pub(super) fn begin_post(
+        &self,
+        method: &str,
+        headers: &str,
+        body: &(impl AsRef<[u8]> + ?Sized),
+    ) -> TcpStream {
+        let headers = format!("{headers}Content-Length: {}\r\n", body.as_ref().len());
         self.begin(&format!("POST /ftqueue.v1.{method}"), &headers, body)
     }
 
-    pub(super) fn post(&self, method: &str, body: &str) -> Said {
+    pub(super) fn post(&self, method: &str, body: &(impl AsRef<[u8]> + ?Sized)) -> Said {
         Said::read(self.begin_post(method, JSON, body))
     }
 
@@ -84,6 +89,10 @@ impl Said {
     pub(super) fn ok(&self) -> Value {
         assert_eq!(self.status, 200, "{self:?}");
         self.json()
+    }
+
+    pub(super) fn message(&self) -> String {
+        self.json()["message"].as_str().unwrap_or_default().to_owned()
     }
 
     /// The status and the reason.

@@ -50,7 +50,7 @@ async fn malformed_and_oversized_requests_are_told_why() {
     let many = format!(r#"{{"queue":"q","items":[{}{{}}]}}"#, "{},".repeat(100_000));
     let long_name = format!(r#"{{"{}":1}}"#, "n".repeat(100_000));
     for body in
-        ["{", "[]", "{} x", r#"{"qeue":"q"}"#, r#"{"items":[{"body":"!"}]}"#, &many, &long_name]
+        ["{", "[1]", "{} x", r#"{"qeue":"q"}"#, r#"{"items":[{"body":"!"}]}"#, &many, &long_name]
     {
         let said = port.post("Queues/Push", body);
         assert_eq!(said.refusal(), "400 REQUEST_MALFORMED");
@@ -69,7 +69,8 @@ async fn malformed_and_oversized_requests_are_told_why() {
         assert_eq!(said.refusal(), "400 REQUEST_TOO_LARGE");
     }
     for (header, refusal) in [
-        ("Content-Encoding: gzip", "501 COMPRESSION_UNSUPPORTED"),
+        ("Content-Encoding: br", "501 COMPRESSION_UNSUPPORTED"),
+        ("Content-Encoding: gzip", "400 REQUEST_MALFORMED"),
         ("Connect-Timeout-Ms: soon", "400 REQUEST_MALFORMED"),
         ("Connect-Protocol-Version: 2", "400 REQUEST_MALFORMED"),
     ] {

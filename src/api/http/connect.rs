@@ -12,21 +12,21 @@ use hyper::body::Frame;
 use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method};
-use prost_reflect::{
-    DescriptorError, DescriptorPool, DynamicMessage, MethodDescriptor, SerializeOptions,
-};
+use prost_reflect::{DescriptorError, DescriptorPool, MethodDescriptor, SerializeOptions};
 use tokio_stream::StreamExt as _;
 use tonic::body::Body;
 use tonic::{Code, Status};
 use tower::ServiceExt as _;
 use tower::util::BoxCloneSyncService;
 
+use super::answer::Json;
+use super::json::from_json;
 use super::refusal::Refusal;
-use super::request::{LONGEST_OTHER, LONGEST_PUSH, Room, from_json, malformed};
+use super::request::{LONGEST_OTHER, LONGEST_PUSH, Room, malformed};
 use crate::api::bounds::capacity::Capacity;
 use crate::api::bounds::long_answers::owning;
 use crate::api::deadline;
-use crate::api::errors::{Failure, Unread};
+use crate::api::errors::Failure;
 use crate::proto;
 
 const JSON: &str = "application/json";
@@ -69,8 +69,8 @@ impl Bridge {
     }
 
     /// The unary method at this path.
-    pub(super) fn method(&self, path: &str) -> Option<&MethodDescriptor> {
-        self.methods.get(path)
+    pub(super) fn method(&self, path: &str) -> Result<&MethodDescriptor, Refusal> {
+        self.methods.get(path).ok_or_else(|| Refusal::unknown_path(path))
     }
 
     /// Calls the method that `head` names. `message` is awaited only once the caller is known and the call has a place.
@@ -80,7 +80,7 @@ impl Bridge {
         message: impl Future<Output = Result<Vec<u8>, Failure>> + Send + 'static,
         format: Format,
     ) -> Result<Response, Refusal> {
-        let method = self.method(head.uri.path()).ok_or_else(Refusal::unknown_path)?;
+        let method = self.method(head.uri.path())?;
         let timeout = timeout(&head.headers)?;
         head.method = Method::POST;
         head.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
@@ -97,12 +97,15 @@ impl Bridge {
         collected.trailers().map(failed).transpose()?;
         let mut answer = collected.to_bytes();
         answer.advance(PREFIX.min(answer.len()));
-        let (content_type, bytes) = match format {
-            Format::Protobuf => (PROTOBUF, answer.clone()),
-            Format::Json(options) => (JSON, to_json(method, answer.clone(), &options)?.into()),
-        };
         // These two hold the call's place and the answer's room, until the caller has read it.
-        Ok(([(CONTENT_TYPE, content_type)], owning(bytes, (body, answer))).into_response())
+        let held = (body, answer.clone());
+        Ok(match format {
+            Format::Protobuf => ([(CONTENT_TYPE, PROTOBUF)], owning(answer, held)).into_response(),
+            Format::Json(options) => {
+                let json = Json::of(method.output(), answer, &options, held)?;
+                ([(CONTENT_TYPE, JSON)], axum::body::Body::new(json)).into_response()
+            }
+        })
     }
 }
 
@@ -112,14 +115,12 @@ pub(super) async fn call(
     request: Request,
 ) -> Result<Response, Refusal> {
     let (head, body) = request.into_parts();
-    let method = bridge.method(head.uri.path()).ok_or_else(Refusal::unknown_path)?;
+    let method = bridge.method(head.uri.path())?;
     if head.method != Method::POST {
         return Err(Refusal::wrong_method("POST"));
     }
     let format = format(&head.headers).ok_or_else(Refusal::wrong_content_type)?;
-    if head.headers.get(CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
-        return Err(Failure::Unread(Unread::Compressed).into());
-    }
+    let is_gzip = is_gzip(&head.headers).ok_or_else(Refusal::wrong_encoding)?;
     if head.headers.get("connect-protocol-version").is_some_and(|version| version != "1") {
         return Err(malformed(&"Connect-Protocol-Version must be 1").into());
     }
@@ -133,7 +134,7 @@ pub(super) async fn call(
     let (room, kind, is_json) =
         (bridge.room.clone(), method.input(), matches!(format, Format::Json(_)));
     let message = async move {
-        let body = room.read(body, limit).await?;
+        let body = room.read(body, limit, is_gzip).await?;
         if is_json { from_json(kind, &body) } else { Ok(body) }
     };
     bridge.pass(head, message, format).await
@@ -149,12 +150,22 @@ fn format(headers: &HeaderMap) -> Option<Format> {
     }
 }
 
+/// None if the body has an encoding that this port cannot read.
+fn is_gzip(headers: &HeaderMap) -> Option<bool> {
+    let Some(encoding) = headers.get(CONTENT_ENCODING) else { return Some(false) };
+    match &*encoding.as_bytes().to_ascii_lowercase() {
+        b"gzip" | b"x-gzip" => Some(true),
+        b"identity" | b"" => Some(false),
+        _ => None,
+    }
+}
+
 /// The caller's timeout, as gRPC writes it.
 fn timeout(headers: &HeaderMap) -> Result<Option<HeaderValue>, Failure> {
     let Some(header) = headers.get("connect-timeout-ms") else { return Ok(None) };
     let milliseconds = header.to_str().ok().and_then(|text| text.parse::<u64>().ok());
-    let milliseconds =
-        milliseconds.ok_or_else(|| malformed(&"Connect-Timeout-Ms must be a whole number"))?;
+    let milliseconds = milliseconds
+        .ok_or_else(|| malformed(&"Connect-Timeout-Ms must be a whole number, such as 30000"))?;
     // gRPC has eight digits, and no call waits for that long.
     Ok(format!("{}m", milliseconds.min(99_999_999)).parse().ok())
 }
@@ -169,19 +180,4 @@ async fn framed(
 
 fn failed(headers: &HeaderMap) -> Result<(), Status> {
     Status::from_header_map(headers).filter(|status| status.code() != Code::Ok).map_or(Ok(()), Err)
-}
-
-fn to_json(
-    method: &MethodDescriptor,
-    answer: Bytes,
-    options: &SerializeOptions,
-) -> Result<Vec<u8>, Status> {
-    let failed = |why: String| Status::internal(format!("the answer has no form in JSON: {why}"));
-    let message = DynamicMessage::decode(method.output(), answer);
-    let message = message.map_err(|error| failed(error.to_string()))?;
-    let mut json = serde_json::Serializer::new(Vec::new());
-    message.serialize_with_options(&mut json, options).map_err(|it| failed(it.to_string()))?;
-    let mut json = json.into_inner();
-    json.push(b'\n');
-    Ok(json)
 }

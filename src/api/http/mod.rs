@@ -5,14 +5,18 @@
 //! server    connections
 //! guard     keeps other web sites out
 //! connect   the Connect protocol: a request becomes a gRPC call, and its answer a response
-//! request   reads a request's body within bounds
+//! request   reads and inflates a request's body within bounds
+//! json      reads a request in JSON
+//! answer    writes an answer in JSON
 //! reads     /status.json and the other GET requests
 //! refusal   errors as JSON
 //! page      the page's files
 //! ```
 
+mod answer;
 mod connect;
 mod guard;
+mod json;
 mod page;
 mod reads;
 mod refusal;

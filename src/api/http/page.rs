@@ -18,6 +18,6 @@ pub(super) async fn asset(uri: Uri) -> Response {
 fn file(name: &str) -> Response {
     match console::file(name) {
         Some((content_type, bytes)) => ([(CONTENT_TYPE, content_type)], bytes).into_response(),
-        None => Refusal::unknown_path().into_response(),
+        None => Refusal::unknown_path(&format!("/assets/{name}")).into_response(),
     }
 }

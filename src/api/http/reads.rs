@@ -10,8 +10,9 @@ use prost_reflect::SerializeOptions;
 use serde_json::{Map, Value};
 
 use super::connect::{Bridge, Format};
+use super::json::from_json;
 use super::refusal::Refusal;
-use super::request::{from_json, malformed};
+use super::request::malformed;
 use crate::api::errors::Failure;
 
 /// Each path, and the method behind it. The query has the fields of its request.
@@ -28,7 +29,7 @@ pub(super) async fn read(
 ) -> Result<Response, Refusal> {
     let (mut head, _) = request.into_parts();
     let uri = std::mem::replace(&mut head.uri, Uri::from_static(method));
-    let kind = bridge.method(method).ok_or_else(Refusal::unknown_path)?.input();
+    let kind = bridge.method(method)?.input();
     let message = async move {
         from_json(kind, fields(uri.query().unwrap_or_default())?.to_string().as_bytes())
     };
@@ -42,13 +43,14 @@ pub(super) async fn read(
 /// A query as a JSON object. Protobuf's JSON takes numbers as strings too.
 fn fields(query: &str) -> Result<Value, Failure> {
     let decoded = |text: &str| {
-        let text = text.replace('+', " ");
-        percent_decode_str(&text).decode_utf8().map(String::from).map_err(|it| malformed(&it))
+        percent_decode_str(&text.replace('+', " ")).decode_utf8().map(String::from).ok()
     };
     let mut fields = Map::new();
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        fields.insert(decoded(name)?, decoded(value)?.into());
+        let wrong = || malformed(&format_args!("{name} must be UTF-8, such as caf%C3%A9"));
+        let (name, value) = decoded(name).zip(decoded(value)).ok_or_else(wrong)?;
+        fields.insert(name, value.into());
     }
     Ok(fields.into())
 }

@@ -6,14 +6,16 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use hyper::StatusCode;
-use hyper::header::{ALLOW, CONTENT_TYPE, HeaderName, HeaderValue, WWW_AUTHENTICATE};
+use hyper::header::{
+    ACCEPT_ENCODING, ALLOW, CONTENT_TYPE, HeaderName, HeaderValue, WWW_AUTHENTICATE,
+};
 use prost::Message as _;
 use serde_json::{Value, json};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
-use crate::api::errors::{DOMAIN, Failure, Unread};
-use crate::text::shown_json;
+use crate::api::errors::{DOMAIN, Failure};
+use crate::text::{beginning, shown_json};
 
 /// The response to a request that has no answer.
 pub(super) struct Refusal {
@@ -30,8 +32,20 @@ impl Refusal {
         Self { http, status: Status::with_error_details(code, message, details), header: None }
     }
 
-    pub(super) fn unknown_path() -> Self {
-        Self { http: StatusCode::NOT_FOUND, ..Failure::Unread(Unread::UnknownMethod).into() }
+    pub(super) fn unknown_path(path: &str) -> Self {
+        let message = format!(
+            "this server has nothing at '{}': the page is at /, and a call has a path such as /ftqueue.v1.Queues/Push. \
+             A proxy must remove its own prefix from the path",
+            beginning(path.as_bytes(), 100)
+        );
+        Self::new(StatusCode::NOT_FOUND, Code::Unimplemented, "METHOD_UNKNOWN", message)
+    }
+
+    pub(super) fn wrong_encoding() -> Self {
+        let message = "Content-Encoding must be gzip or identity".to_owned();
+        let http = StatusCode::NOT_IMPLEMENTED;
+        let refusal = Self::new(http, Code::Unimplemented, "COMPRESSION_UNSUPPORTED", message);
+        Self { header: Some((ACCEPT_ENCODING, "gzip")), ..refusal }
     }
 
     pub(super) fn wrong_method(allowed: &'static str) -> Self {

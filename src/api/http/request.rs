@@ -1,12 +1,13 @@
-//! Reads the body of a request, within bounds on its length, on the memory of all bodies, and on what parsing can cost.
+//! Reads the body of a request, within bounds on its length and on the memory of all bodies.
 
+use std::io::Write as _;
 use std::sync::Arc;
 
 use axum::body::{Body, HttpBody as _};
+use flate2::write::GzDecoder;
 use http_body_util::BodyExt as _;
-use prost::Message as _;
-use prost_reflect::{DynamicMessage, MessageDescriptor};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
+use tokio::task::yield_now;
 
 use crate::api::bounds::capacity::Capacity;
 use crate::api::errors::{Failure, Unread};
@@ -18,11 +19,10 @@ pub(super) const LONGEST_PUSH: usize = 2 << 20;
 pub(super) const LONGEST_OTHER: usize = 128 << 10;
 /// The first bytes of a body need no room.
 const SHORT: usize = 16 << 10;
-/// The most values in a body: over three times as many as the largest push has. Each takes about 100 bytes once it is
-/// parsed, and 2 MiB could hold a million.
-const MOST_VALUES: usize = 10_000;
+/// The most bytes of gzip that are inflated at a time.
+const STEP: usize = 32 << 10;
 /// How many characters a refusal has of the parser's error, which can quote the request.
-const QUOTED: usize = 300;
+const QUOTED: usize = 400;
 
 /// The room for the long bodies that are being read.
 #[derive(Clone)]
@@ -30,16 +30,24 @@ pub(super) struct Room {
     free: Arc<Semaphore>,
     /// Its size, in bytes.
     limit: usize,
+    /// Bodies are inflated one at a time, once they are whole. Otherwise a few bytes from each caller could take megabytes.
+    inflating: Arc<Mutex<()>>,
 }
 
 impl Room {
     pub(super) fn new(capacity: &Capacity) -> Self {
         let limit = capacity.long_requests.max(LONGEST_PUSH);
-        Self { free: Arc::new(Semaphore::new(limit)), limit }
+        Self { free: Arc::new(Semaphore::new(limit)), limit, inflating: Arc::default() }
     }
 
     /// Reads a body of up to `limit` bytes. It takes room as it arrives, so a caller cannot take any by a mere header.
-    pub(super) async fn read(&self, mut body: Body, limit: usize) -> Result<Vec<u8>, Failure> {
+    /// A body in gzip has the same limit once it is inflated.
+    pub(super) async fn read(
+        &self,
+        mut body: Body,
+        limit: usize,
+        is_gzip: bool,
+    ) -> Result<Vec<u8>, Failure> {
         let too_large = Failure::Unread(Unread::TooLarge { limit });
         if body.size_hint().lower() > limit as u64 {
             return Err(too_large);
@@ -57,82 +65,120 @@ impl Room {
             taken.merge(more.map_err(|_| Failure::TooManyBytes { limit: self.limit })?);
             read.extend_from_slice(&bytes);
         }
-        Ok(read)
+        // The Connect protocol allows an empty body with any encoding.
+        if !is_gzip || read.is_empty() {
+            return Ok(read);
+        }
+        let _turn = self.inflating.lock().await;
+        inflate(&read, limit).await
     }
 }
 
-/// The protobuf encoding of a message in JSON. An unknown field is an error: a mistyped `delay` must not be ignored.
-pub(super) fn from_json(kind: MessageDescriptor, json: &[u8]) -> Result<Vec<u8>, Failure> {
-    if json.is_empty() {
-        return Ok(Vec::new());
+/// Inflates a body in gzip to at most `limit` bytes. A crafted one can take over 100 ms, and the replica runs on this thread
+/// too. So this yields between steps.
+async fn inflate(mut body: &[u8], limit: usize) -> Result<Vec<u8>, Failure> {
+    let wrong = |why: &dyn std::fmt::Display| {
+        malformed(&format_args!(
+            "Content-Encoding is gzip, but the body is not one whole gzip stream: {why}"
+        ))
+    };
+    let mut decoder = GzDecoder::new(Vec::new());
+    // One write inflates no more than fits into the decoder's buffer of 32 KiB.
+    while decoder.get_ref().len() <= limit {
+        match decoder.write(&body[..body.len().min(STEP)]).map_err(|it| wrong(&it))? {
+            0 => return Err(wrong(&"more bytes follow")),
+            taken => body = &body[taken..],
+        }
+        if body.is_empty() {
+            decoder.try_finish().map_err(|it| wrong(&it))?;
+            break;
+        }
+        yield_now().await;
     }
-    if separators(json) > MOST_VALUES {
-        return Err(malformed(&format_args!("it has more than {MOST_VALUES} values")));
+    let inflated = std::mem::take(decoder.get_mut());
+    if inflated.len() > limit {
+        Err(Failure::Unread(Unread::TooLarge { limit }))
+    } else {
+        Ok(inflated)
     }
-    let mut parser = serde_json::Deserializer::from_slice(json);
-    let message = DynamicMessage::deserialize(kind, &mut parser);
-    let message = message.and_then(|message| parser.end().map(|()| message));
-    Ok(message.map_err(|error| malformed(&error))?.encode_to_vec())
 }
 
 pub(super) fn malformed(why: &dyn std::fmt::Display) -> Failure {
     Failure::Unread(Unread::Malformed { said: beginning(why.to_string().as_bytes(), QUOTED) })
 }
 
-/// How many commas and opening brackets there are outside of strings. One of them comes before each inner value.
-fn separators(json: &[u8]) -> usize {
-    let (mut count, mut in_string, mut bytes) = (0, false, json.iter());
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'"' => in_string = !in_string,
-            b'\\' => _ = bytes.next(),
-            b',' | b'[' | b'{' if !in_string => count += 1,
-            _ => {}
-        }
-    }
-    count
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
+    use std::io::Read as _;
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use flate2::Compression;
+    use flate2::bufread::GzEncoder;
 
     use super::*;
     use crate::test_tools::Random;
 
-    /// A value, and how many values are inside it.
-    fn any_value(random: &mut Random, depth: usize) -> (Value, usize) {
-        let text = |random: &mut Random| -> String {
-            (0..random.index(6)).map(|_| ['"', '\\', ',', '[', '{', 'é'][random.index(6)]).collect()
-        };
-        if depth == 0 || random.index(4) == 0 {
-            return (text(random).into(), 0);
-        }
-        let inner: Vec<_> = (0..=random.index(4)).map(|_| any_value(random, depth - 1)).collect();
-        let count = inner.iter().map(|(_, count)| 1 + count).sum();
-        let values = inner.into_iter().map(|(value, _)| value);
-        match random.index(2) {
-            0 => (values.collect(), count),
-            _ => (
-                values.zip(0..).map(|(it, n)| (format!("{n}{}", text(random)), it)).collect(),
-                count,
-            ),
+    fn gzip(bytes: &[u8]) -> Vec<u8> {
+        let mut zipped = Vec::new();
+        GzEncoder::new(bytes, Compression::fast()).read_to_end(&mut zipped).unwrap();
+        zipped
+    }
+
+    fn poll<T>(future: std::pin::Pin<&mut impl Future<Output = T>>) -> Poll<T> {
+        future.poll(&mut Context::from_waker(Waker::noop()))
+    }
+
+    fn inflate(body: &[u8], limit: usize) -> Result<Vec<u8>, Failure> {
+        let mut inflating = pin!(super::inflate(body, limit));
+        loop {
+            if let Poll::Ready(result) = poll(inflating.as_mut()) {
+                return result;
+            }
         }
     }
 
     #[test]
-    fn values_are_counted_whatever_their_strings_hold() {
+    fn bodies_are_inflated_in_steps_and_one_at_a_time() {
+        let (room, zipped) = (Room::new(&Capacity::of(0)), gzip(&vec![0; LONGEST_OTHER]));
+        let read = || Box::pin(room.read(zipped.clone().into(), LONGEST_OTHER, true));
+        let (mut first, mut second) = (read(), read());
+        assert!(poll(first.as_mut()).is_pending());
+        assert!((0..100).all(|_| poll(second.as_mut()).is_pending()));
+        drop(first);
+        assert!((0..100).any(|_| matches!(poll(second.as_mut()), Poll::Ready(Ok(_)))));
+    }
+
+    #[test]
+    fn gzip_gives_the_whole_body_or_a_refusal() {
         let mut random = Random::new(1);
-        for _ in 0..2_000 {
-            let (value, count) = any_value(&mut random, 4);
-            assert_eq!(separators(value.to_string().as_bytes()), count, "{value}");
+        for _ in 0..500 {
+            let length = 1 + random.index(40);
+            let body = random.bytes(length).repeat(1 + random.index(9));
+            let zipped = gzip(&body);
+            assert_eq!(inflate(&zipped, body.len()).unwrap(), body);
+            assert!(inflate(&zipped, body.len() - 1).is_err());
+            assert!(inflate(&zipped[..1 + random.index(zipped.len() - 1)], SHORT).is_err());
+            assert!(inflate(&zipped.repeat(2), SHORT).is_err());
+            let changed = random.mutated(&zipped);
+            assert!(inflate(&changed, SHORT).ok().is_none_or(|it| it == body));
         }
+    }
+
+    #[test]
+    fn inflating_stops_at_the_limit() {
+        let zipped = gzip(&vec![0; 32 * LONGEST_OTHER]);
+        let memory = allocation_counter::measure(|| {
+            let refusal = inflate(&zipped, LONGEST_OTHER);
+            assert!(matches!(refusal, Err(Failure::Unread(Unread::TooLarge { .. }))));
+        });
+        assert!(memory.bytes_max < 4 * LONGEST_OTHER as u64, "{memory:?}");
     }
 
     #[tokio::test]
     async fn long_bodies_share_a_room_and_short_ones_need_none() {
         let room = Room::new(&Capacity::of(0));
-        let read = async |length| room.read(vec![0; length].into(), LONGEST_PUSH).await;
+        let read = async |length| room.read(vec![0; length].into(), LONGEST_PUSH, false).await;
         let others = room.free.try_acquire_many(room.limit as u32).unwrap();
         assert!(read(SHORT).await.is_ok());
         assert!(matches!(read(SHORT + 1).await, Err(Failure::TooManyBytes { .. })));
