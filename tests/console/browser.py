@@ -7,13 +7,15 @@ from playwright.sync_api import sync_playwright
 
 DESKTOP = {"width": 1152, "height": 800}
 PHONE = {"width": 375, "height": 740}
-# A name of another site whose owner has pointed it at this machine. No other name resolves.
+# A name of another site whose owner has pointed it at this machine.
 REBOUND = "rebound.test"
+# The name of a proxy on this machine, with the names below it. No other name resolves.
+PROXY = "proxy.test"
 
 
 @contextlib.contextmanager
 def chromium():
-    rules = f"--host-resolver-rules=MAP {REBOUND} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+    rules = f"--host-resolver-rules=MAP {REBOUND} 127.0.0.1, MAP *{PROXY} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=[rules, "--no-proxy-server"])
         with contextlib.closing(browser):

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints the page and checks its types. Then drives it in chromium against real replicas.
+# Lints the page and checks its types. Then drives it in chromium against real replicas, also behind nginx.
 #
 #   tests/console/run.sh BINARY [PYTEST ARGUMENTS]
 #
@@ -11,6 +11,15 @@ binary=$(realpath "${1:?name the ftqueue binary}")
 shift
 # shellcheck source=tests/console/install.sh
 source "$(dirname "${BASH_SOURCE[0]}")/install.sh"
+
+# The package is only unpacked, because installing it would start a server.
+PATH=$PATH:$work/nginx/usr/sbin
+if ! command -v nginx >/dev/null; then
+    apt-get update -qq
+    rm -rf "$work/nginx"
+    mkdir -p "$work/nginx"
+    (cd "$work/nginx" && apt-get download -qq nginx && dpkg-deb --extract ./*.deb .)
+fi
 
 linters=(biome=2.4.10 typescript=5.9.3)
 if [ "$(cat "$work/lint/installed" 2>/dev/null)" != "${linters[*]}" ] && command -v micromamba >/dev/null; then

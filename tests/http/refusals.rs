@@ -44,6 +44,30 @@ async fn other_sites_cannot_use_a_browser() {
 }
 
 #[tokio::test]
+async fn behind_a_proxy_that_replaces_the_host_only_the_own_page_can_call() {
+    let (_cluster, ports) = start(1, &[("FTQUEUE_HTTP_HOST", "q0.test")]).await;
+    for (origin, site, is_own) in [
+        ("https://ops.test", "same-origin", true),
+        ("http://127.0.0.1:8080", "same-origin", true),
+        ("http://q0.test", "same-origin", true),
+        ("http://rebound.test", "same-origin", false),
+        ("null", "same-origin", false),
+        ("https://other.test", "cross-site", false),
+        ("http://localhost:8080", "same-site", false),
+        ("https://q0.test", "", false),
+    ] {
+        let site = if site.is_empty() { "Accept: */*" } else { &format!("Sec-Fetch-Site: {site}") };
+        // A script can set this header, so it must not count.
+        let forwarded = format!("X-Forwarded-Host: {}", origin.rsplit('/').next().unwrap());
+        let page = ports[0].with(&format!("Origin: {origin}")).with(site).with(&forwarded);
+        assert_eq!(page.get("/assets/app.js").status, 200, "{origin}");
+        let expected = if is_own { "200 " } else { "403 ORIGIN_NOT_ALLOWED" };
+        assert_eq!(page.post("Queues/Push", PUSH).refusal(), expected, "{origin}");
+        assert_eq!(page.get("/status.json").refusal(), expected, "{origin}");
+    }
+}
+
+#[tokio::test]
 async fn malformed_and_oversized_requests_are_told_why() {
     let (_cluster, ports) = start(1, &[]).await;
     let port = &ports[0];

@@ -34,13 +34,14 @@ const QUOTED: usize = 100;
 /// The names that the operator has given for this replica.
 pub(super) struct Hosts(pub Vec<String>);
 
-pub(super) async fn guard(
+/// Refuses requests for unknown names, and adds [`HEADERS`] to every response.
+pub(super) async fn known_hosts(
     State(hosts): State<Arc<Hosts>>,
     request: Request,
     next: Next,
 ) -> Response {
     let is_tls = request.extensions().get::<Arc<Origin>>().is_some_and(|origin| origin.is_tls);
-    let mut response = match hosts.refusal(request.headers(), is_tls) {
+    let mut response = match hosts.host_refusal(request.headers(), is_tls) {
         None => next.run(request).await,
         Some(refusal) => refusal.into_response(),
     };
@@ -51,25 +52,53 @@ pub(super) async fn guard(
     response
 }
 
+/// Refuses requests from the pages of other sites.
+pub(super) async fn own_pages(
+    State(hosts): State<Arc<Hosts>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    match hosts.origin_refusal(request.headers()) {
+        None => next.run(request).await,
+        Some(refusal) => refusal.into_response(),
+    }
+}
+
 impl Hosts {
-    fn refusal(&self, headers: &HeaderMap, is_tls: bool) -> Option<Refusal> {
-        let forbidden = |reason, message| {
-            Some(Refusal::new(StatusCode::FORBIDDEN, Code::PermissionDenied, reason, message))
-        };
-        let host = headers.get(HOST).map_or(&[][..], HeaderValue::as_bytes);
+    fn host_refusal(&self, headers: &HeaderMap, is_tls: bool) -> Option<Refusal> {
         // Over TLS the browser has checked the name against the certificate.
-        if !is_tls && !self.knows(host) {
-            let host = beginning(host, QUOTED);
-            let message = format!(
-                "this replica does not know the host '{host}': call it by its IP address, or add the name to its --http-host"
-            );
-            return forbidden("HOST_NOT_ALLOWED", message);
+        if is_tls || self.knows(host(headers)) {
+            return None;
         }
+        let host = beginning(host(headers), QUOTED);
+        let message = format!(
+            "this replica does not know the host '{host}': call it by its IP address, or add the name to its --http-host"
+        );
+        Some(forbidden("HOST_NOT_ALLOWED", message))
+    }
+
+    fn origin_refusal(&self, headers: &HeaderMap) -> Option<Refusal> {
         let mut origins = headers.get_all(ORIGIN).iter().map(HeaderValue::as_bytes);
-        let foreign = beginning(origins.find(|origin| !is_of(origin, host))?, QUOTED);
-        let message =
-            format!("pages of other sites cannot call this replica: the origin is '{foreign}'");
-        forbidden("ORIGIN_NOT_ALLOWED", message)
+        let foreign = beginning(origins.find(|origin| !self.is_own(origin, headers))?, QUOTED);
+        let host = beginning(host(headers), QUOTED);
+        let message = format!(
+            "pages of other sites cannot call this replica: the origin is '{foreign}', but the host is '{host}'. \
+             If that origin is your proxy, let it pass Host on (in nginx: proxy_set_header Host $http_host;) \
+             and add its name to --http-host"
+        );
+        Some(forbidden("ORIGIN_NOT_ALLOWED", message))
+    }
+
+    /// Whether an origin is that of this replica's page. The scheme can differ from ours, because a proxy can end TLS.
+    ///
+    /// A proxy can also replace `Host`. Then only the browser knows that the page called its own origin, and says so in a
+    /// header that no script can set. It says the same of a rebound name, so the name must be known or have a certificate.
+    fn is_own(&self, origin: &[u8], headers: &HeaderMap) -> bool {
+        let secure = origin.strip_prefix(b"https://");
+        let Some(site) = secure.or_else(|| origin.strip_prefix(b"http://")) else { return false };
+        let is_same_origin = headers.get("sec-fetch-site").is_some_and(|it| it == "same-origin");
+        site.eq_ignore_ascii_case(host(headers))
+            || is_same_origin && (secure.is_some() || self.knows(site))
     }
 
     /// A site can point its own name at a local address (DNS rebinding). It cannot do that with an address, or `localhost`.
@@ -83,10 +112,12 @@ impl Hosts {
     }
 }
 
-/// Whether an origin is that of a page from this host. The scheme can differ, because a proxy can end TLS.
-fn is_of(origin: &[u8], host: &[u8]) -> bool {
-    let site = origin.strip_prefix(b"http://").or_else(|| origin.strip_prefix(b"https://"));
-    site.is_some_and(|site| site.eq_ignore_ascii_case(host))
+fn host(headers: &HeaderMap) -> &[u8] {
+    headers.get(HOST).map_or(&[], HeaderValue::as_bytes)
+}
+
+fn forbidden(reason: &str, message: String) -> Refusal {
+    Refusal::new(StatusCode::FORBIDDEN, Code::PermissionDenied, reason, message)
 }
 
 #[cfg(test)]
@@ -97,7 +128,8 @@ mod tests {
         let mut headers = HeaderMap::new();
         headers.insert(HOST, host.parse().unwrap());
         headers.extend(origin.map(|origin| (ORIGIN, origin.parse().unwrap())));
-        Hosts(vec!["q0.example".to_owned()]).refusal(&headers, is_tls).is_some()
+        let hosts = Hosts(vec!["q0.example".to_owned()]);
+        hosts.host_refusal(&headers, is_tls).is_some() || hosts.origin_refusal(&headers).is_some()
     }
 
     #[test]

@@ -42,16 +42,19 @@ pub(crate) struct HttpPort {
 }
 
 pub(super) fn router(bridge: Bridge, hosts: Vec<String>) -> Router {
+    let hosts = Arc::new(Hosts(hosts));
     let with_read = |router: Router<_>, (path, method)| {
         router.route(path, get(move |bridge, request| reads::read(method, bridge, request)))
     };
     reads::READS
         .into_iter()
         .fold(Router::new(), with_read)
+        .fallback(connect::call)
+        .layer(middleware::from_fn_with_state(Arc::clone(&hosts), guard::own_pages))
+        // The page's files are no secret. They load for any origin, so that the page can show why its calls are refused.
         .route("/", get(page::index))
         .route("/assets/{name}", get(page::asset))
         .method_not_allowed_fallback(async || Refusal::wrong_method("GET, HEAD"))
-        .fallback(connect::call)
         .with_state(Arc::new(bridge))
-        .layer(middleware::from_fn_with_state(Arc::new(Hosts(hosts)), guard::guard))
+        .layer(middleware::from_fn_with_state(hosts, guard::known_hosts))
 }

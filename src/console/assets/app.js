@@ -134,5 +134,6 @@ addEventListener("keydown", (event) => {
   event.preventDefault();
   search.focus();
 });
+part("unloaded").remove();
 restoreTheme();
 open();
