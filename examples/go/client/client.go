@@ -5,7 +5,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,6 @@ import (
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	health "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -25,7 +23,7 @@ const (
 	// While a call waits, its replica is probed this often, and has this long to answer. So one that hangs costs 2 s.
 	// gRPC's keepalive is too slow for this: grpc-go pings at most every 10 s.
 	probeTime = time.Second
-	// The longest pause after all replicas have failed, and between two tries to connect.
+	// The longest pause after all endpoints have failed.
 	maxPause = time.Second
 	// The deadline of one try. It must be longer than the wait of a Receive.
 	tryTime = 30 * time.Second
@@ -33,40 +31,41 @@ const (
 
 // Client calls one replica until that fails, and then the next one. Goroutines can share it.
 type Client struct {
-	replicas []*grpc.ClientConn
-	current  atomic.Int32
+	endpoints []*endpoint
+	options   []grpc.DialOption
 
 	mutex     sync.Mutex
+	current   *connection
+	index     int // of the current connection's endpoint
+	closed    bool
 	idleNames []*pb.RequestName
 }
 
-// Dial takes HOST:PORT of each replica, and does not wait for connections. The options must choose the transport's
-// security: grpc.WithInsecure(), or TLS and a token as in ../secure.go.
+// Dial takes HOST:PORT of each replica, or one that stands for all of them. It does not wait for a connection. The options
+// must choose the transport's security: grpc.WithInsecure(), or TLS and a token as in ../secure.go.
 func Dial(endpoints []string, options ...grpc.DialOption) (*Client, error) {
 	if len(endpoints) == 0 {
 		return nil, errors.New("no endpoints")
 	}
-	// By default, gRPC waits up to two minutes before it tries a replica again that was down.
-	reconnect := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxPause}
-	params := grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 5 * time.Second})
-	c := &Client{}
-	for _, endpoint := range endpoints {
-		replica, err := grpc.Dial(endpoint, append([]grpc.DialOption{params}, options...)...)
-		if err != nil {
-			c.Close()
-			return nil, fmt.Errorf("%s: %w", endpoint, err)
-		}
-		c.replicas = append(c.replicas, replica)
+	c := &Client{options: options, index: random().Intn(len(endpoints))}
+	for _, target := range endpoints {
+		e := &endpoint{target: target}
+		e.turn.Store(uint32(random().Int31()))
+		c.endpoints = append(c.endpoints, e)
 	}
-	c.current.Store(int32(random().Intn(len(endpoints))))
+	var err error
+	if c.current, err = c.endpoints[c.index].connect(options); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 
-// Close ends the connections.
+// Close ends the connection.
 func (c *Client) Close() {
-	for _, replica := range c.replicas {
-		replica.Close()
-	}
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.closed = true
+	c.current.Close()
 }
 
 // Call repeats try, at one replica after the other, until one answers or ctx ends. It returns the error of the last try.
@@ -74,14 +73,19 @@ func (c *Client) Close() {
 func (c *Client) Call(ctx context.Context, try func(context.Context, pb.QueuesClient) error) error {
 	pause := 50 * time.Millisecond
 	for tries := 1; ; tries++ {
-		index := c.current.Load()
-		err := tryAt(ctx, c.replicas[index], try)
-		if !temporary(err) || ctx.Err() != nil {
+		replica := c.take()
+		err := tryAt(ctx, replica, try)
+		if !temporary(err) || ctx.Err() != nil && replica.connecting() {
 			return err
 		}
-		// Calls that fail together move on by one replica, not by one each.
-		c.current.CompareAndSwap(index, (index+1)%int32(len(c.replicas)))
-		if tries%len(c.replicas) != 0 {
+		// Also if ctx has ended. Otherwise calls with short deadlines would stay at a replica that hangs.
+		if err := c.leave(replica); err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return err
+		}
+		if tries%len(c.endpoints) != 0 {
 			continue
 		}
 		// At random, so that clients that failed together do not return together.
@@ -96,13 +100,14 @@ func (c *Client) Call(ctx context.Context, try func(context.Context, pb.QueuesCl
 
 // tryAt makes one try, and abandons it if the replica stops answering probes. A short deadline could not do that: it
 // cannot tell a replica that hangs from a Receive that waits.
-func tryAt(ctx context.Context, replica *grpc.ClientConn, try func(context.Context, pb.QueuesClient) error) error {
+func tryAt(ctx context.Context, replica *connection, try func(context.Context, pb.QueuesClient) error) error {
+	defer replica.calls.Done()
 	ctx, cancel := context.WithTimeout(ctx, tryTime)
 	defer cancel()
 	var abandoned atomic.Bool
 	go func() {
 		for sleep(ctx, probeTime) {
-			if !serves(ctx, replica) && ctx.Err() == nil {
+			if !replica.connecting() && !serves(ctx, replica) && ctx.Err() == nil {
 				abandoned.Store(true)
 				cancel()
 			}
@@ -115,7 +120,7 @@ func tryAt(ctx context.Context, replica *grpc.ClientConn, try func(context.Conte
 	return err
 }
 
-func serves(ctx context.Context, replica *grpc.ClientConn) bool {
+func serves(ctx context.Context, replica *connection) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	answer, err := health.NewHealthClient(replica).Check(ctx, &health.HealthCheckRequest{Service: "ftqueue.v1.FTQueue"})

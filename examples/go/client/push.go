@@ -14,6 +14,7 @@ import (
 // that takes, the items are added once. After an error they may have been added: another Push could double them.
 // An item that is skipped because of its key has the id 0.
 func (c *Client) Push(ctx context.Context, queue string, items ...*pb.NewItem) ([]uint64, error) {
+	items = withBodies(items)
 	for {
 		name, err := c.takeName()
 		if err != nil {
@@ -35,6 +36,19 @@ func (c *Client) Push(ctx context.Context, queue string, items ...*pb.NewItem) (
 			return nil, err
 		}
 	}
+}
+
+// withBodies moves each item's text to its body. A replica of release 0.3.0 would ignore the text, and store an empty body.
+func withBodies(items []*pb.NewItem) []*pb.NewItem {
+	var moved []*pb.NewItem
+	for _, item := range items {
+		if item.GetText() != "" && len(item.Body) == 0 {
+			item = proto.Clone(item).(*pb.NewItem)
+			item.Body, item.Text = []byte(item.Text), ""
+		}
+		moved = append(moved, item)
+	}
+	return moved
 }
 
 // push makes one try. A replica of release 0.2.0 would take a Push and ignore the items' options. It refuses a Commit.
