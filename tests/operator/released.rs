@@ -236,7 +236,8 @@ fn has_all(value: &Value, held: &Value) -> bool {
 /// Each replica has every queue and item of format 4. The kept key and the rate's debt still count.
 fn holds_all_options(cluster: &Cluster) {
     let held: Value =
-        serde_json::from_slice(&fs::read(released("format-4-rates/contents.json")).unwrap()).unwrap();
+        serde_json::from_slice(&fs::read(released("format-4-rates/contents.json")).unwrap())
+            .unwrap();
     for id in 0..cluster.replicas.len() {
         let queues = ["mail", "slow", "sync"].map(|name| {
             let items = objects(cluster, id, &format!("peek {name}"));

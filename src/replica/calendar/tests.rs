@@ -257,7 +257,7 @@ fn a_schedule_of_the_release_before_fires_only_on_the_days_of_crontab() {
     let time = NOON + 24 * HOUR;
     let (name, cron, zone) = ("third-sunday".into(), "0 8 15-21 * */7".into(), "UTC".into());
     let (item, next) = (item(None, None), crate::operation::work::Occurrence { time, local: time });
-    let schedule = Schedule { name, cron, zone, item, next, last: 0 };
+    let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
     assert_eq!(crate::cron::next_time(&schedule), time + 24 * HOUR);
     let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
     alone.replica.queues.deliver(alone.replica.me, &operation);
