@@ -274,11 +274,13 @@ choose_compose() {
     fi
 }
 
+# As in the pages, the settings file names the compose files.
 compose() {
-    local more=$files/shared.yml
+    local more=$files/shared.yml all
     [ "$project" != "$secured" ] || more=$here/docker-compose.secure.yml
-    "${compose_command[@]}" -p "$project" --env-file "$files/cluster.env" \
-        -f "$here/docker-compose.yml" -f "$more" "$@"
+    all=$(mktemp -p "$files")
+    { cat "$files/cluster.env" && echo "COMPOSE_FILE=$here/docker-compose.yml:$more"; } >"$all"
+    "${compose_command[@]}" -p "$project" --env-file "$all" "$@"
 }
 
 container() {

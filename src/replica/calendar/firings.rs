@@ -78,7 +78,7 @@ impl Replica {
                     *next_warning = now + WARN_EVERY;
                     tracing::warn!(
                         replica = %self.me.id, schedule = ?schedule.name, field = invalid.field, why = invalid.why,
-                        "this version cannot read a schedule, so it leaves the firing to other replicas: upgrade it, or correct the schedule"
+                        "this replica cannot fire a schedule: correct the schedule, or upgrade the replica if others are newer"
                     );
                 }
                 Err(_) => {}
