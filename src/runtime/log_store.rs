@@ -104,6 +104,8 @@ impl Log {
         if !std::mem::replace(&mut self.damaged, true) {
             error!(damage = %error, "the log on disk is damaged: check the disk");
             self.unreadable = true;
+            // The bodies are on the same disk.
+            self.shared.files.begin_check();
         }
         Ok(())
     }

@@ -254,8 +254,7 @@ fn write_bodies(
             let body = match body.ok_or_else(|| found.next()) {
                 Ok(body) => body,
                 Err(Some(Whereabouts::Here(content))) => content.shared(),
-                // Gone: it was lost, or damaged since the check, and then its item has left.
-                Err(Some(Whereabouts::Lost | Whereabouts::Gone)) => {
+                Err(Some(Whereabouts::Lost)) => {
                     lost += 1;
                     continue;
                 }

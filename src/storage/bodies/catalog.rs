@@ -85,6 +85,13 @@ impl Catalog {
         near.flat_map(|(_, places)| places).filter(|place| place.file == file).copied().collect()
     }
 
+    /// The bodies with these numbers.
+    pub(super) fn stubs_among(&self, numbers: &RangeInclusive<u64>) -> impl Iterator<Item = Stub> {
+        let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
+        let stubs = near.flat_map(|(_, places)| places).map(|place| place.stub);
+        stubs.filter(|stub| numbers.contains(&stub.number))
+    }
+
     /// Forgets a place that cannot be read. False if the body has moved meanwhile, or was forgotten.
     pub(super) fn forget_damaged(&mut self, damaged: Place) -> bool {
         let is_known = self.find(damaged.stub) == Some(damaged);

@@ -14,6 +14,7 @@ mod file;
 mod spilling;
 mod tidy;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -53,6 +54,8 @@ struct Shared {
     /// The bodies that were found damaged since [`BodyFiles::take_damaged`].
     damaged: Vec<Stub>,
     check: Check,
+    /// The bodies that another replica knew to be garbage, until a snapshot knows it too. The log may still have their pushes.
+    discarded: BTreeSet<Stub>,
 }
 
 impl BodyFiles {

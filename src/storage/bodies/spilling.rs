@@ -10,6 +10,7 @@ use crate::entry::{Fold, LooseBodies, Record, Replay};
 use crate::storage::disk::Disk;
 use crate::storage::error::Error;
 use crate::storage::log::Append;
+use crate::types::Stub;
 
 /// How much memory the bodies can take while a log is read, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -68,7 +69,11 @@ impl<S: LooseBodies, D: Disk> Spilling<S, D> {
 
     fn spill(&mut self) {
         while self.state.loose_bytes() > self.limits.above {
-            let bodies = self.state.oldest_loose(self.limits.file_length);
+            let mut bodies = self.state.oldest_loose(self.limits.file_length);
+            // Written again, they would take the room that their deletion has made.
+            let is_discarded =
+                |(stub, _): &mut (Stub, _)| self.files.lock().discarded.contains(stub);
+            bodies.extract_if(.., is_discarded).for_each(|(stub, _)| self.state.drop_loose(stub));
             if self.failure.is_none() {
                 match self.files.store(&mut self.disk, &bodies) {
                     Ok(Append::Written) => {}

@@ -4,8 +4,12 @@ use std::ops::RangeInclusive;
 use tempfile::TempDir;
 
 use super::*;
+use crate::codec::Malformed;
+use crate::config::Config;
+use crate::entry::{LooseBodies, Record, Replay};
 use crate::storage::Folder;
 use crate::test_tools::Random;
+use crate::types::ReplicaId;
 
 const TIDYING: Tidying = Tidying { file_length: 10_000, is_eager: false, keeps_damaged: false };
 
@@ -190,4 +194,57 @@ fn discarded_runs_take_no_other_body_along() {
     site.files.discard(&[2..=299, 301..=599, 900..=u64::MAX]);
     site.tidy(TIDYING);
     assert_eq!(site.readable(1..=600), [1, 300, 600]);
+}
+
+/// A state in which each record is the push of the next body.
+#[derive(Default)]
+struct Pushes {
+    last: u64,
+    loose: Vec<(Stub, Bytes)>,
+}
+
+impl Replay for Pushes {
+    fn part(&mut self, _: &[u8]) -> Result<(), Malformed> {
+        Ok(())
+    }
+
+    fn parts_end(&mut self) -> Result<(), Malformed> {
+        Ok(())
+    }
+
+    fn record(&mut self, _: Record) {
+        self.last += 1;
+        self.loose.push(body(self.last));
+    }
+}
+
+impl LooseBodies for Pushes {
+    fn loose_bytes(&self) -> u64 {
+        self.loose.iter().map(|(stub, _)| u64::from(stub.length)).sum()
+    }
+
+    fn oldest_loose(&self, _: u64) -> Vec<(Stub, Bytes)> {
+        self.loose.iter().take(5).cloned().collect()
+    }
+
+    fn drop_loose(&mut self, stub: Stub) {
+        self.loose.retain(|(other, _)| *other != stub);
+    }
+}
+
+#[test]
+fn reading_the_log_writes_missing_bodies_again_but_no_discarded_ones() {
+    let mut site = Site::new();
+    site.store(1..=50);
+    site.files.discard(&[1..=60]);
+    let config = Config { loose_bytes: 1_000, ..Config::new(ReplicaId(0), 1).unwrap() };
+    let limits = SpillLimits::of_start(&config);
+    let mut reader =
+        Spilling::new(Pushes::default(), site.files.clone(), site.disk.clone(), limits);
+    (0..100).for_each(|_| reader.record(Record::Lost));
+    let (state, has_bodies) = reader.finish();
+    has_bodies.unwrap();
+    assert!(state.loose_bytes() <= 3_000);
+    let loose = state.loose.iter().map(|(stub, _)| stub.number);
+    assert!(site.readable(1..=100).into_iter().chain(loose).eq(51..=100));
 }

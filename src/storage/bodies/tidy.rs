@@ -6,7 +6,7 @@ use std::sync::PoisonError;
 
 use super::catalog::{File, Place};
 use super::file::name_of;
-use super::{BodyFiles, unless_absent};
+use super::{BodyFiles, Shared, unless_absent};
 use crate::storage::disk::Disk;
 use crate::storage::error::Error;
 use crate::storage::log::Append;
@@ -53,12 +53,19 @@ impl BodyFiles {
 
     /// Forgets the bodies with numbers that are garbage.
     pub fn sweep(&self, is_garbage: impl Fn(u64) -> bool) {
-        self.sweep_among(&(0..=u64::MAX), is_garbage);
+        self.sweep_among(&(0..=u64::MAX), &is_garbage);
+        self.lock().discarded.retain(|stub| !is_garbage(stub.number));
     }
 
     /// Forgets the bodies with these numbers, which another replica knows to be garbage.
     pub fn discard(&self, runs: &[RangeInclusive<u64>]) {
-        runs.iter().for_each(|run| self.sweep_among(run, |number| run.contains(&number)));
+        for run in runs {
+            {
+                let Shared { catalog, discarded, .. } = &mut *self.lock();
+                discarded.extend(catalog.stubs_among(run));
+            }
+            self.sweep_among(run, |number| run.contains(&number));
+        }
     }
 
     fn sweep_among(&self, numbers: &RangeInclusive<u64>, is_garbage: impl Fn(u64) -> bool) {
