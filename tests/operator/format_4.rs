@@ -136,8 +136,13 @@ async fn holds_all(cluster: &Cluster) {
         let items = client.receive(all).await.unwrap().into_inner().items;
         let found = items.iter().filter(|item| item.key != "leap").map(|item| item.id);
         let held = order.as_array().unwrap().iter().map(|id| id.as_u64().unwrap());
-        let counts = |id: &u64| !has_aged || !TIMED.contains(id);
-        assert_eq!(Vec::from_iter(found.filter(counts)), Vec::from_iter(held.filter(counts)));
+        let mut orders: [Vec<u64>; 2] = [found.collect(), held.collect()];
+        // Without the expired item, the groups take their turns in another order.
+        for order in orders.iter_mut().filter(|_| has_aged) {
+            order.retain(|id| !TIMED.contains(id));
+            order.sort_unstable();
+        }
+        assert_eq!(orders[0], orders[1], "{queue}");
     }
     let leases = serde_json::from_value(held["leases"].clone()).unwrap();
     let acked = client.ack(AckRequest { leases, request: None }).await.unwrap().into_inner();
