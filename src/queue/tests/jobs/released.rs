@@ -89,13 +89,16 @@ fn logs_answers_snapshots_and_digests_are_those_of_the_release() {
             let mut bytes = Vec::new();
             operation.encode(&mut bytes);
             log.add_bytes(&bytes);
+            let existed: Vec<_> = queues.queues.keys().copied().collect();
             if let Some(executed) = queues.deliver(ORIGIN, &operation) {
                 answers.add_bytes(in_words(&executed.result).as_bytes());
             }
             let events = queues.take_events();
             let events =
                 [events.pushed, events.done, events.failed, events.leases_ended, events.died];
-            let sums = [queues.items, queues.size.prepaid, queues.leases.len() as u64];
+            // That release freed a deleted queue, with its leases, before the next operation.
+            let leases = queues.leases.values().filter(|(queue, _)| existed.contains(queue));
+            let sums = [queues.items, queues.size.prepaid, leases.count() as u64];
             let due = queues.due.iter().map(|(due, _)| *due);
             events.into_iter().chain(sums).chain(due).for_each(|word| totals.add(word));
             if step % 10 == 9 {
