@@ -276,11 +276,12 @@ fn timers_are_punctual() {
 #[test]
 fn rolling_upgrades() {
     run_all(20, |seed| Some(World::new(Options::before_upgrade(seed), None).run_upgrade()));
-    let total = run_all(20, |seed| {
-        Some(World::new(Options::before_upgrade_with_jobs(seed), None).run_upgrade())
+    // These take far longer. Every fourth seed gives clusters with and without spare machines.
+    let total = run_all(5, |seed| {
+        Some(World::new(Options::before_upgrade_with_jobs(4 * seed), None).run_upgrade())
     });
     for path in ["old_rate_reached", "rate_reached"] {
-        assert!(total.seeds < 20 || total.taken.of(path) > 0, "no seed took this path: {path}");
+        assert!(total.seeds < 5 || total.taken.of(path) > 0, "no seed took this path: {path}");
     }
 }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use ftqueue::testing::work::{Done, Item, ItemOptions, Settings, State, Work};
 use ftqueue::testing::{
-    Action, Command, Incarnation, Level, Limits, Member, Operation, Queues, Rejection, ReplicaId,
-    Reply, Upkeep,
+    Action, Answer, Command, Incarnation, Level, Limits, Member, Operation, Queues, Rejection,
+    ReplicaId, Reply, Upkeep,
 };
 
 use crate::jobs::SCHEDULED;
@@ -101,11 +101,18 @@ impl Promises {
                 self.follow_firing(operation, upkeep);
             }
             other => {
-                self.execute(operation);
+                let answer = self.execute(operation);
+                let has_item =
+                    matches!(answer, Some((_, Ok(Reply::Answer(Answer::Item(Some(_)))))));
+                // These calls name a queue by its id, so they can reach both.
                 match other {
                     // A pop serves a group, and does not say which.
-                    Command::Action(Action::Pop { .. }) => self.queues[1].passed_over.clear(),
-                    Command::Action(Action::Destroy { .. }) => self.forget_if_gone(1),
+                    Command::Action(Action::Pop { .. }) if has_item => {
+                        self.queues.iter_mut().for_each(|watched| watched.passed_over.clear());
+                    }
+                    Command::Action(Action::Destroy { .. }) => {
+                        (0..QUEUES.len()).for_each(|queue| self.forget_if_gone(queue));
+                    }
                     _ => {}
                 }
             }
