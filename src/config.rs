@@ -30,6 +30,10 @@ pub struct Config {
     pub endpoint: Option<String>,
     /// The largest datagram, in bytes. 1,400 fits an Ethernet frame with room for tunnels' headers.
     pub max_datagram: usize,
+    /// Whether several datagrams can leave in one system call, on paths where that works.
+    pub offload: bool,
+    /// Whether it probes paths and replies to probes. Tests turn that off to imitate 0.3.0, and to keep old seeds as they are.
+    pub probes_paths: bool,
     /// The longest message, in bytes: at most 256 KiB. Tests have shorter ones.
     pub max_message: usize,
     /// The size of the socket's receive buffer as the system counts it, in bytes. It bounds the windows.
@@ -106,6 +110,8 @@ impl Config {
             joins: false,
             endpoint: None,
             max_datagram: 1_400,
+            offload: true,
+            probes_paths: true,
             max_message: MAX_MESSAGE,
             // What Linux long granted at most by default.
             receive_buffer: 2 * 212_992,

@@ -187,6 +187,16 @@ impl Scrape {
             "How far another replica says it has delivered, by entries. If it stays behind, that one is slow or away",
             peers().map(|(id, peer)| (id, whole(peer.delivered.0))),
         )?;
+        families.gauges(
+            "peer_datagram_limit_bytes",
+            "The largest datagram that is sent to another replica; none unless the network drops those of --max-datagram",
+            peers().filter_map(|(id, peer)| Some((id, whole(peer.datagram_limit? as u64)))),
+        )?;
+        families.gauges(
+            "peer_offload_fails",
+            "Whether UDP segmentation offload loses datagrams to another replica, and is turned off: 1 or 0",
+            peers().map(|(id, peer)| (id, i64::from(peer.offload_fails))),
+        )?;
         let help = "The round trip to another replica";
         let round_trips = peers().map(|(id, peer)| (id, peer.round_trip));
         families.seconds_of_each("peer_round_trip", help, round_trips)?;

@@ -20,6 +20,10 @@ counters! {
         datagrams_of_rivals,
         /// Datagrams whose chunks belong to another view.
         datagrams_of_other_views,
+        /// Datagrams that were sent in parts, because they are too long for their path.
+        datagrams_split,
+        /// Probes that were sent to find out what passes to another replica.
+        path_probes_sent,
         /// Heartbeats sent, counted once for all receivers.
         heartbeats_sent,
         /// Messages that this replica multicast. Each has one or more calls.

@@ -118,6 +118,7 @@ impl Replica {
             self.consider_proposing(now, effects);
             self.write_delivered(effects);
             self.send_heartbeats(now);
+            self.probe_paths(now, effects);
             self.tell_ready();
             self.look_at_other_addresses(now);
             self.tell_of_list(now, effects);

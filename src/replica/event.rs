@@ -100,6 +100,8 @@ pub enum Effect {
         to: ReplicaId,
         /// The sealed bytes.
         datagram: Bytes,
+        /// Whether it can share a system call with its neighbours that can too (UDP segmentation offload).
+        offload: bool,
     },
     /// These are the other replicas from now on. Until the list first changes, those of the command line are.
     Addresses(List),

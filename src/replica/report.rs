@@ -109,6 +109,10 @@ pub struct PeerReport {
     pub round_trip: Duration,
     /// How far its wall clock is ahead of this replica's, in milliseconds; none if that is not known.
     pub clock_offset: Option<i64>,
+    /// The largest datagram that is sent to it, in bytes, if the path drops those of `max_datagram`.
+    pub datagram_limit: Option<usize>,
+    /// Whether segmentation offload loses datagrams to it, and is turned off for that reason.
+    pub offload_fails: bool,
 }
 
 impl Replica {
@@ -175,6 +179,8 @@ impl Replica {
             copy_percent: self.attained_by(id).and_then(|attained| attained.percent),
             round_trip: self.peers.round_trip_to(id).smoothed(),
             clock_offset: self.clock_offset_of(id, now),
+            datagram_limit: self.datagram_limit(id),
+            offload_fails: self.offload_fails(id),
         }
     }
 

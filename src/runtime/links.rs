@@ -19,10 +19,7 @@ use tracing::info;
 use super::offload;
 use super::socket::KERNEL_BUFFER;
 use crate::types::{MAX_PLACES, ReplicaId};
-use crate::wire::MAX_DATAGRAM;
-
-/// How many datagrams leave in one system call. They leave at the speed of the wire, which a switch must absorb.
-const RUN: usize = 32;
+use crate::wire::{MAX_DATAGRAM, MAX_RUN};
 
 /// The links to all peers.
 pub(crate) struct Links {
@@ -157,7 +154,7 @@ impl Drop for Link {
 /// How many of the first datagrams can leave together: those of one length, and a shorter one after them.
 fn run_of(datagrams: &[Bytes]) -> usize {
     let each = datagrams[0].len();
-    let equal = datagrams.iter().take(RUN).take_while(|datagram| datagram.len() == each).count();
+    let equal = datagrams.iter().take(MAX_RUN).take_while(|datagram| datagram.len() == each).count();
     let shorter = equal > 1 && datagrams.get(equal).is_some_and(|next| next.len() < each);
     (equal + usize::from(shorter)).min(MAX_DATAGRAM / each).max(1)
 }
@@ -282,6 +279,7 @@ mod tests {
 
         let listed = "127.0.0.1:0".parse().unwrap();
         let mut peer = RingSocket::bind(&listed, None, 1_400, KERNEL_BUFFER).await.unwrap();
+        peer.enable_offload();
         let lengths = [[60, 60].as_slice(), &[1_400; 40], &[700, 700, 1_400, 9]].concat();
         let datagrams: Vec<Bytes> =
             (0..).zip(lengths).map(|(byte, length)| vec![byte; length].into()).collect();

@@ -155,6 +155,9 @@ pub(crate) async fn start(
             format!("the ring cannot listen on UDP {at}: {error}")
         })?;
     config.receive_buffer = socket.capacity();
+    if config.offload {
+        socket.enable_offload();
+    }
     let timer = Timer::new().map_err(|error: io::Error| format!("no timer: {error}"))?;
     let clock = Clock::start();
     let (submit, submissions) = mpsc::channel(config.max_waiting);

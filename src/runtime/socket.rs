@@ -66,8 +66,7 @@ impl RingSocket {
         socket.set_recv_buffer_size(wanted_buffer)?;
         let (receive_buffer, capacity) = (receive_buffer(&socket)?, socket.recv_buffer_size()?);
         let socket = UdpSocket::from(socket);
-        let offload = offload::enable_receiving(&socket);
-        debug!(ring = %local, receive_buffer, offload, "ring socket");
+        debug!(ring = %local, receive_buffer, "ring socket");
         if receive_buffer < wanted_buffer {
             info!(
                 receive_buffer,
@@ -89,6 +88,12 @@ impl RingSocket {
             unread: (local.ip(), 0, Bytes::new()),
             capacity,
         })
+    }
+
+    /// Lets the kernel hand over several datagrams at once, if it can.
+    pub(crate) fn enable_offload(&self) {
+        let enabled = offload::enable_receiving(self.socket.get_ref());
+        debug!(enabled, "UDP receive offload");
     }
 
     /// The size of the kernel's buffer as the kernel counts it, in bytes.

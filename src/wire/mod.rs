@@ -8,6 +8,7 @@
 //! datagram  pack: chunks to sealed datagrams; open: the way back
 //! seal      secrecy, authenticity, each datagram once
 //! notice    datagrams to and from replicas that cannot take part in the ordinary ones
+//! path      notices that probe a path, and carry datagrams that are too long for it
 //! dropped   why a datagram was dropped
 //! ```
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
@@ -23,6 +24,7 @@ mod encode;
 
 mod dropped;
 mod notice;
+mod path;
 mod seal;
 
 pub use chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
@@ -33,6 +35,7 @@ pub use limits::{
     MAX_TRANSFER, MIN_FRAGMENT, MIN_MAX_DATAGRAM, fragment_size, max_payload,
 };
 pub use notice::{NOTICE_LEN, Notice, NoticeFrom, is_notice, open_notice, seal_notice};
+pub use path::{MAX_RUN, MIN_PATH, Part, PathNotice, ProbeId, split};
 pub use seal::{ClusterId, ClusterKey, MAX_DATAGRAM, Opened, Opener, Sealer};
 pub use transfer::{
     Capacity, Cause, CopyPlace, Fill, Fragment, FragmentNack, Subject, Transfer, block_of,

@@ -3,7 +3,7 @@
 //! being taken for the holder of its id, and it can be answered by replicas that it never heard.
 //!
 //! Questions and answers have the same length, so an answer is never longer than its question. A configuration answers nothing,
-//! and goes only to the addresses in it.
+//! and goes only to the addresses in it. Notices about paths (`path.rs`) go only to the addresses in the list.
 //!
 //! ```text
 //! sealed: kind 1 | incarnation 8 | number 8 | 16 more
@@ -15,10 +15,11 @@ use std::net::{IpAddr, Ipv6Addr};
 use bytes::Bytes;
 
 use super::dropped::Dropped;
+use super::path::{self, PathNotice};
 use super::seal::{NOTICE, Opener, SEAL_LEN, Sealer};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::Configuration;
-use crate::types::{Incarnation, ReplicaId};
+use crate::types::{Incarnation, Member, ReplicaId};
 
 /// How long a question or an answer is, in bytes.
 pub const NOTICE_LEN: usize = SEAL_LEN + 1 + 8 + 8 + 16;
@@ -60,6 +61,13 @@ pub enum Notice {
         configuration: u64,
         /// Whether the place is still in the list, with another address.
         is_replaced: bool,
+    },
+    /// A probe, an echo or a part.
+    Path {
+        /// The receiver. Any other one ignores it.
+        to: Member,
+        /// What it says.
+        notice: PathNotice,
     },
 }
 
@@ -103,6 +111,10 @@ pub fn seal_notice(sealer: &mut Sealer, notice: &Notice) -> Bytes {
             configuration.encode(&mut writer);
             return sealer.seal_notice(&body);
         }
+        Notice::Path { to, notice } => {
+            path::encode(*to, notice, &mut writer);
+            return sealer.seal_notice(&body);
+        }
     };
     writer.u8(kind);
     writer.u64(incarnation.0);
@@ -122,10 +134,14 @@ pub fn open_notice(opener: &Opener, datagram: &[u8]) -> Result<NoticeFrom, Dropp
     Ok(NoticeFrom { sender, incarnation, number, notice })
 }
 
-fn decode(body: &[u8]) -> Result<Notice, Malformed> {
+fn decode(body: &Bytes) -> Result<Notice, Malformed> {
     let mut reader = Reader::new(body);
     let notice = match reader.u8()? {
         CONFIGURATION => Notice::Configuration(Box::new(Configuration::decode(&mut reader)?)),
+        kind @ path::PROBE..=path::PART => {
+            let (to, notice) = path::decode(kind, body, &mut reader)?;
+            Notice::Path { to, notice }
+        }
         kind => decode_short(kind, &mut reader)?,
     };
     if reader.is_empty() { Ok(notice) } else { Err(Malformed("a notice is too long")) }

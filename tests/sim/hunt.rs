@@ -74,8 +74,8 @@ const TOLD: usize = 8;
 
 /// What all seeds together did.
 #[derive(Default)]
-struct Total {
-    seeds: u64,
+pub(crate) struct Total {
+    pub(crate) seeds: u64,
     hopeless: u64,
     asked: usize,
     executed: usize,
@@ -83,9 +83,9 @@ struct Total {
     /// The sum of all traces: a change that is to change nothing of what replicas do leaves it as it is.
     trace: u64,
     /// How many seeds reached each path.
-    reached: Probes,
+    pub(crate) reached: Probes,
     /// How often all seeds together did.
-    taken: Probes,
+    pub(crate) taken: Probes,
     /// Which took the greatest share of the time that they had to recover, the greatest first: that share in thousandths, how
     /// long it was in simulated milliseconds, and the seed. What is wrong may be seen in these before a check fails.
     slowest: Vec<(u64, u64, u64)>,
@@ -131,7 +131,7 @@ impl Total {
 }
 
 /// Runs `FTQ_RUNS` seeds of some kind, or else `runs`. None must fail; `run` gives nothing for a seed that does not fit.
-fn run_all(runs: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> Total {
+pub(crate) fn run_all(runs: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> Total {
     let runs = from_environment("FTQ_RUNS").unwrap_or(runs);
     let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);
     let total = Mutex::new(Total::default());

@@ -10,6 +10,7 @@ mod links;
 mod network;
 mod options;
 mod oracle;
+mod paths;
 #[cfg(feature = "planted-bugs")]
 mod planted;
 mod probes;

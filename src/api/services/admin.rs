@@ -148,6 +148,8 @@ fn peer(peer: &PeerReport) -> proto::Peer {
         delivered: peer.delivered.0,
         round_trip_us: u64::try_from(peer.round_trip.as_micros()).unwrap_or(u64::MAX),
         clock_offset_ms: peer.clock_offset,
+        datagram_limit_bytes: peer.datagram_limit.and_then(|bytes| bytes.try_into().ok()),
+        offload_fails: peer.offload_fails,
     }
 }
 

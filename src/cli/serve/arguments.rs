@@ -117,10 +117,17 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_RING_LISTEN", value_name = "HOST:PORT")]
     pub(super) ring_listen: Option<Address>,
 
-    /// The largest datagram between replicas, in bytes. Use the same for all, and no more than the network can carry
+    /// The largest datagram between replicas, in bytes. Use the same for all. Shorter ones are sent on a path that drops these
     #[arg(long, env = "FTQUEUE_MAX_DATAGRAM", value_name = "BYTES", default_value_t = 1_400)]
     #[arg(value_parser = datagram_size)]
     pub(super) max_datagram: usize,
+
+    /// Send and receive datagrams one by one, without UDP segmentation offload (GSO and GRO)
+    ///
+    /// A replica stops using offload by itself on a path where it loses datagrams. This flag spares the pause until that is
+    /// noticed. Long jobs then take more processor time.
+    #[arg(long, env = "FTQUEUE_NO_OFFLOAD")]
+    pub(super) no_offload: bool,
 
     /// The receive buffer for datagrams to ask the system for, in bytes. A larger one carries more over a distance
     #[arg(long, env = "FTQUEUE_RECEIVE_BUFFER", value_name = "BYTES", default_value_t = runtime::KERNEL_BUFFER as u32)]

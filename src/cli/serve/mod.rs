@@ -58,6 +58,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     config.joins |= arguments.join;
     let Members(addresses) = arguments.cluster;
     config.max_datagram = arguments.max_datagram;
+    config.offload = !arguments.no_offload;
     let limits = SystemLimits::read();
     let memory = limits.choose(arguments.memory);
     memory::arenas::share_one_arena(memory.bytes);

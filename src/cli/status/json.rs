@@ -28,6 +28,8 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
             "delivered": peer.delivered,
             "round_trip_us": peer.round_trip_us,
             "clock_offset_ms": peer.clock_offset_ms,
+            "datagram_limit_bytes": peer.datagram_limit_bytes,
+            "offload_fails": peer.offload_fails,
         })
     };
     let security = status.security.as_ref().map(|security| {

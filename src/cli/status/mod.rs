@@ -4,6 +4,7 @@ mod clocks;
 mod diagnosis;
 pub(super) mod json;
 mod list;
+mod paths;
 mod room;
 mod security;
 pub(super) mod table;
@@ -99,6 +100,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         list::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         room::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         clocks::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
+        paths::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         writeln!(out, "{table}")?;
         let mut remarks = table::remarks(&answers, arguments.verbose);

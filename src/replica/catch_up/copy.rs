@@ -16,7 +16,7 @@ use crate::replica::event::{Copied, Effect, Reason, Refusal, Unavailable};
 use crate::replica::log::snapshot::Snapshot;
 use crate::replica::status::Status;
 use crate::types::{Instant, ReplicaId, Seq};
-use crate::wire::{Chunk, CopyPlace, Subject, Transfer, fragment_size};
+use crate::wire::{Chunk, CopyPlace, Subject, Transfer};
 
 /// What a source may need to read from its disk, besides the round trip.
 const READ_TIME: Duration = Duration::from_millis(1);
@@ -82,7 +82,7 @@ impl Replica {
         else {
             return;
         };
-        let fragment_size = fragment_size(self.config.max_datagram);
+        let fragment_size = self.fragment_size();
         for (at, length) in copying.blocks() {
             let transfer = Transfer { subject: Subject::File(at), length, fragment_size };
             self.incoming.begin(now, copying.giver, transfer, 0);

@@ -45,6 +45,7 @@ impl Replica {
             return self.count_dropped(now, Dropped::OldIncarnation);
         }
         self.counters.datagrams_accepted += 1;
+        self.datagrams.paths.note_arrival(sender, bytes.len());
         self.note_level(sender, datagram.level);
         self.own_disk.listen(&header, &datagram.chunks);
         self.note_heard(now, header.sender, now);

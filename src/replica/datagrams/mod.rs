@@ -4,6 +4,7 @@
 //! intake   opens a datagram, and passes each chunk to its handler
 //! outbox   packs the chunks that leave together
 //! notices  the same for replicas whose ordinary datagrams are not accepted
+//! paths    finds out what passes to each replica, and splits longer datagrams
 //! upgrade  which version is spoken while replicas are upgraded one by one
 //! rekey    takes a new cluster key
 //! rivals   keeps out a second replica with the same id
@@ -12,10 +13,12 @@
 mod intake;
 mod notices;
 pub(super) mod outbox;
+mod paths;
 mod rekey;
 mod rivals;
 mod upgrade;
 
+use self::paths::Paths;
 use self::rivals::Rivals;
 use self::upgrade::Upgrade;
 use crate::config::Config;
@@ -26,6 +29,7 @@ use crate::wire::{ClusterKey, Dropped, Opener, Sealer};
 pub(crate) struct Datagrams {
     sealer: Sealer,
     opener: Opener,
+    paths: Paths,
     upgrade: Upgrade,
     rivals: Rivals,
     /// When and why a datagram was last dropped that can be from a replica with other settings.
@@ -44,6 +48,7 @@ impl Datagrams {
         Self {
             sealer: Sealer::new(key, config.id, incarnation),
             opener,
+            paths: Paths::new(config),
             upgrade: Upgrade::default(),
             rivals: Rivals::default(),
             stranger: None,

@@ -31,6 +31,10 @@ impl Replica {
             Notice::Listed { address, port } => {
                 self.on_listed(now, Member { id, incarnation }, (address, from, port), effects);
             }
+            Notice::Path { to, notice } => {
+                let sender = (Member { id, incarnation }, from, number);
+                self.on_path_notice(now, sender, (to, notice), effects);
+            }
             // An answer to another incarnation says nothing about this one.
             Notice::Taken { incarnation, .. } | Notice::Dismissed { incarnation, .. }
                 if incarnation != self.me.incarnation => {}
@@ -56,6 +60,7 @@ impl Replica {
     ) {
         let datagram = wire::seal_notice(&mut self.datagrams.sealer, notice);
         self.counters.datagrams_sent += receivers.len() as u64;
-        effects.extend(receivers.iter().map(|to| Effect::Send { to, datagram: datagram.clone() }));
+        let send = |to| Effect::Send { to, datagram: datagram.clone(), offload: false };
+        effects.extend(receivers.iter().map(send));
     }
 }

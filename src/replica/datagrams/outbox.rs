@@ -105,7 +105,7 @@ impl Replica {
         if chunks.is_empty() {
             return;
         }
-        let header = self.header();
+        let (header, size) = (self.header(), self.datagram_size(receivers.clone()));
         let (new, old) = if self.speaks_new() {
             (chunks, Vec::new())
         } else {
@@ -117,10 +117,9 @@ impl Replica {
             }
             let sealer = &mut self.datagrams.sealer;
             sealer.speak_new(is_new);
-            for datagram in wire::pack(sealer, &header, &chunks, self.config.max_datagram) {
+            for datagram in wire::pack(sealer, &header, &chunks, size) {
                 for to in receivers.clone() {
-                    effects.push(Effect::Send { to, datagram: datagram.clone() });
-                    self.counters.datagrams_sent += 1;
+                    self.transmit(to, &datagram, effects);
                 }
             }
         }

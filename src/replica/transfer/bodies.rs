@@ -2,7 +2,7 @@
 
 use crate::replica::Replica;
 use crate::types::{Instant, ReplicaId, ReplicaSet, Stub};
-use crate::wire::{Chunk, Subject, Transfer, block_of, fragment_size};
+use crate::wire::{Chunk, Subject, Transfer, block_of};
 
 impl Replica {
     pub(in crate::replica) fn begin_body_transfers(
@@ -11,7 +11,7 @@ impl Replica {
         holder: ReplicaId,
         stub: Stub,
     ) {
-        let fragment_size = fragment_size(self.config.max_datagram);
+        let fragment_size = self.fragment_size();
         for (subject, length) in blocks(stub) {
             self.incoming_bodies.begin(now, holder, Transfer { subject, length, fragment_size }, 0);
         }

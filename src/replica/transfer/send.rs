@@ -8,9 +8,7 @@ use crate::replica::Replica;
 use crate::replica::event::Effect;
 use crate::replica::loan::Loan;
 use crate::types::{LocalSeq, MessageName, ReplicaId};
-use crate::wire::{
-    Chunk, FragmentNack, MAX_PAYLOAD, Subject, Transfer, fragment_size, max_payload,
-};
+use crate::wire::{Chunk, FragmentNack, MAX_PAYLOAD, Subject, Transfer, max_payload};
 
 impl Replica {
     /// Sends a new message of this replica: whole if it fits a datagram, otherwise its beginning.
@@ -51,7 +49,7 @@ impl Replica {
     }
 
     fn transfer_of(&self, subject: Subject, payload: &Bytes) -> Option<Transfer> {
-        let fragment_size = fragment_size(self.config.max_datagram);
+        let fragment_size = self.fragment_size();
         (!self.travels_whole(payload)).then_some(Transfer {
             subject,
             length: payload.len(),

@@ -21,6 +21,13 @@ const GATHER_TIME: Duration = Duration::from_millis(3);
 /// So many bytes are worth a sync of their own.
 const GATHER_BYTES: usize = 64 << 10;
 
+/// The datagrams of a turn that have the same receiver, and leave in the same way.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Lane {
+    to: ReplicaId,
+    offload: bool,
+}
+
 impl EventLoop {
     /// Carries out the effects in their order.
     pub(super) fn carry_out(&mut self) {
@@ -42,13 +49,14 @@ impl EventLoop {
         self.write_unless_more_follow();
         let mut unheard = Vec::new();
         // By receiver, so that they can leave in runs.
-        let mut datagrams: Vec<(ReplicaId, Vec<Bytes>)> = Vec::new();
+        let mut datagrams: Vec<(Lane, Vec<Bytes>)> = Vec::new();
         for effect in others {
             match effect {
-                Effect::Send { to, datagram } => {
-                    match datagrams.iter_mut().find(|(other, _)| *other == to) {
+                Effect::Send { to, datagram, offload } => {
+                    let lane = Lane { to, offload };
+                    match datagrams.iter_mut().find(|(other, _)| *other == lane) {
                         Some((_, earlier)) => earlier.push(datagram),
-                        None => datagrams.push((to, vec![datagram])),
+                        None => datagrams.push((lane, vec![datagram])),
                     }
                 }
                 Effect::Tell { id, address, port, datagram } => {
@@ -131,24 +139,24 @@ impl EventLoop {
     }
 
     /// Sends to the receivers in turn, so that the acks and numbers for one do not wait behind all fragments for another.
-    fn send_all(&mut self, datagrams: &[(ReplicaId, Vec<Bytes>)]) {
+    fn send_all(&mut self, datagrams: &[(Lane, Vec<Bytes>)]) {
         let mut turns: VecDeque<_> =
-            datagrams.iter().map(|(to, all)| (*to, all.as_slice())).collect();
-        while let Some((to, waiting)) = turns.pop_front() {
-            let rest = &waiting[self.send(to, waiting)..];
+            datagrams.iter().map(|(lane, all)| (*lane, all.as_slice())).collect();
+        while let Some((lane, waiting)) = turns.pop_front() {
+            let rest = &waiting[self.send(lane, waiting)..];
             if !rest.is_empty() {
-                turns.push_back((to, rest));
+                turns.push_back((lane, rest));
             }
         }
     }
 
     /// Sends the first of these datagrams, or counts why not: the ring repairs what was lost. Says how many they were.
-    fn send(&mut self, to: ReplicaId, datagrams: &[Bytes]) -> usize {
+    fn send(&mut self, Lane { to, offload }: Lane, datagrams: &[Bytes]) -> usize {
         let Some(target) = self.peers.target(to) else {
             self.counters.sends_unresolved += datagrams.len() as u64;
             return datagrams.len();
         };
-        let sent = self.links.send(to, target, datagrams);
+        let sent = self.links.send(to, target, if offload { datagrams } else { &datagrams[..1] });
         if sent.refused {
             self.refused(to);
         }

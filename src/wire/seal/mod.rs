@@ -46,7 +46,7 @@ use window::{Seen, Window};
 
 use super::dropped::{Dropped, Rival};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::types::{Incarnation, Level, MAX_PLACES, ReplicaId};
+use crate::types::{Incarnation, Level, MAX_PLACES, Member, ReplicaId};
 
 /// The versions of the datagram format that are opened. Version 7 can carry operations of `Queues`, and version 8 has the
 /// chunks of transfers. A replica of the release before opens all but the last.
@@ -333,6 +333,9 @@ struct Peer {
     address: IpAddr,
     /// What was seen of this incarnation.
     window: Window,
+    /// The same for its notices about paths. The parts of a datagram have later counters than the datagram, and must not push it
+    /// out of `window`.
+    notices: Window,
     /// The keys of this incarnation last used, the one of number n at n % 2. The window is shorter than a key's
     /// life, so it never wants more than two neighbours at a time.
     keys: [Option<KeptKey>; 2],
@@ -445,6 +448,31 @@ impl Opener {
         Ok(OpenedNotice { sender, incarnation, number, body })
     }
 
+    /// Lets an opened notice with this counter count once, and only if it is from the present incarnation of its sender. Returns
+    /// whether it counts. It does not before the first ordinary datagram of that incarnation.
+    ///
+    /// # Errors
+    /// When it came before, or is from an earlier incarnation.
+    pub(crate) fn take_notice_once(
+        &mut self,
+        sender: Member,
+        counter: u64,
+    ) -> Result<bool, Dropped> {
+        let Some(Some(peer)) = self.peers.get_mut(sender.id.index()) else {
+            return Ok(false);
+        };
+        match (sender.incarnation.cmp(&peer.incarnation), peer.notices.look_up(counter)) {
+            (Ordering::Less, _) => Err(Dropped::OldIncarnation),
+            (Ordering::Greater, _) => Ok(false),
+            (Ordering::Equal, Seen::Before) => Err(Dropped::Replayed),
+            (Ordering::Equal, Seen::Unknown) => Err(Dropped::Late),
+            (Ordering::Equal, Seen::Never) => {
+                peer.notices.record(counter);
+                Ok(true)
+            }
+        }
+    }
+
     /// Whether it may be for this replica from another one of its cluster, if it says the truth.
     fn check_address(
         &self,
@@ -470,7 +498,13 @@ impl Opener {
 
 impl Peer {
     fn new(incarnation: Incarnation, address: IpAddr) -> Self {
-        Self { incarnation, address, window: Window::new(), keys: [None, None] }
+        Self {
+            incarnation,
+            address,
+            window: Window::new(),
+            notices: Window::new(),
+            keys: [None, None],
+        }
     }
 
     /// Whether the datagram may be one that was not here before.

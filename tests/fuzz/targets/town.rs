@@ -318,7 +318,7 @@ fn carry_out(
     let mut synced = None;
     for effect in effects.drain(..) {
         match effect {
-            Effect::Send { to, datagram } => sent.push((to, datagram)),
+            Effect::Send { to, datagram, .. } => sent.push((to, datagram)),
             // The liar knows.
             Effect::Tell { .. } | Effect::Addresses(_) => {}
             Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {

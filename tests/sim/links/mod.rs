@@ -57,6 +57,7 @@ fn carries(rig: &mut Rig, time: u64, least: f64) -> Seen {
     let seen = rig.run(time);
     println!("{seen:?}");
     assert!(seen.views == 0 && seen.failed == 0 && seen.megabytes_a_second >= least, "{seen:?}");
+    assert_eq!(seen.misjudged, 0, "losses and full queues are no narrow path");
     seen
 }
 

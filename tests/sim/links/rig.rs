@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ftqueue::testing::work::{Content, Work};
 use ftqueue::testing::{
     Action, Body, CallId, ClusterId, ClusterKey, Config, Effect, Event, Incarnation, Instant,
-    Operation, PlantedBug, Record, Refusal, Replica, ReplicaId, Seq, ViewNumber,
+    Operation, PlantedBug, Record, Refusal, Replica, ReplicaId, Seq, ViewNumber, is_notice,
 };
 
 use crate::options::{MICROSECOND, MILLISECOND, SECOND, SMALL_BUFFER};
@@ -44,6 +44,8 @@ pub(super) struct Seen {
     pub(super) dropped_at_queues: u64,
     pub(super) dropped_at_buffers: u64,
     pub(super) views: u64,
+    /// Datagrams that were split or sent without offload, though no path here needs that.
+    pub(super) misjudged: u64,
     /// The most bytes that waited for one disk.
     pub(super) unwritten: u64,
 }
@@ -163,16 +165,21 @@ impl Rig {
     fn turn(&mut self, index: usize) {
         let (now, node, mut effects) = (Instant(self.now), &mut self.nodes[index], Vec::new());
         node.buffered = 0;
+        let split = node.replica.counters().datagrams_split;
         node.inbox.drain(..).for_each(|event| node.replica.handle(now, event, &mut effects));
         if node.replica.next_timeout() <= now {
             node.replica.handle(now, Event::Timeout, &mut effects);
         }
         node.replica.settle(now, &mut effects);
         node.replica.send(now, &mut effects);
+        self.seen.misjudged += node.replica.counters().datagrams_split - split;
         node.wake_at = node.replica.next_timeout().0.max(now.0 + MICROSECOND);
         for effect in effects {
             match effect {
-                Effect::Send { to, datagram } => self.send(index, to.index(), datagram),
+                Effect::Send { to, datagram, offload } => {
+                    self.seen.misjudged += u64::from(!offload && !is_notice(&datagram));
+                    self.send(index, to.index(), datagram);
+                }
                 Effect::Write(record) => self.write(index, record),
                 Effect::Answer { call, result, .. } => self.answer(index, call, result.err()),
                 // These runs measure links and the log, so files of bodies take no time. Nobody reads them.

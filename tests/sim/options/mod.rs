@@ -16,6 +16,7 @@ pub(crate) use jobs::{Jobs, RIGHT_WITHIN};
 use stalls::Stalls;
 use swarm::Swarm;
 
+use crate::paths::Paths;
 use crate::random::Random;
 
 /// Nanoseconds.
@@ -75,6 +76,7 @@ pub(crate) struct Options {
     /// Faults by direction: `links[from][to]`.
     pub(crate) links: Vec<Vec<LinkFaults>>,
     pub(crate) cuts: Vec<Cut>,
+    pub(crate) paths: Paths,
     /// How long a replica takes to get to its events.
     pub(crate) wake: Vec<(u64, u64)>,
     /// How long a sync takes.
@@ -181,6 +183,7 @@ impl Options {
             links,
             cuts: [swarm.cuts(&mut random, replicas), swarm.partitions(&mut random, replicas)]
                 .concat(),
+            paths: Paths::default(),
             wake,
             sync,
             drift,
@@ -330,6 +333,7 @@ impl Options {
             delay_most: 0,
             links: vec![vec![LinkFaults::default(); replicas]; replicas],
             cuts: Vec::new(),
+            paths: Paths::default(),
             wake: vec![(0, 0); replicas],
             sync: vec![(0, 0); replicas],
             drift: vec![0; replicas],

@@ -40,6 +40,7 @@ use self::store::Chore;
 use crate::check::{Bodies, Bounds, Ledger, Said, Spy, check_answers};
 use crate::network::Network;
 use crate::options::{Broken, CALLS_FROM, Fault, MILLISECOND, ORDINARY_SYNC, Options, SECOND};
+use crate::paths::Carrier;
 use crate::probes::Probes;
 use crate::random::Random;
 use crate::story::{Story, Told};
@@ -166,6 +167,7 @@ pub(crate) struct World {
     happenings: Agenda,
     nodes: Vec<Node>,
     network: Network,
+    carrier: Carrier,
     workload: Workload,
     workers: Option<Workers>,
     ledger: Ledger,
@@ -210,6 +212,7 @@ impl World {
             .collect();
         let mut world = Self {
             network: Network::new(&options, random.fork()),
+            carrier: Carrier::new(&options, &key),
             workload: Workload::new(&options, random.fork()),
             workers: (options.pushes > 0).then(|| {
                 Workers::new(options.seed, options.replicas, options.pushes, options.backlog)

@@ -270,6 +270,7 @@ pub(super) fn new_replica(
     config.limits = options.limits;
     config.log_memory = options.log_memory[index];
     config.max_datagram = options.max_datagram[index];
+    config.probes_paths = options.paths.probing.contains(&index);
     config.memory = options.keeping.memory[index];
     config.loose_bytes = options.keeping.loose_bytes;
     config.log_bytes = options.keeping.log_bytes;

@@ -61,6 +61,10 @@ impl World {
         for (name, count) in counted.chain(self.network.probes.each()) {
             probes.add(name, count);
         }
+        if self.options.paths.probing.is_empty() {
+            probes.forget("path_probes_sent");
+            probes.forget("datagrams_split");
+        }
         if self.options.changes_from.is_some() {
             // Until a replica knows of a place's new machine, it can take that for a rival.
             probes.forget("datagrams_of_rivals");

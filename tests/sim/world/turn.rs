@@ -198,15 +198,19 @@ impl World {
 
     fn carry_out(&mut self, index: usize, effect: Effect) {
         match effect {
-            Effect::Send { to, datagram } => {
-                if let Some(to) = self.receiver(index, to) {
-                    self.send(index, to, &datagram);
+            Effect::Send { to, datagram, offload } => {
+                if let Some(to) = self.receiver(index, to)
+                    && let Some((whole, parts)) = self.carrier.gather(datagram)
+                {
+                    self.read_once(index, &whole);
+                    parts.iter().for_each(|part| self.send(index, to, part, offload));
                 }
             }
             Effect::Addresses(list) => self.nodes[index].machine.route_by(&list),
             Effect::Tell { address: at, datagram, .. } if self.options.changes_from.is_some() => {
                 let to = (0..self.nodes.len()).find(|other| address(*other) == at);
-                self.send(index, to.expect("it has just spoken"), &datagram);
+                self.read_once(index, &datagram);
+                self.send(index, to.expect("it has just spoken"), &datagram, false);
             }
             Effect::Tell { id, .. } => panic!("r{index} takes {id} for two replicas"),
             Effect::Write(record) => {
@@ -252,11 +256,15 @@ impl World {
         }
     }
 
-    fn send(&mut self, index: usize, to: usize, datagram: &Bytes) {
-        // A multicast comes as one effect per receiver, one after the other: it is read once.
+    /// A multicast comes as one effect per receiver, one after the other: it is read once.
+    fn read_once(&mut self, index: usize, datagram: &Bytes) {
         if self.last_read[index].0 != *datagram {
             self.read(index, datagram);
         }
+    }
+
+    /// Sends the datagram that was read last, or a part of it.
+    fn send(&mut self, index: usize, to: usize, datagram: &Bytes, offload: bool) {
         self.note(&[4, index as u64, to as u64, datagram.len() as u64]);
         let fate = self.told_fate(index, to);
         if self.nodes[to].replica.is_none() {
@@ -274,6 +282,9 @@ impl World {
             && self.last_read[index].1.as_ref().is_some_and(teaches)
         {
             return;
+        }
+        if let Some(why) = self.carrier.loses(self.now, (index, to), datagram.len(), offload) {
+            return self.probes.hit(why);
         }
         let arrivals = self.network.send(self.now, index, to, datagram);
         if arrivals.is_empty() {

@@ -84,7 +84,7 @@ impl Town {
             }
             for (from, effect) in sent {
                 let (to, bytes) = match effect {
-                    Effect::Send { to, datagram } => (self.found[to.index()], datagram),
+                    Effect::Send { to, datagram, .. } => (self.found[to.index()], datagram),
                     Effect::Tell { address, datagram, .. } => {
                         self.told.push(self.now);
                         let at = self.nodes.iter().position(|node| node.address == address);

@@ -302,7 +302,7 @@ class Member(_message.Message):
     def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ...) -> None: ...
 
 class Peer(_message.Message):
-    __slots__ = ("replica", "incarnation", "unheard_ms", "hears", "suspected", "delivered", "round_trip_us", "clock_offset_ms")
+    __slots__ = ("replica", "incarnation", "unheard_ms", "hears", "suspected", "delivered", "round_trip_us", "clock_offset_ms", "datagram_limit_bytes", "offload_fails")
     REPLICA_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     UNHEARD_MS_FIELD_NUMBER: _ClassVar[int]
@@ -311,6 +311,8 @@ class Peer(_message.Message):
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     ROUND_TRIP_US_FIELD_NUMBER: _ClassVar[int]
     CLOCK_OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
+    DATAGRAM_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    OFFLOAD_FAILS_FIELD_NUMBER: _ClassVar[int]
     replica: int
     incarnation: int
     unheard_ms: int
@@ -319,7 +321,9 @@ class Peer(_message.Message):
     delivered: int
     round_trip_us: int
     clock_offset_ms: int
-    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., unheard_ms: _Optional[int] = ..., hears: _Optional[_Iterable[int]] = ..., suspected: _Optional[str] = ..., delivered: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., clock_offset_ms: _Optional[int] = ...) -> None: ...
+    datagram_limit_bytes: int
+    offload_fails: bool
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., unheard_ms: _Optional[int] = ..., hears: _Optional[_Iterable[int]] = ..., suspected: _Optional[str] = ..., delivered: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., clock_offset_ms: _Optional[int] = ..., datagram_limit_bytes: _Optional[int] = ..., offload_fails: _Optional[bool] = ...) -> None: ...
 
 class BackupRequest(_message.Message):
     __slots__ = ()

@@ -1,0 +1,178 @@
+//! Paths that silently drop long datagrams, and segmentation offload that loses them. Unlike the other faults of the network,
+//! these never heal: the replicas must get around them.
+//!
+//! Only these runs have replicas that probe. Probes would shift every draw of the seeds in `seeds.txt` and `planted.txt`.
+
+use bytes::Bytes;
+use ftqueue::testing::{
+    ClusterKey, MAX_PLACES, MAX_TRANSFER, MIN_PATH, Notice, NoticeFrom, Opener, PathNotice,
+    ReplicaId, is_notice, open_notice,
+};
+
+use crate::hunt::{panic_of, run_all};
+use crate::options::{CALLS_FROM, MILLISECOND, Options, SECOND};
+use crate::random::Random;
+use crate::world::World;
+
+/// From `since` on, one direction carries only this.
+#[derive(Clone, Copy, Debug)]
+struct Change {
+    since: u64,
+    from: usize,
+    to: usize,
+    /// The largest datagram, in bytes.
+    size: usize,
+    /// How many datagrams of a run that is sent with offload.
+    run: usize,
+}
+
+/// What happens to the paths of a run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Paths {
+    /// The replicas that probe. The others act as those of 0.3.0.
+    pub(crate) probing: Vec<usize>,
+    /// In the order of time.
+    changes: Vec<Change>,
+}
+
+impl Options {
+    /// The same with paths that change up to three times while the faults last: all, those of one replica, or any.
+    fn with_paths(mut self) -> Self {
+        let mut random = Random::new(self.seed ^ 0x7061_7468_7300_0000);
+        let replicas = self.replicas as u64;
+        let old = random.per_mille(150).then(|| random.below(replicas) as usize);
+        let probing: Vec<_> = (0..self.replicas).filter(|node| Some(*node) != old).collect();
+        let mut changes = Vec::new();
+        for _ in 0..random.between(1, 3) {
+            let since = random.pick(&[0, 1, 1]) * random.below(self.faults_until().min(2 * SECOND));
+            let size = random.pick(&[usize::MAX, 1_472, 1_252, 1_252, 1_172, MIN_PATH]);
+            let run = random.pick(&[usize::MAX, usize::MAX, 1, 4]);
+            let (one, reach) = (random.below(replicas) as usize, random.below(4));
+            for (&from, &to) in probing.iter().flat_map(|a| probing.iter().map(move |b| (a, b))) {
+                if [true, from == one, to == one, random.per_mille(500)][reach as usize] {
+                    changes.push(Change { since, from, to, size, run });
+                }
+            }
+        }
+        changes.sort_by_key(|change| change.since);
+        self.paths = Paths { probing, changes };
+        self
+    }
+
+    /// A local network under load with long messages, all of whose paths change once, after the first calls.
+    fn with_one_change(size: usize, run: usize) -> Self {
+        let since = CALLS_FROM + 5 * MILLISECOND;
+        let changes = (0..9).map(|link| Change { since, from: link / 3, to: link % 3, size, run });
+        Self {
+            operations: 1_000,
+            max_message: Some(MAX_TRANSFER),
+            ballast: 50,
+            paths: Paths { probing: vec![0, 1, 2], changes: changes.collect() },
+            ..Self::lossy(3, 0)
+        }
+    }
+}
+
+/// The paths while a run lasts.
+pub(crate) struct Carrier {
+    changes: Vec<Change>,
+    /// By sender and receiver: when the last datagram left with offload, its length, and its place in its run.
+    runs: Vec<Vec<(u64, usize, usize)>>,
+    opener: Opener,
+    /// The parts of a datagram whose last part has not left yet, and what they carry.
+    parts: (Vec<Bytes>, Vec<u8>),
+}
+
+impl Carrier {
+    pub(crate) fn new(options: &Options, key: &ClusterKey) -> Self {
+        Self {
+            changes: options.paths.changes.clone(),
+            runs: vec![vec![(0, 0, 0); options.replicas]; options.replicas],
+            opener: Opener::new(key, ReplicaId(u8::MAX), MAX_PLACES),
+            parts: Default::default(),
+        }
+    }
+
+    /// Holds parts back until their last one leaves, so that the checks can read what they carry. Returns the whole datagram, and
+    /// the datagrams that carry it.
+    pub(crate) fn gather(&mut self, datagram: Bytes) -> Option<(Bytes, Vec<Bytes>)> {
+        let read = is_notice(&datagram).then(|| open_notice(&self.opener, &datagram));
+        let Some(Ok(NoticeFrom {
+            notice: Notice::Path { notice: PathNotice::Part(part), .. },
+            ..
+        })) = read
+        else {
+            return Some((datagram.clone(), vec![datagram]));
+        };
+        if part.index == 0 {
+            // A crash can have cut the last ones short.
+            self.parts = Default::default();
+        }
+        self.parts.0.push(datagram);
+        self.parts.1.extend_from_slice(&part.bytes);
+        (part.index + 1 == part.count).then(|| {
+            let (parts, whole) = std::mem::take(&mut self.parts);
+            (whole.into(), parts)
+        })
+    }
+
+    /// Why a datagram is lost on its path, as the name of a probe. None if it is not.
+    pub(crate) fn loses(
+        &mut self,
+        now: u64,
+        (from, to): (usize, usize),
+        length: usize,
+        offload: bool,
+    ) -> Option<&'static str> {
+        let applies = |it: &&Change| (it.from, it.to) == (from, to) && it.since <= now;
+        let change = self.changes.iter().rfind(applies)?;
+        let run = &mut self.runs[from][to];
+        if offload {
+            *run = (now, length, if (run.0, run.1) == (now, length) { run.2 + 1 } else { 0 });
+        }
+        if length > change.size {
+            Some("path_too_narrow")
+        } else {
+            (offload && run.2 >= change.run).then_some("offload_lost")
+        }
+    }
+}
+
+/// Beside all other faults. `FTQ_FIRST_SEED=… FTQ_RUNS=1` repeats a seed.
+#[test]
+fn narrow_paths_and_broken_offload() {
+    const RUNS: u64 = 100;
+    let total =
+        run_all(RUNS, |seed| Some(World::new(Options::of_seed(seed).with_paths(), None).run()));
+    assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
+    for path in ["datagrams_split", "offload_lost", "path_too_narrow"] {
+        assert!(total.seeds < RUNS || total.taken.of(path) > 0, "no seed took this path: {path}");
+    }
+}
+
+/// Offload cut the parts of one long entry short every time, while the other entries passed.
+#[test]
+fn paths_that_once_failed() {
+    World::new(Options::of_seed(100_000_000_000_129).with_paths(), None).run();
+}
+
+/// These runs are calm, so no view may change and no call may take a second.
+#[test]
+fn a_path_that_changes_under_load_costs_no_view() {
+    for (size, run, loss) in [
+        (1_252, usize::MAX, "path_too_narrow"),
+        (usize::MAX, 1, "offload_lost"),
+        (548, 1, "offload_lost"),
+    ] {
+        let report = World::new(Options::with_one_change(size, run), None).run();
+        assert!(report.probes.of(loss) > 0, "{loss} did not happen");
+    }
+}
+
+#[test]
+fn replicas_that_do_not_probe_are_caught() {
+    let mut options = Options::with_one_change(1_252, usize::MAX);
+    options.paths.probing.clear();
+    let said = panic_of(|| World::new(options, None).run()).err().expect("the ring stops");
+    assert!(said.contains("after the faults have gone"), "{said}");
+}
