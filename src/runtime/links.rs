@@ -1,11 +1,13 @@
 //! The sockets by which datagrams leave: one to each peer, connected to it, so that the system tells when a datagram
 //! comes back refused: nobody listens there any more. That spares the wait for a timeout when a process dies.
 //!
-//! What peers send arrives at the ring's socket, never here.
+//! What peers send arrives at the ring's socket, never here. So a link can change its source port at any time, and does
+//! while its peer is not reached: see [`Links::renew`].
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rustix::io::Errno;
@@ -18,8 +20,13 @@ use tracing::info;
 
 use super::offload;
 use super::socket::KERNEL_BUFFER;
-use crate::types::{MAX_PLACES, ReplicaId};
+use crate::replica::Unreached;
+use crate::types::{Instant, MAX_PLACES, ReplicaId};
 use crate::wire::{MAX_DATAGRAM, MAX_RUN};
+
+/// How often the link to a peer that is not reached gets a new source port. Each port leaves an entry in the tables of NAT devices
+/// and firewalls, for 30 s on Linux.
+const RENEW_EACH: Duration = Duration::from_secs(1);
 
 /// The links to all peers.
 pub(crate) struct Links {
@@ -30,6 +37,7 @@ pub(crate) struct Links {
     /// Filled by the watchers; a peer that is refused now will be again, so what finds no room is not missed.
     refusals: mpsc::Receiver<ReplicaId>,
     report: mpsc::Sender<ReplicaId>,
+    next_renewal: Instant,
 }
 
 struct Link {
@@ -65,7 +73,27 @@ impl Links {
     /// Links from the ring's own address, none of them made yet.
     pub(crate) fn new(from: IpAddr) -> Self {
         let (report, refusals) = mpsc::channel(MAX_PLACES);
-        Self { from, links: Default::default(), refusals, report }
+        Self { from, links: Default::default(), refusals, report, next_renewal: Instant(0) }
+    }
+
+    /// Gives the links to `unreached` peers new source ports, if that is due.
+    ///
+    /// NAT devices and load balancers choose where a flow goes at its first datagram, and keep to that while datagrams follow.
+    /// Heartbeats always do, so the flow would lead to a peer's old address for ever. A new port begins a new flow.
+    pub(crate) fn renew(&mut self, now: Instant, unreached: impl FnOnce() -> Vec<Unreached>) {
+        if now < self.next_renewal {
+            return;
+        }
+        self.next_renewal = now + RENEW_EACH;
+        for Unreached { id, .. } in unreached() {
+            // The old socket is still open, so the port is another one. It stays in use if there is no new one.
+            if let Some(old) = &mut self.links[id.index()]
+                && let Ok(mut new) = Link::open(self.from, id, old.target, &self.report)
+            {
+                new.sends_runs = old.sends_runs;
+                *old = new;
+            }
+        }
     }
 
     /// Hands the first of these datagrams to the kernel, as many as one system call takes, without ever waiting.
@@ -134,14 +162,22 @@ impl Links {
         }
         match place {
             Some(link) => Ok(link),
-            None => {
-                let socket = Arc::new(connect(self.from, target)?);
-                let watched = watch(to, Arc::clone(&socket), self.report.clone());
-                let watcher = tokio::spawn(watched).abort_handle();
-                let sends_runs = offload::can_send_runs(socket.get_ref());
-                Ok(place.insert(Link { target, socket, watcher, sends_runs }))
-            }
+            None => Ok(place.insert(Link::open(self.from, to, target, &self.report)?)),
         }
+    }
+}
+
+impl Link {
+    fn open(
+        from: IpAddr,
+        to: ReplicaId,
+        target: SocketAddr,
+        report: &mpsc::Sender<ReplicaId>,
+    ) -> io::Result<Self> {
+        let socket = Arc::new(connect(from, target)?);
+        let watcher = tokio::spawn(watch(to, Arc::clone(&socket), report.clone())).abort_handle();
+        let sends_runs = offload::can_send_runs(socket.get_ref());
+        Ok(Self { target, socket, watcher, sends_runs })
     }
 }
 
@@ -154,7 +190,8 @@ impl Drop for Link {
 /// How many of the first datagrams can leave together: those of one length, and a shorter one after them.
 fn run_of(datagrams: &[Bytes]) -> usize {
     let each = datagrams[0].len();
-    let equal = datagrams.iter().take(MAX_RUN).take_while(|datagram| datagram.len() == each).count();
+    let equal =
+        datagrams.iter().take(MAX_RUN).take_while(|datagram| datagram.len() == each).count();
     let shorter = equal > 1 && datagrams.get(equal).is_some_and(|next| next.len() < each);
     (equal + usize::from(shorter)).min(MAX_DATAGRAM / each).max(1)
 }
@@ -197,8 +234,6 @@ async fn watch(peer: ReplicaId, socket: Arc<AsyncFd<UdpSocket>>, report: mpsc::S
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     /// Far beyond what anything here takes.
@@ -262,6 +297,20 @@ mod tests {
             assert!(links.send(PEER, peer.local_addr().unwrap(), &["here".into()]).result.is_ok());
             assert_eq!(received(&peer), b"here");
         }
+    }
+
+    #[tokio::test]
+    async fn only_the_link_to_an_unreached_peer_changes_its_port_and_not_too_often() {
+        let (mut links, peer) = (Links::new([127, 0, 0, 1].into()), socket("127.0.0.1:0"));
+        let mut port_at = |time: Duration, unreached| {
+            links.renew(Instant(0) + time, || vec![Unreached { id: unreached, heard: false }]);
+            links.send(PEER, peer.local_addr().unwrap(), &["one".into()]).result.unwrap();
+            peer.recv_from(&mut [0; 8]).unwrap().1.port()
+        };
+        let first = port_at(Duration::ZERO, PEER);
+        assert_eq!(port_at(RENEW_EACH / 2, PEER), first);
+        assert_eq!(port_at(RENEW_EACH, ReplicaId(2)), first);
+        assert_ne!(port_at(RENEW_EACH * 2, PEER), first);
     }
 
     #[tokio::test]

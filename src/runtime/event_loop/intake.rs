@@ -57,6 +57,7 @@ impl EventLoop {
         if self.peers.next_look_up() <= now {
             self.peers.look_up(now, &self.replica.unreached_peers(now));
         }
+        self.links.renew(now, || self.replica.unreached_peers(now));
         Ok(datagrams == DATAGRAMS_PER_TURN || calls == CALLS_PER_TURN)
     }
 
