@@ -8,6 +8,7 @@ mod commands;
 mod docs;
 mod http;
 mod image;
+mod network;
 mod operator;
 mod power;
 mod programs;

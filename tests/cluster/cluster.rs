@@ -181,7 +181,8 @@ impl Replica {
         self.spawn(shell);
     }
 
-    fn spawn(&mut self, mut command: Command) {
+    /// Starts the process by this command; the log goes on.
+    pub(crate) fn spawn(&mut self, mut command: Command) {
         let log = File::options().create(true).append(true).open(&self.log_file).unwrap();
         command.stderr(log);
         self.run(command);

@@ -56,7 +56,7 @@ pub(crate) struct Counts {
     pub(crate) passed: u64,
     /// Dropped by chance.
     pub(crate) lost: u64,
-    /// Dropped by a cut.
+    /// Dropped by a cut, or for their length.
     pub(crate) cut: u64,
     /// Sent on a second time.
     pub(crate) duplicated: u64,
@@ -95,6 +95,8 @@ struct Link {
     random: Random,
     faults: Faults,
     cut: bool,
+    /// The largest datagram that passes, in bytes.
+    largest: usize,
     burst_until: Option<Instant>,
     past: Vec<Vec<u8>>,
     counts: Counts,
@@ -133,6 +135,7 @@ impl Relay {
                     random: Random::new(seed ^ ((from as u64) << 32 | to as u64)),
                     faults,
                     cut: false,
+                    largest: usize::MAX,
                     burst_until: None,
                     past: Vec::new(),
                     counts: Counts::default(),
@@ -170,6 +173,11 @@ impl Relay {
         let mut shared = self.shared();
         let links = shared.links.iter_mut().filter(|link| (link.from, link.to) == (from, to));
         links.for_each(|link| link.cut = cut);
+    }
+
+    /// Drops the datagrams of each direction, from and to, that have more than so many bytes. This does not heal.
+    pub(crate) fn narrow(&self, largest: impl Fn(usize, usize) -> usize) {
+        self.shared().links.iter_mut().for_each(|link| link.largest = largest(link.from, link.to));
     }
 
     /// Ends all faults and cuts.
@@ -267,7 +275,7 @@ impl Link {
     fn fate(&mut self, now: Instant, datagram: &[u8]) -> Vec<(Duration, Vec<u8>)> {
         let (random, faults, counts) = (&mut self.random, self.faults, &mut self.counts);
         counts.received += 1;
-        if self.cut {
+        if self.cut || datagram.len() > self.largest {
             counts.cut += 1;
             return Vec::new();
         }
