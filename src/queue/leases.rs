@@ -145,7 +145,7 @@ impl Queues {
 
     pub(super) fn set(&mut self, id: QueueId, changes: &SettingChanges) -> Result<Done, Rejection> {
         let clock = self.clock;
-        let rate_period = changes.rate_period.or(changes.max_per_period.and(Some(HOUR)));
+        let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
         let changes = &SettingChanges { rate_period, ..*changes };
         let report = self.change(id, |queue, _| {
             queue.set(queue.settings().with(changes), clock);

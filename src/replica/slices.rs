@@ -33,7 +33,7 @@ pub(crate) struct Slices {
     freed_at: Option<Instant>,
     next_freeing: Instant,
     /// A state that is no longer needed, until the runtime takes it.
-    garbage: Option<Box<dyn Send>>,
+    old_state: Option<Box<dyn Send>>,
 }
 
 impl Replica {
@@ -53,13 +53,13 @@ impl Replica {
     }
 
     /// Gives a whole state that is no longer needed. It can take seconds to drop, so another thread should do that.
-    pub(crate) fn take_garbage(&mut self) -> Option<Box<dyn Send>> {
-        self.slices.garbage.take()
+    pub(crate) fn take_old_state(&mut self) -> Option<Box<dyn Send>> {
+        self.slices.old_state.take()
     }
 
-    /// Keeps something for [`Self::take_garbage`].
-    pub(super) fn discard(&mut self, garbage: impl Send + 'static) {
-        self.slices.garbage = Some(Box::new(garbage));
+    /// Keeps something for [`Self::take_old_state`].
+    pub(super) fn discard(&mut self, state: impl Send + 'static) {
+        self.slices.old_state = Some(Box::new(state));
     }
 
     /// Works on the queues, and counts the steps.

@@ -118,8 +118,8 @@ impl Worker {
     /// None once the event loop is gone.
     fn work(&mut self, job: Job) -> Option<()> {
         let event = match job {
-            Job::Free(garbage) => {
-                drop(garbage);
+            Job::Free(state) => {
+                drop(state);
                 None
             }
             Job::Lend { to, loan } => match lend(&self.shared.log(), loan) {

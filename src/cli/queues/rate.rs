@@ -128,8 +128,10 @@ mod tests {
             let rate = Rate { count, seconds };
             assert_eq!(rate.to_string().parse(), Ok(rate));
             assert_eq!(Rate::of_hour(count).per_hour(), Some(count));
-            let _ = String::from_utf8_lossy(&random.mutated(rate.to_string().as_bytes()))
-                .parse::<Rate>();
+            let mutated = random.mutated(rate.to_string().as_bytes());
+            if let Ok(other) = String::from_utf8_lossy(&mutated).parse::<Rate>() {
+                assert!(other.seconds > 0, "{other:?}");
+            }
         }
         assert_eq!(Rate::of_hour(5_400).to_string(), "90/m");
     }

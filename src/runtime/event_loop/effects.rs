@@ -94,8 +94,8 @@ impl EventLoop {
         self.send_all(&datagrams);
         // Its memory is used again.
         self.effects = effects;
-        if let Some(garbage) = self.replica.take_garbage() {
-            self.copies.give(Job::Free(garbage));
+        if let Some(state) = self.replica.take_old_state() {
+            self.copies.give(Job::Free(state));
         }
         if !self.replica.is_copying() {
             self.copies.discard();
