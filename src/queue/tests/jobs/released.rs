@@ -1,11 +1,12 @@
-//! The operations of release 0.2.0 keep their bytes and their effects.
+//! The operations of releases 0.2.0 and 0.3.0 keep their bytes and their effects.
 //!
-//! The expected hashes come from running this file on that release. If one differs, old logs replay differently.
+//! The expected hashes come from running this file on those releases. If one differs, old logs replay differently.
 
 use super::*;
 use crate::operation::{Command, decode_operations};
 use crate::queue::digest::Digest;
 use crate::test_tools::Random;
+use crate::types::Level;
 
 fn random_command(random: &mut Random, queues: &Queues) -> Command {
     let letter = b"7ab"[random.index(3)];
@@ -53,6 +54,40 @@ fn random_command(random: &mut Random, queues: &Queues) -> Command {
     work.into()
 }
 
+/// The same with rates, expiry, and schedules with keys, whose effects release 0.4.0 has changed.
+fn random_command_of_0_3(random: &mut Random, queues: &Queues) -> Command {
+    let queue: Box<str> = ["7", "a", "b"][random.index(3)].into();
+    let now = 1 + queues.clock() * 1_000;
+    let item = |key: Option<&str>| {
+        let options =
+            ItemOptions { key: key.map(Into::into), ttl: Some(4_000), ..Default::default() };
+        Content::with_options(now, &options, Vec::new(), b"1")
+    };
+    let next = Occurrence { time: now + 1, local: 0 };
+    match random.below(50) {
+        _ if queues.level() < Level::WIDE => Upkeep::Raise { level: Level::WIDE }.into(),
+        0 => {
+            let max_per_period = Some([0, 1_000, 3_600, 9_000][random.index(4)]);
+            let keep_keys = Some(random.below(3) as u32);
+            let changes = SettingChanges { max_per_period, keep_keys, ..Default::default() };
+            Work::Set { queue, changes }.into()
+        }
+        1..6 => Work::Push { queue, items: vec![item(None)] }.into(),
+        6..9 => Upkeep::Due { now }.into(),
+        9 => {
+            let (name, cron, zone, item) = ("s".into(), "c".into(), "z".into(), item(Some("k")));
+            let schedule =
+                Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
+            Work::SetSchedule { queue, schedule }.into()
+        }
+        10..13 => {
+            let version = queues.firings().next().map_or(0, |(_, version, _)| version);
+            Upkeep::Fire { version, now, at: now, next }.into()
+        }
+        _ => random_command(random, queues),
+    }
+}
+
 /// An answer, with the fields that the release had.
 fn in_words(result: &Result<Reply, Rejection>) -> String {
     let item = |it: &Item| {
@@ -69,12 +104,15 @@ fn in_words(result: &Result<Reply, Rejection>) -> String {
         }
         Ok(Reply::Done(Done::Queues(queues, _))) => queues.iter().map(queue).collect(),
         Ok(Reply::Done(Done::Settings(it))) => queue(it),
+        Ok(Reply::Done(Done::Schedules(all, _))) => {
+            all.iter().map(|it| format!("{:?}", (it.next, it.last))).collect()
+        }
         other => format!("{other:?}"),
     }
 }
 
-#[test]
-fn logs_answers_snapshots_and_digests_are_those_of_the_release() {
+/// The hashes of a run's log, answers, snapshots, digests and totals.
+fn hashes_of(random_command: fn(&mut Random, &Queues) -> Command) -> [String; 5] {
     let [mut log, mut answers, mut snapshots, mut digests, mut totals] =
         [(); 5].map(|()| Digest::new());
     let mut random = Random::new(1);
@@ -108,9 +146,27 @@ fn logs_answers_snapshots_and_digests_are_those_of_the_release() {
             }
         }
     }
-    let hashes = [log, answers, snapshots, digests, totals];
+    [log, answers, snapshots, digests, totals].map(|hash| format!("{:016x}", hash.finish()))
+}
+
+#[test]
+fn until_the_level_rises_all_is_as_in_release_0_3() {
     assert_eq!(
-        hashes.map(|hash| format!("{:016x}", hash.finish())),
+        hashes_of(random_command_of_0_3),
+        [
+            "b8a315872df17479",
+            "e5ab953190921588",
+            "950fc6a32fb7b7b2",
+            "7ae4de5de5caf801",
+            "015c8331d79242ed"
+        ]
+    );
+}
+
+#[test]
+fn logs_answers_snapshots_and_digests_are_those_of_the_release() {
+    assert_eq!(
+        hashes_of(random_command),
         [
             "7e7196bfc4ac13f9",
             "f4b735060238d7de",
