@@ -81,7 +81,8 @@ fn ignore_calendar(queues: &mut Value) {
         remove(&mut queue["schedules"][0], &["nextTime"]);
         let items = queue["items"].as_array_mut().unwrap();
         items.retain(|item| item["key"] != "leap");
-        let is_timed = |item: &&mut Value| TIMED.iter().any(|id| item["id"] == id.to_string());
+        let is_timed =
+            |item: &&mut Value| TIMED.contains(&item["id"].as_str().unwrap().parse().unwrap());
         items.iter_mut().filter(is_timed).for_each(|item| remove(item, &["state", "dueTime"]));
     }
 }
