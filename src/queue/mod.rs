@@ -29,6 +29,7 @@ mod parts;
 mod rate;
 mod record;
 mod records;
+mod refills;
 mod requests;
 mod schedules;
 mod search;

@@ -8,11 +8,9 @@
 
 use std::time::Duration;
 
-use super::items::Leases;
 use super::record::end_of;
-use super::{Queues, StoredQueue};
+use crate::operation::SlotBatch;
 use crate::operation::work::Settings;
-use crate::operation::{QueueId, SlotBatch};
 
 /// The slots that are held. The default is none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -25,9 +23,9 @@ pub(super) struct Slots {
 
 /// Both are 0 if none is held.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-struct Held {
-    count: u64,
-    until: u64,
+pub(super) struct Held {
+    pub(super) count: u64,
+    pub(super) until: u64,
 }
 
 /// Slots that a call took.
@@ -45,7 +43,7 @@ fn whole_slots(settings: &Settings) -> u64 {
 }
 
 /// How many milliseconds the slot for the fraction is held, if the rate has one.
-fn time_of_fraction(settings: &Settings) -> Option<u64> {
+pub(super) fn time_of_fraction(settings: &Settings) -> Option<u64> {
     let rest = u64::from(settings.max_per_period % settings.rate_period);
     (rest > 0).then(|| (u64::from(settings.rate_period) * 1_000).div_ceil(rest))
 }
@@ -98,7 +96,7 @@ impl Slots {
         }
     }
 
-    fn refill(&mut self, batch: SlotBatch, count: u64) {
+    pub(super) fn refill(&mut self, batch: SlotBatch, count: u64) {
         let held = self.held(batch.is_fraction, batch.until);
         if held.until == batch.until {
             *held = match held.count.saturating_sub(count) {
@@ -108,7 +106,7 @@ impl Slots {
         }
     }
 
-    fn count_of(mut self, batch: SlotBatch) -> u64 {
+    pub(super) fn count_of(mut self, batch: SlotBatch) -> u64 {
         let held = self.held(batch.is_fraction, batch.until);
         if held.until == batch.until { held.count } else { 0 }
     }
@@ -121,7 +119,7 @@ impl Slots {
         }
     }
 
-    fn all(&self) -> [Held; 3] {
+    pub(super) fn all(&self) -> [Held; 3] {
         [self.even, self.odd, self.fraction]
     }
 
@@ -134,52 +132,5 @@ impl Slots {
     pub(super) fn restored(numbers: [[u64; 2]; 3]) -> Self {
         let [even, odd, fraction] = numbers.map(|[count, until]| Held { count, until });
         Self { even, odd, fraction }
-    }
-}
-
-impl StoredQueue {
-    fn slots(&self) -> Slots {
-        self.records().map(|work| work.slots).unwrap_or_default()
-    }
-}
-
-impl Queues {
-    /// As [`Self::change`], for a change that hands out items. Notes the slots that they take.
-    pub(super) fn serve<T>(
-        &mut self,
-        id: QueueId,
-        change: impl FnOnce(&mut StoredQueue, &mut Leases) -> T,
-    ) {
-        let changed = self.change(id, |queue, leases| {
-            let before = queue.slots();
-            change(queue, leases);
-            (before, queue.slots(), time_of_fraction(queue.settings()))
-        });
-        let Some((before, after, of_fraction)) = changed else { return };
-        for (held, is_fraction) in after.all().into_iter().zip([false, false, true]) {
-            let batch = SlotBatch { queue: id, is_fraction, until: held.until };
-            let count = held.count.saturating_sub(before.count_of(batch));
-            if count > 0 {
-                let time = of_fraction.filter(|_| is_fraction).unwrap_or(1_000);
-                self.taken.push(Taken { batch, count, time: Duration::from_millis(time) });
-            }
-        }
-    }
-
-    /// Gives the slots that the last call took, once.
-    pub(crate) fn drain_taken(&mut self) -> impl Iterator<Item = Taken> {
-        self.taken.drain(..)
-    }
-
-    /// Whether any of these slots are still held.
-    pub(crate) fn holds(&self, batch: SlotBatch) -> bool {
-        self.queues.get(&batch.queue).is_some_and(|queue| queue.slots().count_of(batch) > 0)
-    }
-
-    /// See `Upkeep::Refill`.
-    pub(super) fn refill(&mut self, batch: SlotBatch, count: u64) {
-        self.change(batch.queue, |queue, _| {
-            queue.with_records(|work, _| work.slots.refill(batch, count))
-        });
     }
 }

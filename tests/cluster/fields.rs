@@ -109,6 +109,10 @@ impl Random {
             }
             for value in values {
                 let mut message = usual(kind);
+                if field.name() == "text" {
+                    // An item has one of the two.
+                    message.clear_field_by_name("body");
+                }
                 message.set_field(&field, value);
                 all.push(message);
             }
@@ -132,7 +136,7 @@ fn usual_value(kind: &Kind, number: u64) -> Value {
 /// A valid message about the queue `q`.
 fn usual(kind: &MessageDescriptor) -> DynamicMessage {
     let mut message = DynamicMessage::new(kind.clone());
-    let optional = ["page_token", "key", "group", "acks", "time_zone"];
+    let optional = ["page_token", "key", "group", "acks", "time_zone", "text"];
     for field in kind
         .fields()
         .filter(|it| !it.is_map() && !it.supports_presence() && !optional.contains(&it.name()))

@@ -58,7 +58,8 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     match set {
         Ok(queue) => {
             if policy.sets_keep_keys() {
-                super::skips::warn_for_queue(&caller.client, &queue).await;
+                let schedules = super::schedule::all(&caller.client, &queue.name).await;
+                super::skips::warn_for_queue(&queue, &schedules.unwrap_or_default());
             }
             caller.done(&settings_of(&queue), &QueueRecord::from(&queue))
         }

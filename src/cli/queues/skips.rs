@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::options::format_length;
-use super::{named, schedule, tell};
+use super::{named, tell};
 use crate::client::{Client, QueueInfo, Schedule};
 use crate::cron::Timetable;
 use crate::text::shown_apart;
@@ -38,8 +38,7 @@ pub(super) async fn warn_for_schedule(client: &Client, schedule: &Schedule) {
 }
 
 /// The same for all schedules of a queue.
-pub(super) async fn warn_for_queue(client: &Client, queue: &QueueInfo) {
-    let schedules = schedule::all(client, &queue.name).await.unwrap_or_default();
+pub(super) fn warn_for_queue(queue: &QueueInfo, schedules: &[Schedule]) {
     schedules.iter().filter(|it| it.key.is_some()).for_each(|schedule| warn(queue, schedule));
 }
 

@@ -281,7 +281,7 @@ impl Replica {
         let (mut last, mut since) = (None, Instant::now());
         while since.elapsed() < PATIENCE {
             let Some((report, _)) = runtime.block_on(self.handle.ask_in_turn(Query::Report)) else {
-                return Err(Ended::Failed("it is stopping".to_owned()));
+                break;
             };
             if report.usage.check_percent.is_none() && !report.usage.is_healing {
                 return Ok(report.sequence);

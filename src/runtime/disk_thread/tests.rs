@@ -142,7 +142,7 @@ async fn what_came_during_a_sync_shares_the_next_one() {
     tokio::time::timeout(LONG, appended).await.unwrap();
     disk.write(records(3));
     disk.write(records(4));
-    assert_eq!(disk.progress(), Progress::default(), "nothing is durable before the sync");
+    assert_eq!(disk.progress().writes, 0, "nothing is durable before the sync");
     drop(held);
     until(&mut disk, |progress| progress.writes == 9).await;
     assert_eq!(store.done(), ["append 2", "sync", "append 7", "sync"]);

@@ -90,8 +90,8 @@ impl Town {
                         let at = self.nodes.iter().position(|node| node.address == address);
                         (at.expect("it has just spoken"), datagram)
                     }
-                    // Nobody here has storage that could be copied.
-                    Effect::Lend { .. } => continue,
+                    // Nobody here has storage that could be copied or checked.
+                    Effect::Lend { .. } | Effect::CheckBodies => continue,
                     other => panic!("{other:?}"),
                 };
                 if self.nodes[to].runs() {
