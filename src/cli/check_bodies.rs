@@ -27,7 +27,7 @@ Each replica in turn reads the bodies in its files and compares their checksums,
 bodies from the others. Without this command, a replica reads each file about once a day. A check goes on if the command is \
 interrupted, and `ftqueue status` shows how far it is.
 
-Exits with 0 if all bodies are intact, with 6 if a replica has found damage or a body is lost, and otherwise with 1 or 3 if \
+Exits with 0 if all bodies are intact, with 6 if the check has found damage or a body is lost, and otherwise with 1 or 3 if \
 a replica could not be checked.
 
 Examples:
@@ -50,7 +50,9 @@ pub(crate) struct CheckBodiesArguments {
 struct Checked {
     replica: u32,
     bytes: u64,
+    /// The bodies that it has found damaged in this check, and before it since its start.
     damaged: u64,
+    earlier: u64,
     /// The bodies that it lacks at the end, and those among them that no replica has.
     missing: u64,
     lost: u64,
@@ -105,18 +107,20 @@ async fn check(
         let StatusResponse { replica, usage, .. } = link.clone().status(TIMEOUT).await?;
         let usage = usage.unwrap_or_default();
         let Some(percent) = usage.check_percent else {
-            let damaged = usage.damaged_bodies.saturating_sub(before.damaged_bodies);
+            let earlier = before.damaged_bodies;
+            let damaged = usage.damaged_bodies.saturating_sub(earlier);
             let (missing, lost) = (usage.missing_bodies, usage.lost_bodies);
-            return Ok(Checked { replica, bytes, damaged, missing, lost });
+            return Ok(Checked { replica, bytes, damaged, earlier, missing, lost });
         };
         progress.setter()(bytes / 100 * u64::from(percent));
         tokio::time::sleep(INTERVAL).await;
     }
 }
 
-fn text(&Checked { replica, bytes, damaged, missing, lost }: &Checked) -> String {
+fn text(&Checked { replica, bytes, damaged, earlier, missing, lost }: &Checked) -> String {
     let mut text = format!("replica {replica}: read {}, ", ByteSize(bytes));
     text += &match damaged {
+        0 if earlier > 0 => format!("no new damage, but {earlier} since its start: check its disk"),
         0 => "no damage".to_owned(),
         1 => "1 damaged body: check its disk".to_owned(),
         _ => format!("{damaged} damaged bodies: check its disk"),
@@ -133,11 +137,12 @@ fn text(&Checked { replica, bytes, damaged, missing, lost }: &Checked) -> String
 fn object(endpoint: &Endpoint, checked: Result<Checked, Failure>) -> Value {
     let endpoint = endpoint.as_str();
     match checked {
-        Ok(Checked { replica, bytes, damaged, missing, lost }) => json!({
+        Ok(Checked { replica, bytes, damaged, earlier, missing, lost }) => json!({
             "endpoint": endpoint,
             "replica": replica,
             "checked_bytes": bytes,
             "damaged_bodies": damaged,
+            "damaged_bodies_earlier": earlier,
             "missing_bodies": missing,
             "lost_bodies": lost,
         }),

@@ -111,7 +111,12 @@ async fn one_command_finds_and_repairs_damage() {
     }
     let status = run(&["status", "--endpoints", &endpoints(&site.cluster)]).out;
     assert!(status.contains("Damaged bodies were found at replicas 0, 1 and 2"), "{status}");
-    assert_eq!(check(&site, &[]).exit, 0);
+    let healed = check(&site, &[]);
+    assert_eq!(
+        (healed.exit, healed.out.matches("but 1 since its start").count()),
+        (0, 3),
+        "{healed:?}"
+    );
 
     site.kill(1).await;
     let partly = check(&site, &[]);

@@ -98,8 +98,8 @@ fn damaged_bodies(answers: &[Answer]) -> Option<String> {
     let damaged = told(answers).filter(|(_, usage)| usage.damaged_bodies > 0);
     let ids: Vec<_> = damaged.filter_map(|(status, _)| id(status)).collect();
     (!ids.is_empty()).then(|| {
-        let who = in_words(&ids);
-        format!("Damaged bodies were found at {who} since the last start: check the disk.")
+        let (who, what) = (in_words(&ids), if ids.len() == 1 { "its disk" } else { "their disks" });
+        format!("Damaged bodies were found at {who} since the last start: check {what}.")
     })
 }
 
