@@ -150,10 +150,13 @@ fn narrow_paths_and_broken_offload() {
     }
 }
 
-/// Offload cut the parts of one long entry short every time, while the other entries passed.
+/// In the first seed, offload cut the parts of one long entry short every time, while the other entries passed. In the others, it
+/// lost a short datagram that had the length of the heartbeat before it.
 #[test]
 fn paths_that_once_failed() {
-    World::new(Options::of_seed(100_000_000_000_129).with_paths(), None).run();
+    for seed in [100_000_000_000_129, 202_612_262_000_239, 202_612_262_000_279] {
+        World::new(Options::of_seed(seed).with_paths(), None).run();
+    }
 }
 
 /// These runs are calm, so no view may change and no call may take a second.

@@ -61,7 +61,8 @@ impl Replica {
     pub(super) fn transmit(&mut self, to: ReplicaId, datagram: &Bytes, effects: &mut Vec<Effect>) {
         let path = &mut self.datagrams.paths.0[to.index()].path;
         path.note_sent(datagram.len());
-        let offload = path.mode().offload;
+        // The checks count only long datagrams, so nothing would show that offload loses short ones.
+        let offload = path.mode().offload && datagram.len() > MIN_PATH;
         match path.limit().filter(|size| datagram.len() > *size) {
             None => {
                 self.counters.datagrams_sent += 1;
