@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ftqueue::testing::work::{Content, Work};
 use ftqueue::testing::{
     Action, Body, CallId, ClusterId, ClusterKey, Config, Effect, Event, Incarnation, Instant,
-    Operation, PlantedBug, Record, Refusal, Replica, ReplicaId, Seq, ViewNumber, is_notice,
+    MIN_PATH, Operation, PlantedBug, Record, Refusal, Replica, ReplicaId, Seq, ViewNumber,
 };
 
 use crate::options::{MICROSECOND, MILLISECOND, SECOND, SMALL_BUFFER};
@@ -44,7 +44,7 @@ pub(super) struct Seen {
     pub(super) dropped_at_queues: u64,
     pub(super) dropped_at_buffers: u64,
     pub(super) views: u64,
-    /// Datagrams that were split or sent without offload, though no path here needs that.
+    /// Long datagrams that were split or sent without offload, though no path here needs that. Short ones never use offload.
     pub(super) misjudged: u64,
     /// The most bytes that waited for one disk.
     pub(super) unwritten: u64,
@@ -177,7 +177,7 @@ impl Rig {
         for effect in effects {
             match effect {
                 Effect::Send { to, datagram, offload } => {
-                    self.seen.misjudged += u64::from(!offload && !is_notice(&datagram));
+                    self.seen.misjudged += u64::from(!offload && datagram.len() > MIN_PATH);
                     self.send(index, to.index(), datagram);
                 }
                 Effect::Write(record) => self.write(index, record),
