@@ -48,6 +48,8 @@ mod watched;
 #[cfg(feature = "server")]
 mod cron;
 #[cfg(feature = "server")]
+mod event;
+#[cfg(feature = "server")]
 mod replica;
 #[cfg(feature = "server")]
 mod wire;

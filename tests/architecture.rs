@@ -17,12 +17,14 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("config", &["types", "entry", "planted", "queue"]),
     ("wire", &["codec", "entry", "types"]),
     ("operation", &["codec", "types"]),
+    ("event", &["entry", "operation", "types", "wire"]),
     ("cron", &["operation"]),
     ("queue", &["operation", "blocks", "codec", "types", "planted"]),
     (
         "replica",
         &[
             "cron",
+            "event",
             "wire",
             "entry",
             "blocks",

@@ -2,8 +2,8 @@
 
 use super::Replica;
 use super::calls::open::Call;
-use super::event::{Effect, Event, Unavailable};
 use super::status::Status;
+use crate::event::{Effect, Event, Unavailable};
 use crate::types::Instant;
 
 impl Replica {

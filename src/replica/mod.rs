@@ -54,9 +54,7 @@ mod views;
 // What all rooms share.
 mod backoff;
 mod counters;
-mod event;
 mod ids;
-mod loan;
 mod round_trip;
 mod slices;
 mod status;
@@ -66,14 +64,14 @@ mod view;
 mod readiness;
 mod report;
 
+pub use crate::event::{
+    CallId, Copied, Effect, Event, Loan, Readiness, Reason, Refusal, Space, Unavailable,
+    Whereabouts,
+};
 pub use configuration::fate::Fate;
 pub use configuration::progress::{ConfigurationReport, PlaceReport, Progress};
 pub use counters::Counters;
 pub use detector::peers::Unreached;
-pub use event::{
-    CallId, Copied, Effect, Event, Readiness, Reason, Refusal, Space, Unavailable, Whereabouts,
-};
-pub use loan::Loan;
 pub use log::recovery::Recovery;
 pub use log::snapshot::Snapshot;
 pub use report::{Marks, PeerReport, Report};

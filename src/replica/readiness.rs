@@ -1,8 +1,8 @@
 //! Whether calls can be answered here, and why not.
 
 use super::Replica;
-use super::event::{Readiness, Reason, Unavailable};
 use super::status::Status;
+use crate::event::{Readiness, Reason, Unavailable};
 use crate::types::{Instant, in_words};
 use crate::wire::Dropped;
 

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use super::Replica;
-use super::event::Effect;
 use super::ring::deliver::Delivery;
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::types::{Instant, LocalSeq, Seq};

@@ -3,9 +3,9 @@
 
 use std::mem::take;
 
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::Stub;
 
 /// How far the check of a lost disk's files is.

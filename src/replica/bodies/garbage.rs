@@ -5,9 +5,9 @@ use std::iter::once;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::event::{Effect, Reason};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::{Effect, Reason};
 use crate::types::{Instant, ReplicaId};
 use crate::wire::{Chunk, MAX_NUMBER, MAX_RANGES};
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::event::Whereabouts;
 use crate::operation::work::Content;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Whereabouts;
 use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet, Stub};
 use crate::wire::MAX_TRANSFER;
 

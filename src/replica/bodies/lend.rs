@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{ReplicaId, Stub};
 use crate::wire::{Chunk, FragmentNack, Subject, block_of};
 

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{Instant, Stub};
 
 /// How soon a file is tried again that found no room.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use crate::cron::{NEVER, Timetable};
+use crate::event::{Refusal, Unavailable};
 use crate::operation::work::{Content, Work};
 use crate::operation::{Command, Operation};
 use crate::replica::Replica;
-use crate::replica::event::{Refusal, Unavailable};
 use crate::types::Instant;
 
 /// The calendar lags by the way of a heartbeat. Up to this much ahead of it, in milliseconds, the replica's clock is the better

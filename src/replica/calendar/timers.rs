@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::turns::Turn;
+use crate::event::CallId;
 use crate::operation::work::Work;
 use crate::operation::{Command, Name, Operation, Upkeep};
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::replica::Replica;
-use crate::replica::event::CallId;
 use crate::types::{Instant, LocalSeq};
 
 /// The least time between two `Due`s, in milliseconds, unless the first one left work or a receive waits.

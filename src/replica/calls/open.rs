@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use super::overload::Drain;
 use super::unsent::{Packed, Unsent};
+use crate::event::{CallId, Effect, Reason, Refusal, Unavailable};
 use crate::operation::work::Work;
 use crate::operation::{Action, Command, Executed, Operation};
 use crate::replica::Replica;
-use crate::replica::event::{CallId, Effect, Reason, Refusal, Unavailable};
 use crate::replica::status::Status;
 use crate::types::{Instant, Level, LocalSeq, in_words};
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use crate::event::{Effect, Refusal};
 use crate::replica::Replica;
-use crate::replica::event::{Effect, Refusal};
 use crate::types::Instant;
 
 /// Over how long the ring's speed is measured. The better of two periods counts: one stall does not make the ring slow.

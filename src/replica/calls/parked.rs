@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::event::{CallId, Effect, Refusal, Unavailable};
 use crate::operation::work::limits::MAX_IDS;
 use crate::operation::work::{Done, Riders, Work};
 use crate::operation::{Command, Executed, Name, Operation, Reply, Upkeep};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::{CallId, Effect, Refusal, Unavailable};
 use crate::types::Instant;
 
 /// The receives that may wait.
@@ -320,8 +320,8 @@ mod tests {
 
     use super::*;
     use crate::config::Config;
+    use crate::event::{Event, Readiness};
     use crate::operation::work::Content;
-    use crate::replica::event::{Event, Readiness};
     use crate::types::{Incarnation, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};
 

@@ -6,8 +6,8 @@ use std::mem::{Discriminant, discriminant};
 use bytes::Bytes;
 
 use super::uploads::Upload;
+use crate::event::CallId;
 use crate::operation::{Command, Operation, Upkeep, decode_operations};
-use crate::replica::event::CallId;
 use crate::types::Level;
 
 /// Lengths are compared in steps of so many bytes. An operation below one step is short.

@@ -3,9 +3,9 @@
 
 use bytes::Bytes;
 
+use crate::event::CallId;
 use crate::operation::{Operation, Upkeep};
 use crate::queue::check_of;
-use crate::replica::event::CallId;
 use crate::types::Level;
 
 /// Not worth a piece.

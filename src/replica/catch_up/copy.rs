@@ -10,9 +10,9 @@ use bytes::Bytes;
 use super::copying::{Copying, PIECES};
 use super::learner::Fetch;
 
+use crate::event::{Copied, Effect, Reason, Refusal, Unavailable};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::{Copied, Effect, Reason, Refusal, Unavailable};
 use crate::replica::log::snapshot::Snapshot;
 use crate::replica::status::Status;
 use crate::types::{Instant, ReplicaId, Seq};

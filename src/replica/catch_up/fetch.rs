@@ -4,8 +4,8 @@
 use super::copying::Copying;
 use super::learner::{Fetch, WINDOW};
 use crate::entry::{Entry, Record};
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
 use crate::wire::Chunk;

@@ -2,9 +2,9 @@
 //! enough to be added (docs/internals/protocol.md, V7).
 
 use super::learner::{Fetch, Learner};
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::status::Status;
 use crate::types::{Boundary, Instant, ReplicaId, Seq, ViewNumber};

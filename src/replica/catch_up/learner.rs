@@ -1,8 +1,8 @@
 //! What a replica that is behind still lacks, and when it asks again.
 
 use crate::entry::Entry;
+use crate::event::Reason;
 use crate::replica::backoff::Backoff;
-use crate::replica::event::Reason;
 use crate::replica::log::boundaries::Boundaries;
 use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
 

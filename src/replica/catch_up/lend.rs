@@ -1,9 +1,9 @@
 //! The source of a copy: it reads what is asked for, and remembers nothing.
 
 use super::copying::PIECES;
+use crate::event::Effect;
+use crate::event::Loan;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
-use crate::replica::loan::Loan;
 use crate::types::{Instant, Level, ReplicaId};
 use crate::wire::{Chunk, CopyPlace, max_payload};
 

@@ -1,10 +1,10 @@
 //! The call that asks for another list. The replica that is called objects to what only it can see: which machines run. All
 //! else is judged when the operation is delivered, by `log/configure.rs`.
 
+use crate::event::Effect;
 use crate::operation::{Command, Configure, Executed, Objection, Operation, Reply};
 use crate::replica::Replica;
 use crate::replica::calls::open::Call;
-use crate::replica::event::Effect;
 use crate::types::{DiskId, Instant, address_in, ids_of};
 
 impl Replica {

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::entry::DiskState;
+use crate::event::{Effect, Readiness};
 use crate::replica::Replica;
-use crate::replica::event::{Effect, Readiness};
 use crate::replica::status::Status;
 use crate::types::{Instant, Level, MAX_PLACES, Member, ReplicaSet, address_in};
 use crate::wire::Notice;

@@ -2,9 +2,9 @@
 
 use crate::config::Config;
 use crate::entry::{Configuration, DiskState};
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::types::{
     Instant, List, MAX_PLACES, Member, Quorum, ReplicaId, ReplicaSet, address_in, ids_of,

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use crate::entry::{Configuration, DiskState};
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{DiskId, Incarnation, Instant, Level, MAX_PLACES, Member, ReplicaId};
 use crate::wire::{Attained, Chunk, Notice};
 

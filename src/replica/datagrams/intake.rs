@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 
+use crate::event::Effect;
 use crate::replica::Replica;
 use crate::replica::detector::peers::Heartbeat;
-use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::replica::view::{NewView, View};
 use crate::types::{Instant, Member, ViewNumber};

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{Instant, Member, ReplicaSet};
 use crate::wire::{self, Notice, NoticeFrom, Rival};
 

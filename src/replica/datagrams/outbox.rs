@@ -3,8 +3,8 @@
 use std::iter::once;
 use std::mem::{discriminant, take};
 
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::view::{View, new_view_chunk};
 use crate::types::{MAX_PLACES, ReplicaId, ReplicaSet};
 use crate::wire::{self, Chunk, Fragment, Header};

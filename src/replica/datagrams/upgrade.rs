@@ -2,10 +2,10 @@
 //! and each replica tells the highest that it knows. Once all know a higher one, the members raise the level of the state. From
 //! then on no replica of the release before takes part.
 
+use crate::event::Unavailable;
 use crate::operation::{Operation, Upkeep};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Unavailable;
 use crate::types::{Incarnation, Level, MAX_PLACES, Member, ReplicaId};
 
 /// The first byte of the newest datagrams that release 0.2.0 opens.

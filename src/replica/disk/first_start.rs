@@ -6,9 +6,9 @@
 //! never said so.
 
 use crate::entry::{DiskState, Record};
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{DiskId, Instant, MAX_PLACES, ReplicaId, Seq, ViewNumber, in_words};
 use crate::wire::Chunk;
 

@@ -7,10 +7,10 @@
 use std::cmp::Ordering;
 
 use crate::entry::{DiskState, Record};
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::backoff::Backoff;
-use crate::replica::event::Effect;
 use crate::replica::status::{Change, Status};
 use crate::types::{Instant, MAX_PLACES, Member, ReplicaSet, Seq, ViewNumber, in_words};
 use crate::wire::{Chunk, MAX_NUMBER};

@@ -7,9 +7,9 @@
 
 use super::own_disk::Began;
 use crate::entry::DiskState;
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{Incarnation, Instant, MAX_PLACES, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, Header, Known};
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::OwnDisk;
 use crate::entry::{DiskState, Record};
+use crate::event::{Effect, Reason};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::{Effect, Reason};
 use crate::replica::status::Status;
 use crate::types::{DiskId, Incarnation, Instant, Seq, ViewNumber};
 

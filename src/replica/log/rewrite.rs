@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use super::contents::Contents;
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::Seq;
 
 impl Replica {

@@ -1,10 +1,10 @@
 //! Planted bugs of the ring. Each does what a step would refuse to do, so the steps need no branches for them. Only tests
 //! turn them on.
 
+use crate::event::{CallId, Effect, Event};
 use crate::operation::{Action, Answer, Command, Executed, Operation, Reply};
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::{CallId, Effect, Event};
 use crate::types::{Instant, LocalSeq, MessageName, Quorum, ReplicaSet, Seq};
 use crate::wire::Chunk;
 

@@ -4,9 +4,9 @@ use bytes::Bytes;
 
 use crate::codec::Malformed;
 use crate::entry::{Body, Entry};
+use crate::event::CallId;
 use crate::operation::{Command, Executed, Operation, Upkeep, decode_message};
 use crate::replica::Replica;
-use crate::replica::event::CallId;
 use crate::replica::status::Status;
 use crate::types::{MessageName, Seq};
 

@@ -13,10 +13,10 @@
 use bytes::Bytes;
 
 use crate::entry::{Body, Entry, Record};
+use crate::event::{CallId, Effect};
 use crate::operation::Executed;
 use crate::replica::Replica;
 use crate::replica::calls::open::Call;
-use crate::replica::event::{CallId, Effect};
 use crate::types::{Instant, MessageName, ReplicaId, Seq};
 use crate::wire::Chunk;
 

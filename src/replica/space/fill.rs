@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use crate::event::{Effect, Reason, Refusal, Space};
 use crate::operation::Upkeep;
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::replica::Replica;
-use crate::replica::event::{Effect, Reason, Refusal, Space};
 use crate::types::{Instant, Level, ReplicaId, ReplicaSet};
 use crate::wire::Fill;
 

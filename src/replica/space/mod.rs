@@ -11,7 +11,7 @@ mod snapshots;
 pub(super) mod usage;
 
 use self::snapshots::Snapshots;
-use super::event::{Reason, Space};
+use crate::event::{Reason, Space};
 use crate::types::{Instant, MAX_PLACES, ReplicaId};
 use crate::wire::Fill;
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::fill::slack;
+use crate::event::{Effect, Space};
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::replica::Replica;
-use crate::replica::event::{Effect, Space};
 use crate::types::{Instant, ReplicaId, Seq};
 
 /// How often a snapshot is made at most, only to give space back.

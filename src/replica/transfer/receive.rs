@@ -4,8 +4,8 @@ use bytes::Bytes;
 
 use super::incoming::Taken;
 use crate::entry::{Body, Entry};
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::view::View;
 use crate::types::{Instant, MessageName, ReplicaId, ReplicaSet, Seq};
 use crate::wire::{Cause, Chunk, Fragment, Subject, Transfer};

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use crate::entry::{Body, Entry};
+use crate::event::Effect;
+use crate::event::Loan;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
-use crate::replica::loan::Loan;
 use crate::types::{LocalSeq, MessageName, ReplicaId};
 use crate::wire::{Chunk, FragmentNack, MAX_PAYLOAD, Subject, Transfer, max_payload};
 

@@ -1,9 +1,9 @@
 //! Planted bugs of a change of view. Each does what a step would refuse to do, so the steps need no branches for them.
 //! Only tests turn them on.
 
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::replica::view::{NewView, View, new_view_chunk};
 use crate::types::{Instant, Member, Quorum, ReplicaSet, ViewNumber};

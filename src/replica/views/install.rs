@@ -1,9 +1,9 @@
 //! Checks a NEWVIEW, and compares this replica's log with the chosen one (docs/internals/protocol.md, V5).
 
 use crate::entry::Record;
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::log::boundaries::Boundaries;
 use crate::replica::status::Status;
 use crate::replica::view::{NewView, View};

@@ -1,9 +1,9 @@
 //! Which proposals a replica ignores, and how it writes a promise (docs/internals/protocol.md, V3).
 
 use crate::entry::Record;
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::replica::view::View;
 use crate::types::{Instant, Member, ReplicaId, ViewNumber};

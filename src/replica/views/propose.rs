@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::proposal::{NEVER, Promised, Proposal};
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::detector::standing::Standing;
-use crate::replica::event::Effect;
 use crate::replica::status::{Change, Status};
 use crate::replica::view::{NewView, View};
 use crate::types::{Instant, Member, ReplicaId, Seq, ViewNumber};

@@ -1,8 +1,8 @@
 //! After many failed views, and while the voters change, a replica appends a view's first entry only once a majority is ready:
 //! it has the chosen log (docs/internals/protocol.md, V5; members.md, A6).
 
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::status::{Install, Status};
 use crate::replica::view::NewView;
 use crate::types::{Boundary, Instant, Member};

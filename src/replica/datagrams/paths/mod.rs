@@ -20,8 +20,8 @@ use self::parts::Parts;
 use self::path::Path;
 use self::search::{Mode, Probes};
 use crate::config::Config;
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::types::{Instant, MAX_PLACES, Member, ReplicaId};
 use crate::wire::{self, MIN_MAX_DATAGRAM, MIN_PATH, Notice, PathNotice};
 

@@ -8,8 +8,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::event::Effect;
 use crate::replica::status::Status;
 use crate::types::{Incarnation, Instant, ReplicaId, ReplicaSet};
 use crate::wire::{NOTICE_LEN, Notice, Rival};

@@ -3,7 +3,7 @@
 use super::*;
 use crate::config::Config;
 use crate::entry::Record;
-use crate::replica::event::{Event, Readiness};
+use crate::event::{Event, Readiness};
 use crate::types::ViewNumber;
 use crate::wire::{ClusterId, ClusterKey};
 

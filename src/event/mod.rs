@@ -1,13 +1,18 @@
-//! What goes into a replica and what comes out.
+//! What goes into a replica and what comes out. The protocol and the service share these types.
+
+mod loan;
+mod readiness;
+mod refusal;
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::loan::Loan;
+pub use self::loan::Loan;
+pub use self::readiness::{Readiness, Reason};
+pub use self::refusal::{Refusal, Unavailable};
 use crate::entry::{Record, Replacement};
 use crate::operation::work::Content;
 use crate::operation::{Executed, Operation};
@@ -156,7 +161,7 @@ pub enum Effect {
     DiscardBodies(Vec<RangeInclusive<u64>>),
     /// Make a snapshot of all writes so far, and sweep the body files, to give space back.
     Snapshot,
-    /// Read what was copied of another replica's storage; answer by [`super::Replica::take_over`] or with
+    /// Read what was copied of another replica's storage; answer by `Replica::take_over` or with
     /// [`Event::CopyUnreadable`].
     ReadCopy(Arc<Copied>),
     /// Nothing but to know: a receive was executed, got nothing, and waits for items.
@@ -207,134 +212,4 @@ pub enum Whereabouts {
     Lost,
     /// Its item has left the queue.
     Gone,
-}
-
-/// Why a replica did not answer a call with an executed operation.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Refusal {
-    /// As many calls wait as may. Nothing was executed.
-    Overloaded {
-        /// How many may wait.
-        limit: usize,
-    },
-    /// More bytes wait to be multicast than can leave in time. Nothing was executed.
-    Backlogged {
-        /// How many bytes can wait, at the present speed of the ring.
-        limit: usize,
-    },
-    /// Storage has no room left, and every operation takes some. Nothing was executed.
-    StorageFull,
-    /// No majority of the replicas has room on its disks for more items. Nothing was executed.
-    DisksShort {
-        /// The replicas whose disks are nearly full, in id order.
-        replicas: Vec<ReplicaId>,
-    },
-    /// The call's deadline came first.
-    DeadlineExceeded {
-        /// Whether the operation was multicast: then it may be executed still, or was.
-        sent: bool,
-        /// How long the call waited.
-        waited: Duration,
-        /// What was being waited for, for people: lower case, no full stop.
-        waiting_for: String,
-    },
-    /// This replica cannot answer.
-    Unavailable {
-        /// Why.
-        reason: Unavailable,
-        /// Whether the operation was multicast: then it may be executed still, or was.
-        sent: bool,
-        /// More of the reason, for people: lower case, no full stop.
-        detail: String,
-    },
-}
-
-/// Why a replica cannot answer at all.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Unavailable {
-    /// It is in no view (yet).
-    NoView,
-    /// It cannot reach a majority of the replicas, or not one that can take part.
-    NoMajority {
-        /// Whom it reaches, itself included, in id order.
-        reachable: Vec<ReplicaId>,
-    },
-    /// It is stopping.
-    ShuttingDown,
-    /// It no longer belongs to the cluster.
-    Removed,
-    /// Some replicas may not know the operation yet.
-    UpgradeUnderWay {
-        /// Which, in id order.
-        waiting_for: Vec<ReplicaId>,
-    },
-    /// The call counts from now, and no majority of the clocks agrees on when that is.
-    ClocksDiffer,
-}
-
-/// Whether a replica can answer calls.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Readiness {
-    /// It can.
-    Ready,
-    /// It cannot. Why, for programs and for people: lower case, no full stop.
-    NotReady(Reason, String),
-}
-
-/// Why a replica cannot answer calls, for programs.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Reason {
-    /// It has just started.
-    Starting,
-    /// It is stopping.
-    Stopping,
-    /// Its disk is full, or nearly so.
-    StorageFull,
-    /// Its memory is too small for the queues that the others hold.
-    MemoryFull,
-    /// Its disk does not finish a write.
-    DiskStalled,
-    /// Its disk is new, and it waits until all replicas are there for the cluster's first start.
-    FirstStart,
-    /// Its disk was lost, and it recovers from the others.
-    Recovering,
-    /// It does not reach a majority that can take part.
-    NoMajority,
-    /// The replicas are changing to another view.
-    ChangingView,
-    /// It is behind the others, and learns what they delivered.
-    CatchingUp,
-    /// It is in no view, and waits to be added to one.
-    NoView,
-    /// It delivered what the others did not.
-    Diverged,
-    /// Another process has its id.
-    IdInUse,
-    /// It was started to join a cluster, and waits to be added to the list.
-    Joining,
-    /// It no longer belongs to the cluster.
-    Removed,
-}
-
-impl Reason {
-    /// Its name in the API, which does not change.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Starting => "STARTING",
-            Self::Stopping => "SHUTTING_DOWN",
-            Self::StorageFull => "STORAGE_FULL",
-            Self::MemoryFull => "MEMORY_FULL",
-            Self::DiskStalled => "DISK_STALLED",
-            Self::FirstStart => "FIRST_START",
-            Self::Recovering => "RECOVERING",
-            Self::NoMajority => "NO_MAJORITY",
-            Self::ChangingView => "CHANGING_VIEW",
-            Self::CatchingUp => "CATCHING_UP",
-            Self::NoView => "NO_VIEW",
-            Self::Diverged => "DIVERGED",
-            Self::IdInUse => "ID_IN_USE",
-            Self::Joining => "JOINING",
-            Self::Removed => "REMOVED",
-        }
-    }
 }
