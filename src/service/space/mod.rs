@@ -7,6 +7,7 @@
 //! ```
 
 mod fill;
+#[path = "../../replica/log/compaction.rs"]
 mod snapshots;
 pub(super) mod usage;
 

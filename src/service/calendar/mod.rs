@@ -8,6 +8,7 @@
 //! firings  schedules
 //! ```
 
+#[path = "../../replica/clocks.rs"]
 mod clocks;
 mod firings;
 mod stamps;
