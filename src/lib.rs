@@ -4,6 +4,7 @@
 //! api       a call by gRPC or HTTP becomes an operation
 //! callers   its caller must have the right for it
 //! runtime   the event loop hands it to the replica, carries out what comes back
+//! service   the call waits for a message; later, the delivered message is executed and the call is answered
 //! replica   multicast -> order -> log -> commit -> deliver: the ring; no I/O, clock or randomness of its own
 //! cron      when a schedule fires
 //! wire      datagrams: chunks, packed and sealed
@@ -51,6 +52,8 @@ mod cron;
 mod event;
 #[cfg(feature = "server")]
 mod replica;
+#[cfg(feature = "server")]
+mod service;
 #[cfg(feature = "server")]
 mod wire;
 
@@ -111,6 +114,7 @@ pub mod testing {
     pub use crate::planted::PlantedBug;
     pub use crate::queue::*;
     pub use crate::replica::*;
+    pub use crate::service::{Service, ServiceReport, ServiceState, Usage};
     pub use crate::storage::{
         Append, BodyFiles, DISTRUSTED, Disk, Error as StorageError, Folder, Found, Hold, Loss,
         Made, Piece, Recovered, SEGMENT_LENGTH, SpillLimits, Spilling, Storage, Tidying, find_loss,

@@ -21,16 +21,19 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("cron", &["operation"]),
     ("queue", &["operation", "blocks", "codec", "types", "planted"]),
     (
+        "service",
+        &["cron", "event", "operation", "queue", "wire", "codec", "config", "types", "planted"],
+    ),
+    (
         "replica",
         &[
-            "cron",
+            "service",
             "event",
             "wire",
             "entry",
             "blocks",
             "codec",
             "operation",
-            "queue",
             "config",
             "types",
             "planted",
@@ -48,6 +51,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         "runtime",
         &[
             "replica",
+            "service",
             "entry",
             "storage",
             "operation",
@@ -116,8 +120,6 @@ const FOR_ALL: [&str; 2] = ["text", "test_tools"];
 
 /// Each room of `src/replica`, and its doors: the files that other rooms may import.
 const DOORS: &[(&str, &[&str])] = &[
-    ("calls", &["open"]),
-    ("calendar", &[]),
     ("ring", &["state"]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),
@@ -128,7 +130,6 @@ const DOORS: &[(&str, &[&str])] = &[
     ("disk", &[]),
     ("datagrams", &[]),
     ("bodies", &[]),
-    ("space", &[]),
     ("configuration", &[]),
 ];
 
@@ -148,8 +149,11 @@ fn check(path: &Path, module: &str, allowed: &[&str], wrong: &mut Vec<String>) {
         }
     } else if path.extension().is_some_and(|extension| extension == "rs") {
         let text = fs::read_to_string(path).expect("a source file");
+        // Some tests of the service run it on a whole replica.
+        let is_test = path.to_string_lossy().ends_with("tests.rs");
+        let is_host = |name: &str| is_test && (module, name) == ("service", "replica");
         for (number, line) in (1..).zip(text.lines()) {
-            for name in imported(line) {
+            for name in imported(line).filter(|name| !is_host(name)) {
                 if name != module && !FOR_ALL.contains(&name) && !allowed.contains(&name) {
                     wrong.push(format!("{}:{number}: {module} imports {name}", path.display()));
                 }
@@ -313,6 +317,73 @@ fn rooms_are_entered_by_their_doors() {
     let doors: BTreeSet<_> = doors.collect();
     let wrong: Vec<_> = entered.symmetric_difference(&doors).collect();
     assert!(wrong.is_empty(), "imported by another room, or a door, but not both: {wrong:?}");
+}
+
+/// The words in the names of some code, in lower case. Strings are for users, and do not count.
+fn words_in(code: &str) -> Vec<String> {
+    let code = code.replace("\\\"", "").replace("Item = ", "");
+    let mut spaced = String::new();
+    for letter in code.split('"').step_by(2).flat_map(|outside| outside.chars().chain([' '])) {
+        if letter.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(letter);
+    }
+    spaced.split(|letter: char| !letter.is_alphabetic()).map(str::to_lowercase).collect()
+}
+
+fn code_of(folder: &str) -> BTreeMap<String, String> {
+    let mut modules = BTreeMap::new();
+    read_modules(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(folder),
+        folder,
+        &mut modules,
+    );
+    modules
+}
+
+#[test]
+fn the_protocol_names_no_queue_item_or_schedule() {
+    let is_of_jobs = |word: &String| {
+        ["queue", "item", "schedule", "job", "lease", "worker"]
+            .contains(&word.trim_end_matches('s'))
+    };
+    assert!(words_in("let x = self.look_at_queues();").iter().any(is_of_jobs));
+    assert!(words_in("use a::NewItem;").iter().any(is_of_jobs));
+    assert!(
+        !words_in("fn release() -> impl Iterator<Item = u8> { \"queue\" }").iter().any(is_of_jobs)
+    );
+    for (module, code) in code_of("replica") {
+        assert_eq!(
+            words_in(&code).into_iter().find(is_of_jobs),
+            None,
+            "{module}: leave that to the service"
+        );
+        assert!(!code.contains("operation::work"), "{module} knows the operations of jobs");
+    }
+}
+
+#[test]
+fn the_protocol_enters_the_service_by_one_short_interface() {
+    let service = code_of("service");
+    let offered = |name: &str| service["service::interface"].contains(&format!("fn {name}("));
+    assert!(service["service::interface"].matches(" fn ").count() <= 25);
+    let mut calls = 0;
+    for (module, code) in code_of("replica") {
+        let code: String = code.split_whitespace().collect();
+        for rest in code.split("service.").skip(1) {
+            let name = rest
+                .split(|letter: char| !letter.is_alphabetic() && letter != '_')
+                .next()
+                .unwrap_or_default();
+            assert!(
+                name.is_empty() || name.starts_with("plant_") || offered(name),
+                "{module} calls {name}"
+            );
+            calls += 1;
+        }
+    }
+    assert!(calls > 25, "only {calls} calls were found");
 }
 
 #[test]

@@ -53,8 +53,8 @@ impl Collector for Scrape {
         let mut families = Families(encoder);
         self.of_replica(&mut families)?;
         of_queues(&self.queues, self.now, &mut families)?;
-        of_usage(&self.report.usage, &mut families)?;
-        of_events(&self.report.item_events, &mut families)?;
+        of_usage(&self.report.service.usage, &mut families)?;
+        of_events(&self.report.service.item_events, &mut families)?;
         of_events_by_queue(&self.by_queue, &mut families)?;
         self.of_calls(&mut families)?;
         of_security(&self.security, &mut families)?;
@@ -120,7 +120,7 @@ impl Scrape {
             "open_calls",
             "Calls that wait for an answer, with workers that wait for items. At a limit that follows --memory, 16384 at most, \
              others are refused as OVERLOADED",
-            whole(report.open_calls as u64),
+            whole(report.service.open_calls as u64),
         )
     }
 
@@ -166,7 +166,7 @@ impl Scrape {
              lacks entries",
             marks.map(|(mark, through)| ([("mark", mark)], whole(through.0))),
         )?;
-        let sequence = whole(self.report.sequence);
+        let sequence = whole(self.report.service.sequence);
         families.gauge("sequence", "The sequence of the last executed call", sequence)?;
         let copied = whole(self.report.copied.unwrap_or(0));
         let help = "How many bytes have come of another replica's snapshot; 0 if none is copied";

@@ -62,7 +62,7 @@ impl Replicas {
             self.seen.insert(replica.id, seen);
         }
         self.observe_room(report, events);
-        let is_backing_up = report.usage.backup_percent.is_some();
+        let is_backing_up = report.service.usage.backup_percent.is_some();
         if !std::mem::replace(&mut self.was_backing_up, is_backing_up) && is_backing_up {
             events.of_cluster(Some(me), "backup", &format!("replica {me} began to send a backup"));
         }
@@ -71,7 +71,8 @@ impl Replicas {
     fn observe_room(&mut self, report: &Report, events: &mut Events) {
         let full = full(report);
         // At the limit, each ack would otherwise be an event.
-        let is_near = report.usage.items_memory >= report.usage.items_memory_limit / 10 * 9;
+        let is_near =
+            report.service.usage.items_memory >= report.service.usage.items_memory_limit / 10 * 9;
         let (kind, text) = match full {
             _ if full == self.was_full => return,
             "" if is_near && self.was_full == "memory" => return,
@@ -101,7 +102,7 @@ impl Replicas {
     }
 
     pub(super) fn fullness(&self, report: &Report) -> Fullness {
-        let usage = &report.usage;
+        let usage = &report.service.usage;
         let room = usage.items_memory_limit.saturating_sub(usage.items_memory);
         Fullness {
             memory_bytes: usage.items_memory,
@@ -124,8 +125,8 @@ impl Replicas {
 }
 
 fn full(report: &Report) -> &'static str {
-    match report.usage.items_memory >= report.usage.items_memory_limit / 100 * 99 {
-        _ if report.disks_refuse_pushes => "disk",
+    match report.service.usage.items_memory >= report.service.usage.items_memory_limit / 100 * 99 {
+        _ if report.service.disks_refuse_pushes => "disk",
         true => "memory",
         false => "",
     }
@@ -161,9 +162,10 @@ fn statuses(report: &Report) -> Vec<ReplicaStatus> {
         state_ms: if state == SERVING { milliseconds(report.readiness_for) } else { 0 },
         detail: detail.to_owned(),
         behind: furthest - report.marks.delivered.0,
-        copy_percent: report.usage.copy_percent.map(u32::from),
-        disk_free_bytes: Some(report.usage.disk_free).filter(|_| report.usage.disk_size > 0),
-        disk_is_short: report.usage.disk_is_short,
+        copy_percent: report.service.usage.copy_percent.map(u32::from),
+        disk_free_bytes: Some(report.service.usage.disk_free)
+            .filter(|_| report.service.usage.disk_size > 0),
+        disk_is_short: report.service.usage.disk_is_short,
     });
     all.sort_by_key(|replica| replica.id);
     all

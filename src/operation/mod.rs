@@ -237,6 +237,11 @@ pub struct Executed {
 }
 
 impl Executed {
+    /// The answer to [`Configure`], which takes no sequence of its own.
+    pub(crate) fn configured(sequence: u64, outcome: Result<u64, Objection>) -> Self {
+        Self { sequence, duplicate: false, result: Ok(Reply::Configured(outcome)) }
+    }
+
     /// Whether it tells how long leases or delays last.
     pub(crate) fn tells_times(&self) -> bool {
         matches!(&self.result, Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items) | Done::Items(items, _))) if !items.is_empty())

@@ -213,8 +213,14 @@ impl Bodies {
         }
     }
 
+    /// Keeps a body that another replica sent, and says whether it was missing. None if the bytes are not that body.
+    pub(crate) fn supply_fetched(&mut self, stub: Stub, body: Bytes) -> Option<bool> {
+        let content = stub.matches(&body).then(|| Content::share(body).ok()).flatten()?;
+        Some(self.supply(stub, &content))
+    }
+
     /// Keeps a body if it is missing, and says whether it was.
-    pub(crate) fn supply(&mut self, stub: Stub, content: &Content) -> bool {
+    fn supply(&mut self, stub: Stub, content: &Content) -> bool {
         let is_missing = self.missing.get(&stub.number) == Some(&stub);
         if is_missing {
             self.found(stub.number);

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use crate::operation::work::limits::LATEST;
 use crate::planted::planted;
 use crate::replica::Replica;
+use crate::service::LATEST;
 use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet};
 use crate::wire::Heard;
 
@@ -15,6 +15,10 @@ const TOLERANCE: u64 = 5_000;
 const STALE: Duration = Duration::from_secs(2);
 /// No clock is believed to show more. That leaves room for any delay and time to live.
 const HIGHEST: u64 = LATEST / 2;
+
+/// The calendar lags by the way of a heartbeat. Up to this much ahead of it, in milliseconds, the replica's clock is the better
+/// time: if all clocks are right, no delay then ends early.
+const LAG: u64 = 50;
 
 /// What a wall clock showed.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +49,7 @@ pub(super) struct Clocks {
 impl Replica {
     /// Tells what this machine's wall clock shows, in milliseconds since 1970. Call it before each batch of events.
     pub fn set_wall_clock(&mut self, now: Instant, time: u64) {
-        let (readings, time) = (&mut self.calendar.clocks.readings, time.min(HIGHEST));
+        let (readings, time) = (&mut self.clocks.readings, time.min(HIGHEST));
         // The machine may have slept, so the monotonic clock no longer says how old the readings are.
         let is_break = |last: Reading| {
             now.since(last.at) > STALE || last.shows(now).abs_diff(time) > milliseconds(STALE)
@@ -57,19 +61,14 @@ impl Replica {
     }
 
     /// What this replica's heartbeats tell of its clock; 0 if it has none.
-    pub(in crate::replica) fn own_clock(&self, now: Instant) -> u64 {
+    pub(super) fn own_clock(&self, now: Instant) -> u64 {
         self.reading_of(self.me.id).map_or(0, |reading| reading.shows(now))
     }
 
     /// A heartbeat echoes one of this replica. It was sent after that one, which bounds its age.
-    pub(in crate::replica) fn note_transit(
-        &mut self,
-        now: Instant,
-        from: ReplicaId,
-        heard: &[Heard],
-    ) {
+    pub(super) fn note_transit(&mut self, now: Instant, from: ReplicaId, heard: &[Heard]) {
         let is_me = |it: &&Heard| (it.replica, it.incarnation) == (self.me.id, self.me.incarnation);
-        self.calendar.clocks.transits[from.index()] = heard.iter().find(is_me).map(|heard| {
+        self.clocks.transits[from.index()] = heard.iter().find(is_me).map(|heard| {
             // The echo is in microseconds, and wraps.
             let since_sent = ((now.0 / 1_000) as u32).wrapping_sub(heard.echo);
             Duration::from_micros(since_sent.saturating_sub(heard.held_for).into())
@@ -77,17 +76,17 @@ impl Replica {
     }
 
     /// The clock that came with that heartbeat. Heartbeats that waited in the socket during a pause would set the calendar back.
-    pub(in crate::replica) fn note_clock(&mut self, now: Instant, from: ReplicaId, time: u64) {
-        let transit = self.calendar.clocks.transits[from.index()];
+    pub(super) fn note_clock(&mut self, now: Instant, from: ReplicaId, time: u64) {
+        let transit = self.clocks.transits[from.index()];
         if let Some(transit) = transit.filter(|transit| *transit <= STALE && time > 0) {
             let reading = Reading { time, at: now, age: milliseconds(transit) };
-            self.calendar.clocks.readings[from.index()] = Some(reading);
+            self.clocks.readings[from.index()] = Some(reading);
         }
     }
 
     /// A place has another machine, or none.
-    pub(in crate::replica) fn forget_clock(&mut self, id: ReplicaId) {
-        self.calendar.clocks.readings[id.index()] = None;
+    pub(super) fn forget_clock(&mut self, id: ReplicaId) {
+        self.clocks.readings[id.index()] = None;
     }
 
     /// The calendar, in milliseconds since 1970. None until the clocks of a majority are known.
@@ -100,15 +99,22 @@ impl Replica {
     }
 
     /// The calendar, if a majority also shows that it is not far behind.
-    pub(super) fn agreed_time(&self, now: Instant) -> Option<u64> {
+    fn agreed_time(&self, now: Instant) -> Option<u64> {
         self.calendar_time(now).filter(|time| {
             self.most_clocks(|reading| reading.shows(now) + reading.age <= time + TOLERANCE)
                 || planted!(self, StampWithoutAgreement)
         })
     }
 
+    /// The time from which a call counts, in milliseconds since 1970. None unless the clocks agree.
+    pub(super) fn stamped_time(&self, now: Instant) -> Option<u64> {
+        // Clocks are rounded down.
+        self.agreed_time(now)
+            .map(|calendar| self.own_clock(now).clamp(calendar, calendar + LAG) + 1)
+    }
+
     /// How far another replica's clock is ahead of this one's, in milliseconds. None unless it is connected and has told.
-    pub(in crate::replica) fn clock_offset_of(&self, id: ReplicaId, now: Instant) -> Option<i64> {
+    pub(super) fn clock_offset_of(&self, id: ReplicaId, now: Instant) -> Option<i64> {
         let (own, other) = (self.reading_of(self.me.id)?, self.reading_of(id)?);
         let offset = (other.shows(now) + other.age / 2).checked_signed_diff(own.shows(now));
         offset.filter(|_| self.connected(now).contains(id))
@@ -122,10 +128,73 @@ impl Replica {
     }
 
     fn reading_of(&self, id: ReplicaId) -> Option<Reading> {
-        self.calendar.clocks.readings[id.index()]
+        self.clocks.readings[id.index()]
     }
 }
 
 fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::types::Incarnation;
+    use crate::wire::{ClusterId, ClusterKey};
+
+    const NOON: u64 = 1_800_000_000_000;
+    const HOUR: u64 = 3_600_000;
+
+    fn at(milliseconds: u64) -> Instant {
+        Instant(milliseconds * 1_000_000)
+    }
+
+    fn one_of_three() -> Replica {
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        Replica::new(Config::new(ReplicaId(0), 3).unwrap(), Incarnation(7), &key, 1, at(0))
+    }
+
+    /// A heartbeat arrives at `now` that echoes one of `echo`.
+    fn hear(replica: &mut Replica, id: u8, (echo, now): (u64, u64), clock: u64) {
+        let echo = (echo * 1_000) as u32;
+        let heard = Heard { replica: ReplicaId(0), incarnation: Incarnation(7), echo, held_for: 0 };
+        replica.note_transit(at(now), ReplicaId(id), &[heard]);
+        replica.note_clock(at(now), ReplicaId(id), clock);
+    }
+
+    #[test]
+    fn one_wrong_clock_moves_the_calendar_only_back_and_then_nothing_counts_from_it() {
+        let (ahead, behind) = (NOON + HOUR, NOON - HOUR);
+        for (own, others, calendar, agrees) in [
+            (NOON, &[][..], None, false),
+            (NOON, &[NOON], Some(NOON), true),
+            (ahead, &[NOON, NOON], Some(NOON), true),
+            (behind, &[NOON, NOON], Some(NOON), true),
+            (NOON, &[ahead], Some(NOON), false),
+            (NOON, &[behind], Some(behind), false),
+            (NOON, &[NOON - 5_000], Some(NOON - 5_000), true),
+            (NOON, &[NOON - 5_001], Some(NOON - 5_001), false),
+        ] {
+            let mut replica = one_of_three();
+            replica.set_wall_clock(at(0), own);
+            (1..).zip(others).for_each(|(id, clock)| hear(&mut replica, id, (0, 0), *clock));
+            assert_eq!(replica.calendar_time(at(40)), calendar.map(|time| time + 40), "{others:?}");
+            assert_eq!(replica.agreed_time(at(40)).is_some(), agrees, "{own} {others:?}");
+        }
+    }
+
+    #[test]
+    fn what_was_heard_before_or_during_a_pause_does_not_count() {
+        // The monotonic clock goes on while a process is stopped, but not while a machine sleeps.
+        for woken in [60_000, 10] {
+            let mut replica = one_of_three();
+            replica.set_wall_clock(at(0), NOON);
+            hear(&mut replica, 1, (0, 0), NOON);
+            replica.set_wall_clock(at(woken), NOON + 60_000);
+            assert_eq!(replica.calendar_time(at(woken)), None);
+            hear(&mut replica, 1, (0, 60_000), NOON + 25);
+            assert_eq!(replica.calendar_time(at(60_000)), None);
+        }
+    }
 }

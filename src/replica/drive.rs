@@ -1,9 +1,9 @@
 //! How a replica is driven: `handle` for each event of a batch, then `settle`, then `send`.
 
 use super::Replica;
-use super::calls::open::Call;
 use super::status::Status;
-use crate::event::{Effect, Event, Unavailable};
+use crate::event::{Effect, Event};
+use crate::service::Call;
 use crate::types::Instant;
 
 impl Replica {
@@ -12,18 +12,15 @@ impl Replica {
         self.forgive_own_pause(now);
         self.follow_configuration(now);
         match event {
-            _ if self.plant_in_call(&event, effects) => {}
+            _ if self.status.is_member() && self.service.plant_in_call(&event, effects) => {}
             Event::Call { call, operation, deadline, wait_until } => {
                 let call = Call { id: call, operation, deadline, wait_until };
                 if let Some(call) = self.screen_configure(now, call, effects) {
                     self.on_call(now, call, effects);
                 }
             }
-            Event::Gone(calls) => self.on_gone(&calls),
-            Event::Unheard { leases } => self.give_back(leases),
-            Event::EndWaits => {
-                let why = (Unavailable::ShuttingDown, "the replica is stopping".to_owned());
-                self.refuse_parked(why, effects);
+            Event::Gone(_) | Event::Unheard { .. } | Event::EndWaits | Event::Space(_) => {
+                self.service.handle(event, effects);
             }
             Event::Datagram { from, bytes } => self.on_datagram(now, from, &bytes, effects),
             Event::Synced { writes } => self.on_synced_unless_spilling(now, writes, effects),
@@ -42,7 +39,6 @@ impl Replica {
             Event::BodyRead { to, nack, body } => self.on_body_read(to, nack, body),
             Event::BodiesDamaged(stubs) => self.on_bodies_damaged(&stubs),
             Event::BodiesChecked => self.on_bodies_checked(),
-            Event::Space(space) => self.on_space(space),
             Event::Refused(replica) => self.on_refused(now, replica),
             Event::Leave => self.on_leave(now),
             Event::Timeout => self.on_timeout(now, effects),
@@ -62,8 +58,7 @@ impl Replica {
         self.take_over_copied(now, effects);
         let before = self.writes.last();
         self.plant_in_ring(now, effects);
-        self.raise_level_if_all_take_part();
-        self.keep_calendar(now);
+        self.serve(|service, cluster| service.begin_turn(cluster, now));
         self.resume_delivery(now, effects);
         self.run_ring(now, effects);
         self.end_slice(now);
@@ -110,9 +105,7 @@ impl Replica {
             self.watch_disks(now);
             self.watch_room(now, effects);
             self.assess_readiness(now);
-            self.refuse_unsent_calls(now, effects);
-            self.refuse_calls_if_removed(now, effects);
-            self.shed_load(now, effects);
+            self.serve(|service, cluster| service.on_heartbeat(cluster, now, effects));
             self.set_brake(now);
             self.consider_proposing(now, effects);
             self.write_delivered(effects);
@@ -131,11 +124,7 @@ impl Replica {
             self.ask_for_missing(now);
             self.repeat_handovers(now);
         }
-
-        self.end_waits(now, effects);
-        self.tick(now);
-        self.refill(now);
-        self.refuse_overdue_calls(now, effects);
+        self.serve(|service, cluster| service.on_timeout(cluster, now, effects));
     }
 
     /// A very late heartbeat means that this process was paused: peers and disks are not blamed for that time.
@@ -147,7 +136,7 @@ impl Replica {
             self.promise_time.begin_anew();
             self.writes.begin_anew();
             self.detector.forget_stall();
-            self.count_second_again(now);
+            self.service.on_pause(now);
             self.own_disk.stood_still(now, self.detector.heartbeat_due(), self.config.silence);
         }
     }
@@ -162,18 +151,13 @@ impl Replica {
         let others = [
             ring.and_then(|ring| ring.gaps.due()),
             ring.and_then(|ring| ring.handover.due()),
-            self.calls.first_deadline(),
-            self.parked.due(),
-            self.tick_due(),
-            self.refills.due(),
-            self.calendar.due(),
+            self.service.next_timeout(self),
             self.wish.due(),
             self.fetch_due(),
             self.copies.due(),
             self.incoming.due(),
             self.incoming_bodies.due(),
             self.own_disk.due(),
-            self.freeing_due(),
             proposal,
         ];
         others.into_iter().flatten().fold(self.detector.heartbeat_due(), Instant::min)

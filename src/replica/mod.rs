@@ -8,13 +8,12 @@
 //! an argument, jitter is seeded by one: the same events at the same times give the same effects, to the byte.
 //!
 //! Start with `ring/steps.rs`, which follows one operation, and `views/steps.rs`, which follows one change of view.
-//! `drive.rs` passes events to them, and `slices.rs` bounds the work between two `send`s.
+//! `drive.rs` passes events to them, and `slices.rs` bounds the work between two `send`s. The protocol orders bytes: what they
+//! mean is up to the service, which `host.rs` connects.
 //!
 //! Each folder is a room with one subject, and its `mod.rs` lists its files in the order in which to read them:
 //!
 //! ```text
-//! calls      calls, from their arrival to their answer
-//! calendar   the time of day: due times, expiries and schedules
 //! ring       one operation in one view
 //! log        what this replica holds, and what it gave to storage
 //! repair     datagrams of the ring that were lost
@@ -24,7 +23,6 @@
 //! catch_up   how a replica that is behind catches up
 //! disk       disks that are new, lost or outdated
 //! bodies     long bodies: in memory, in files, or missing
-//! space      memory and disk, before they run out
 //! datagrams  datagrams in and out
 //! configuration  which replicas the cluster has, and how that changes
 //! ```
@@ -34,11 +32,10 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod drive;
+mod host;
 
 // The rooms.
 mod bodies;
-mod calendar;
-mod calls;
 mod catch_up;
 mod configuration;
 mod datagrams;
@@ -47,16 +44,17 @@ mod disk;
 mod log;
 mod repair;
 mod ring;
-mod space;
 mod transfer;
 mod views;
 
 // What all rooms share.
 mod backoff;
+mod clocks;
 mod counters;
 mod ids;
 mod round_trip;
 mod slices;
+mod space;
 mod status;
 mod view;
 
@@ -76,25 +74,22 @@ pub use log::recovery::Recovery;
 pub use log::snapshot::Snapshot;
 pub use report::{Marks, PeerReport, Report};
 pub use ring::deliver::Unreadable;
-pub use space::usage::Usage;
 pub use view::View;
 
 use self::backoff::Jitter;
 use self::bodies::Keeper;
-use self::calendar::Calendar;
-use self::calls::open::Calls;
-use self::calls::parked::Parked;
-use self::calls::refills::Refills;
-use self::calls::ticks::Ticks;
 use self::catch_up::Copies;
 use self::catch_up::brake::Brake;
 use self::catch_up::learner::Learner;
+use self::clocks::Clocks;
 use self::configuration::Listing;
 use self::datagrams::Datagrams;
 use self::datagrams::outbox::Outbox;
 use self::detector::Detector;
 use self::detector::peers::Peers;
 use self::disk::OwnDisk;
+use self::host::Hosted;
+use self::log::compaction::Snapshots;
 use self::log::entries::Log;
 use self::log::writes::Writes;
 use self::repair::resend::Resend;
@@ -102,7 +97,6 @@ use self::repair::sync_time::SyncTime;
 use self::ring::messages::Messages;
 use self::ring::state::Ring;
 use self::slices::Slices;
-use self::space::Fills;
 use self::status::Status;
 use self::transfer::capacity::Capacities;
 use self::transfer::incoming::Incoming;
@@ -111,7 +105,7 @@ use self::views::wish::Wish;
 use crate::config::Config;
 use crate::entry::{DiskState, Record};
 use crate::planted::planted;
-use crate::queue::{ItemEvents, Queues};
+use crate::service::Service;
 use crate::types::{
     Incarnation, Instant, LocalSeq, MAX_PLACES, Member, ReplicaSet, Seq, ViewNumber, ids_of,
 };
@@ -135,11 +129,7 @@ pub struct Replica {
     leaving: bool,
 
     // The path of an operation.
-    calls: Calls,
-    parked: Parked,
-    ticks: Ticks,
-    refills: Refills,
-    calendar: Calendar,
+    service: Hosted,
     /// Its last message; 0 before the first.
     last_local: LocalSeq,
     messages: Messages,
@@ -147,7 +137,7 @@ pub struct Replica {
     capacities: Capacities,
     log: Log,
     writes: Writes,
-    queues: Queues,
+    snapshots: Snapshots,
     slices: Slices,
     /// The next entry to deliver, if it cannot be read.
     unreadable: Option<Unreadable>,
@@ -156,6 +146,7 @@ pub struct Replica {
     resend: Resend,
     sync_time: SyncTime,
     peers: Peers,
+    clocks: Clocks,
     detector: Detector,
     wish: Wish,
     promise_time: PromiseTime,
@@ -169,7 +160,6 @@ pub struct Replica {
     keeper: Keeper,
     /// Bodies come from a disk. In the windows of messages they would be overtaken, and seem lost.
     incoming_bodies: Incoming,
-    fills: Fills,
 
     // What it says.
     datagrams: Datagrams,
@@ -177,8 +167,6 @@ pub struct Replica {
     readiness: Readiness,
     readiness_since: Instant,
     counters: Counters,
-    /// What this replica's messages did to items.
-    item_events: ItemEvents,
 }
 
 impl Replica {
@@ -193,10 +181,9 @@ impl Replica {
     ) -> Self {
         let id = config.id;
         let message_window = config.unnumbered_window + known_window(&config);
-        let mut queues = Queues::new(config.limits);
-        queues.plant(config.planted);
+        let me = Member { id, incarnation };
         let mut replica = Self {
-            me: Member { id, incarnation },
+            me,
             listing: Listing::new(&config),
             jitter: Jitter::new(seed),
             status: Status::Outside(Learner::default()),
@@ -207,11 +194,7 @@ impl Replica {
             readiness_since: now,
             leaving: false,
             own_disk: OwnDisk::new(seed),
-            calls: Calls::default(),
-            parked: Parked::default(),
-            ticks: Ticks::default(),
-            refills: Refills::default(),
-            calendar: Calendar::default(),
+            service: Hosted::new(Service::new(&config, me)),
             last_local: LocalSeq(0),
             messages: Messages::new(MAX_PLACES, message_window),
             incoming: Incoming::new(&config),
@@ -219,7 +202,7 @@ impl Replica {
             log: Log::default(),
             writes: Writes::default(),
             unreadable: None,
-            queues,
+            snapshots: Snapshots::default(),
             slices: Slices::default(),
             resend: Resend::default(),
             sync_time: SyncTime::default(),
@@ -232,10 +215,9 @@ impl Replica {
             brake: Brake::default(),
             keeper: Keeper::default(),
             incoming_bodies: Incoming::new(&config),
-            fills: Fills::default(),
+            clocks: Clocks::default(),
             outbox: Outbox::default(),
             counters: Counters::default(),
-            item_events: ItemEvents::default(),
             datagrams: Datagrams::new(&config, incarnation, key),
             config,
         };
@@ -266,9 +248,9 @@ impl Replica {
             }
             Record::Delivered(through) => {
                 self.deliver_at_once(through, &mut Vec::new());
-                self.queues.free_deleted(u64::MAX);
+                self.service.state_mut().free_garbage();
                 self.writes.knows_delivered(through);
-                self.queues.bodies_mut().drop_stored(&self.keeper.stored);
+                self.service.state_mut().bodies_mut().drop_stored(&self.keeper.stored);
                 self.note_replayed_state();
                 self.trim();
             }
@@ -317,11 +299,6 @@ impl Replica {
         &self.counters
     }
 
-    /// The queues as of the last delivered entry.
-    pub fn queues(&self) -> &Queues {
-        &self.queues
-    }
-
     /// The view that this replica is a member of.
     pub fn view(&self) -> Option<&View> {
         self.status.view()
@@ -367,13 +344,8 @@ impl Replica {
             "only what is delivered is trimmed"
         );
         assert!(self.status.view_number() <= self.promised, "a view was promised");
-        let sent = self.calls.sent_messages() as u64;
+        let sent = self.service.pending().messages as u64;
         assert!(sent <= self.message_window(), "the multicast window bounds");
-        assert!(
-            self.calls.waiting() <= self.config.max_waiting + self.parked.len(),
-            "the wait for multicast is bounded"
-        );
-        assert!(self.parked.len() <= self.calls.open(), "who waits for items is not answered");
         let held = self.messages.held() as u64;
         let per_origin =
             self.config.unstable_window + self.config.unnumbered_window + 2 * self.known_window();

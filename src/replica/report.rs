@@ -7,12 +7,11 @@ use super::catch_up::copying::Copying;
 use super::configuration::progress::ConfigurationReport;
 use super::counters::Counters;
 use super::ring::commit::Acks;
-use super::space::usage::Usage;
 use super::status::Status;
 use super::view::View;
 use crate::entry::DiskState;
 use crate::event::Readiness;
-use crate::queue::{Activity, ItemEvents, QueueStats};
+use crate::service::{ServiceReport, Usage};
 use crate::types::{Incarnation, Instant, ReplicaId, Seq, ViewNumber};
 use crate::wire::Dropped;
 
@@ -38,25 +37,17 @@ pub struct Report {
     pub readiness_for: Duration,
     /// The log's marks.
     pub marks: Marks,
-    /// The sequence of the last executed operation; 0 before the first.
-    pub sequence: u64,
     /// Why datagrams were rejected lately that may be of replicas with other settings, if some were: the name of a
     /// [`Dropped`].
     pub rejects: Option<&'static str>,
-    /// How many calls are not answered yet.
-    pub open_calls: usize,
     /// What its disk is good for.
     pub disk: DiskState,
     /// How much has come of a copy of what a member holds, in bytes; none where nothing is copied.
     pub copied: Option<u64>,
-    /// How full it is.
-    pub usage: Usage,
-    /// Whether pushes are refused because no majority has room on its disks.
-    pub disks_refuse_pushes: bool,
+    /// What its service says.
+    pub service: ServiceReport,
     /// What was counted since the start.
     pub counters: Counters,
-    /// What this replica's calls and ticks did to items since the start.
-    pub item_events: ItemEvents,
     /// The list of replicas.
     pub configuration: ConfigurationReport,
     /// The other replicas, in id order.
@@ -66,7 +57,7 @@ pub struct Report {
 /// How far the log goes in which sense. All inclusive; 0 for nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Marks {
-    /// Applied to the queues.
+    /// Executed.
     pub delivered: Seq,
     /// Durable at a majority, as far as this replica knows.
     pub committed: Seq,
@@ -140,28 +131,33 @@ impl Replica {
             readiness: self.readiness.clone(),
             readiness_for: now.since(self.readiness_since),
             marks: self.marks(),
-            sequence: self.queues.sequence(),
             rejects: self.rejects(now).map(Dropped::name),
-            open_calls: self.calls.open(),
             disk: self.own_disk.state(),
             copied: self.copies.in_progress().map(Copying::bytes),
-            usage: self.usage(),
-            disks_refuse_pushes: self.refusal_for_disks(now, false).is_some(),
+            service: self.service_report(now),
             counters: self.counters.clone(),
-            item_events: self.item_events,
             configuration: self.configuration_report(now),
             peers: others.map(|id| self.peer_report(id, now)).collect(),
         }
     }
 
-    /// Looks at some more queues; true once that were all.
-    pub fn look_at_queues(&self, stats: &mut QueueStats) -> bool {
-        self.queues.look(stats)
+    fn service_report(&self, now: Instant) -> ServiceReport {
+        let report = ServiceReport::of(&self.service, self, now);
+        let usage = Usage {
+            lost_bodies: self.lost_bodies() as u64,
+            damaged_bodies: self.counters.bodies_damaged,
+            is_healing: self.is_healing(),
+            copy_percent: self.copy_percent(),
+            ..report.usage
+        };
+        ServiceReport { usage, ..report }
     }
 
-    /// What happened in the queues since this was asked last.
-    pub(crate) fn take_activity(&mut self) -> Activity {
-        self.queues.take_activity()
+    /// How far its copy is, or else the fetching of missing bodies.
+    pub(super) fn copy_percent(&self) -> Option<u8> {
+        let can_fetch = |_: &u8| self.lost_bodies() < self.service.state().bodies().missing().len();
+        let copied = self.copies.in_progress().map(Copying::percent);
+        copied.or_else(|| self.percent_of_bodies().filter(can_fetch))
     }
 
     fn peer_report(&self, id: ReplicaId, now: Instant) -> PeerReport {

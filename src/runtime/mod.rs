@@ -62,8 +62,9 @@ pub(crate) use crate::queue::{ItemEvents, QueueLength, QueueStats};
 pub(crate) use crate::replica::Counters as RingCounters;
 // What the API says to callers.
 pub(crate) use crate::replica::{
-    PeerReport, Readiness, Reason, Refusal, Report, Unavailable, Usage, View, Whereabouts,
+    PeerReport, Readiness, Reason, Refusal, Report, Unavailable, View, Whereabouts,
 };
+pub(crate) use crate::service::Usage;
 
 use crate::config::Config;
 use crate::storage;

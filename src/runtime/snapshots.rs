@@ -122,7 +122,7 @@ fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> 
             "no room for a snapshot, so the log keeps growing: free some space outside the data directory"
         ),
     }
-    let is_missing = state.queues().without_bodies(&shared.stored()).next().is_some();
+    let is_missing = state.state().queues().without_bodies(&shared.stored()).next().is_some();
     Ok((made, is_missing))
 }
 

@@ -102,14 +102,14 @@ fn response(report: &Report, durability: Durability, security: &Security) -> Sta
         committed: report.marks.committed.0,
         durable: report.marks.durable.0,
         ordered: report.marks.ordered.0,
-        sequence: report.sequence,
-        open_calls: report.open_calls as u64,
+        sequence: report.service.sequence,
+        open_calls: report.service.open_calls as u64,
         durability: durability.to_string(),
         peers: report.peers.iter().map(peer).collect(),
         reason: reason.to_owned(),
         security: Some(security.report()),
         rejects: report.rejects.unwrap_or_default().to_owned(),
-        usage: Some(usage(&report.usage)),
+        usage: Some(usage(&report.service.usage)),
         configuration: replicas::configuration(report),
     }
 }

@@ -34,7 +34,7 @@ pub(in crate::api) async fn begin(
     // Its answer does not matter, only its place.
     let read = Operation::new(Action::Id { label: 0 }, None);
     let executed = replica.submit(read, patience).await.map_err(Failure::Refused)?;
-    let usage = replica.report().await.map(|report| report.usage).unwrap_or_default();
+    let usage = replica.report().await.map(|report| report.service.usage).unwrap_or_default();
     if usage.missing_bodies > usage.lost_bodies + FEW_MISSING {
         let why = "it is still fetching bodies from the other replicas".to_owned();
         return Err(Failure::BackupFailed { why });

@@ -131,7 +131,7 @@ fn tell(owner: &Owner, recovered: &Recovered) -> Result<(String, Value), &'stati
     let whose = format!("replica {} of cluster {cluster}", replica.0);
     let reach = |held: &Snapshot| {
         let (view, last) = held.end();
-        let (delivered, sequence) = (held.delivered_through(), held.queues().sequence());
+        let (delivered, sequence) = (held.delivered_through(), held.state().queues().sequence());
         let object = json!({
             "replica": replica.0,
             "cluster": cluster,

@@ -233,7 +233,8 @@ fn read_all(
 fn replacement(queues: Queues, check: [u8; 16]) -> Replacement {
     let [one, two, three, four, ..] = check;
     let round = u64::from(u32::from_be_bytes([one, two, three, four])) + (1 << 32);
-    Snapshot::beginning(queues, ViewNumber { round, proposer: ReplicaId(0) }).make_replacement()
+    Snapshot::beginning(queues.into(), ViewNumber { round, proposer: ReplicaId(0) })
+        .make_replacement()
 }
 
 /// What comes next if the replicas have their settings in their environment, as the compose file gives them: there only the

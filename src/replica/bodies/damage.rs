@@ -70,7 +70,7 @@ impl Replica {
 
     fn miss(&mut self, stubs: &[Stub]) {
         for stub in stubs.iter().filter(|stub| !self.keeper.stored.has(**stub)) {
-            self.queues.bodies_mut().miss(*stub);
+            self.service.state_mut().bodies_mut().miss(*stub);
         }
     }
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::event::Whereabouts;
-use crate::operation::work::Content;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet, Stub};
@@ -63,7 +62,7 @@ impl Healer {
 impl Replica {
     /// A caller needs a body that was not in the files. If it is missing, it is fetched before all others.
     pub fn look_for_body(&mut self, stub: Stub) -> Whereabouts {
-        let bodies = self.queues.bodies();
+        let bodies = self.service.state().bodies();
         if let Some(content) = bodies.loose(stub) {
             return Whereabouts::Here(content.clone());
         }
@@ -73,7 +72,7 @@ impl Replica {
         if self.keeper.stored.has(stub) {
             return Whereabouts::Coming;
         }
-        self.queues.bodies_mut().miss(stub);
+        self.service.state_mut().bodies_mut().miss(stub);
         if self.is_lost(stub.number) {
             return Whereabouts::Lost;
         }
@@ -84,7 +83,7 @@ impl Replica {
     /// Goes on with the bodies that are on their way, and asks for more.
     pub(in crate::replica) fn heal(&mut self, now: Instant) {
         self.apply_damage_to_copy();
-        if self.queues.bodies().missing().is_empty() && self.keeper.healer.is_idle() {
+        if self.service.state().bodies().missing().is_empty() && self.keeper.healer.is_idle() {
             self.keeper.healer.denials.clear();
             return self.keeper.healer.urgent.clear();
         }
@@ -98,7 +97,7 @@ impl Replica {
             };
             if self.keeper.stored.has(stub) {
                 // It was stored while a copy was read.
-                self.queues.bodies_mut().found(stub.number);
+                self.service.state_mut().bodies_mut().found(stub.number);
             } else if !self.keeper.healer.fetches.contains_key(&stub.number) {
                 bytes += u64::from(stub.length);
                 self.ask_next_holder(now, stub, ReplicaSet::EMPTY);
@@ -110,7 +109,7 @@ impl Replica {
     fn end_useless_fetches(&mut self, now: Instant) {
         let Healer { fetches, heard, .. } = &self.keeper.healer;
         let is_missing =
-            |stub: Stub| self.queues.bodies().missing().get(&stub.number) == Some(&stub);
+            |stub: Stub| self.service.state().bodies().missing().get(&stub.number) == Some(&stub);
         let is_silent =
             |fetch: &Fetch| now.since(fetch.since.max(heard[fetch.holder.index()])) > PATIENCE;
         let useless = fetches.values().filter(|fetch| !is_missing(fetch.stub) || is_silent(fetch));
@@ -126,7 +125,7 @@ impl Replica {
         if self.has_too_much_loose() || self.connected(now).len() == 1 {
             return None;
         }
-        let (missing, is_short) = (self.queues.bodies().missing(), self.disk_is_short());
+        let (missing, is_short) = (self.service.state().bodies().missing(), self.disk_is_short());
         let healer = &mut self.keeper.healer;
         while let Some(number) = healer.urgent.pop_first() {
             if let Some(stub) = missing.get(&number) {
@@ -196,11 +195,13 @@ impl Replica {
         };
         let body = if let [only] = &*blocks { only.clone() } else { blocks.concat().into() };
         let Some(Fetch { holder, asked, .. }) = self.end_fetch(stub) else { return };
-        let content = stub.matches(&body).then(|| Content::share(body).ok()).flatten();
-        let Some(content) = content else { return self.ask_next_holder(now, stub, asked) };
+        let Some(was_missing) = self.service.state_mut().bodies_mut().supply_fetched(stub, body)
+        else {
+            return self.ask_next_holder(now, stub, asked);
+        };
         self.keeper.healer.source = Some(holder);
         self.keeper.healer.denials.remove(&stub.number);
-        if self.queues.bodies_mut().supply(stub, &content) {
+        if was_missing {
             self.counters.bodies_fetched += 1;
             let through = &mut self.keeper.spill.healed_through;
             *through = stub.number.max(*through);
@@ -238,7 +239,7 @@ impl Replica {
 
     /// How many of the missing bodies no replica has.
     pub(in crate::replica) fn lost_bodies(&self) -> usize {
-        let missing = self.queues.bodies().missing();
+        let missing = self.service.state().bodies().missing();
         if self.other_keepers().is_empty() {
             return missing.len();
         }
@@ -248,7 +249,8 @@ impl Replica {
 
     /// Whether it still fetches or stores bodies that were missing.
     pub(in crate::replica) fn is_healing(&self) -> bool {
-        self.has_unstored_healed() || self.lost_bodies() < self.queues.bodies().missing().len()
+        self.has_unstored_healed()
+            || self.lost_bodies() < self.service.state().bodies().missing().len()
     }
 
     /// Whether each live body is durable here, or enough others deny having it.
@@ -256,7 +258,7 @@ impl Replica {
         &self,
         are_enough: impl Fn(ReplicaSet) -> bool,
     ) -> bool {
-        let (missing, healer) = (self.queues.bodies().missing(), &self.keeper.healer);
+        let (missing, healer) = (self.service.state().bodies().missing(), &self.keeper.healer);
         planted!(self, RecoveredWithoutBodies)
             || !self.has_unstored_healed()
                 && missing.keys().all(|number| are_enough(healer.deniers_of(*number)))
@@ -275,7 +277,7 @@ impl Replica {
 
     /// How much of the live bodies this replica has, in percent; none if it misses nothing.
     pub(in crate::replica) fn percent_of_bodies(&self) -> Option<u8> {
-        let bodies = self.queues.bodies();
+        let bodies = self.service.state().bodies();
         let present = bodies.bytes().saturating_sub(bodies.missing_bytes());
         (!bodies.missing().is_empty()).then(|| (present * 100 / bodies.bytes().max(1)) as u8)
     }

@@ -16,7 +16,7 @@ impl Replica {
         nack: FragmentNack,
         effects: &mut Vec<Effect>,
     ) {
-        if self.queues.bodies().loose(stub).is_none() && self.keeper.stored.has(stub) {
+        if self.service.state().bodies().loose(stub).is_none() && self.keeper.stored.has(stub) {
             effects.push(Effect::LendBody { to, stub, nack });
         } else {
             self.on_body_read(to, nack, None);
@@ -31,7 +31,7 @@ impl Replica {
         read: Option<Bytes>,
     ) {
         let Subject::Body { stub, block } = nack.transfer.subject else { return };
-        let bodies = self.queues.bodies();
+        let bodies = self.service.state().bodies();
         match read.or_else(|| bodies.loose(stub).map(|content| content.shared())) {
             Some(body) => {
                 let span = body.slice(block_of(stub, block)).slice(nack.span());

@@ -18,9 +18,7 @@ use self::damage::Damage;
 use self::garbage::Collector;
 use self::heal::Healer;
 use self::spill::Spill;
-use super::Replica;
-use crate::operation::Executed;
-use crate::queue::Stored;
+use crate::service::Stored;
 
 /// What this replica is doing about its long bodies.
 #[derive(Debug, Default)]
@@ -31,20 +29,4 @@ pub(crate) struct Keeper {
     damage: Damage,
     healer: Healer,
     collector: Collector,
-    /// Whether answers leave with stubs only.
-    answers_wait: bool,
-}
-
-impl Replica {
-    /// Says whether earlier answers wait for their callers. If further ones took bodies along, no bound would count those.
-    pub fn set_answers_wait(&mut self, answers_wait: bool) {
-        self.keeper.answers_wait = answers_wait;
-    }
-
-    /// Puts loose bodies in the place of an answer's stubs, so that the API need not ask for them.
-    pub(in crate::replica) fn add_loose_bodies(&self, answer: &mut Executed) {
-        if !self.keeper.answers_wait {
-            self.queues.bodies().complete(answer);
-        }
-    }
 }

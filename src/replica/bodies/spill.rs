@@ -30,7 +30,7 @@ impl Replica {
         if !spill.writing.is_empty() || spill.retry_at.is_some_and(|at| now < at) {
             return;
         }
-        let through = if self.queues.bodies().loose_bytes() > self.config.loose_bytes {
+        let through = if self.service.state().bodies().loose_bytes() > self.config.loose_bytes {
             u64::MAX
         } else if self.has_unstored_healed() && self.keeper.healer.is_idle() {
             spill.healed_through
@@ -38,8 +38,11 @@ impl Replica {
             self.keeper.spill.retry_at = None;
             return;
         };
-        let bodies = self.queues.bodies().oldest_loose(through, self.config.body_file_bytes());
-        if !self.has_room_for_file(bodies.iter().map(|(_, body)| body.len() as u64).sum()) {
+        let bodies =
+            self.service.state().bodies().oldest_loose(through, self.config.body_file_bytes());
+        if bodies.iter().map(|(_, body)| body.len() as u64).sum::<u64>()
+            > self.service.headroom().for_file
+        {
             self.keeper.spill.retry_at = Some(now + RETRY);
             return;
         }
@@ -58,7 +61,9 @@ impl Replica {
         self.keeper.spill.retry_at = (!had_room).then_some(now + RETRY);
         if had_room || planted!(self, DropUnstoredBodies) {
             self.counters.bodies_stored += written.len() as u64;
-            written.into_iter().for_each(|stub| self.queues.bodies_mut().drop_loose(stub));
+            written
+                .into_iter()
+                .for_each(|stub| self.service.state_mut().bodies_mut().drop_loose(stub));
         }
         self.spill(now, effects);
         if let Some(writes) = self.keeper.spill.held_sync.take() {
@@ -91,12 +96,12 @@ impl Replica {
 
     /// Whether no more bodies should come for now.
     pub(in crate::replica) fn has_too_much_loose(&self) -> bool {
-        self.queues.bodies().loose_bytes() > 2 * self.config.loose_bytes
+        self.service.state().bodies().loose_bytes() > 2 * self.config.loose_bytes
     }
 
     /// Whether a body that came from another replica may be in memory only.
     pub(super) fn has_unstored_healed(&self) -> bool {
-        let oldest = self.queues.bodies().all_loose().next();
+        let oldest = self.service.state().bodies().all_loose().next();
         oldest.is_some_and(|(stub, _)| stub.number <= self.keeper.spill.healed_through)
     }
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::copying::{Copying, PIECES};
 use super::learner::Fetch;
 
-use crate::event::{Copied, Effect, Reason, Refusal, Unavailable};
+use crate::event::{Copied, Effect, Reason};
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::log::snapshot::Snapshot;
@@ -252,24 +252,14 @@ impl Replica {
         if !planted!(self, CopyDropsOwnBodies) {
             let undelivered = self.log.delivered_through().0 + 1..=self.log.ordered_through().0;
             let undelivered = undelivered.filter_map(|seq| self.log.get(Seq(seq)));
-            copy.keep_bodies_of(&mut self.queues, undelivered);
+            copy.keep_bodies_of(self.service.state_mut(), undelivered);
         }
         let replacement = copy.make_replacement();
         self.begin_with(copy);
         self.apply_damage_to_copy();
-        self.fills.note_copy();
         self.write_replacement(Arc::new(replacement), effects);
         let own = self.own_delivered();
-        for call in self.calls.forget_through(own) {
-            self.parked.remove(call);
-            if self.calls.end(call) {
-                // It was executed where the copy is from, and what came of it is not part of that.
-                let detail = "its operation was executed while this replica was away".to_owned();
-                let refusal =
-                    Refusal::Unavailable { reason: Unavailable::NoView, sent: true, detail };
-                effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
-            }
-        }
+        self.service.on_copy(own, effects);
         self.last_local = self.last_local.max(own);
         self.view_attention = true;
         self.watch_learner(now);
@@ -292,6 +282,6 @@ impl Replica {
     /// replica that lacked room copies too: the entries have every push that it missed, and would fill it before their acks come.
     pub(super) fn must_copy(&self, through: Seq, held_from: Seq) -> bool {
         let next = self.log.ordered_through().next();
-        next <= through && (next < held_from || self.missed_too_much())
+        next <= through && (next < held_from || self.service.headroom().needs_copy)
     }
 }

@@ -16,7 +16,7 @@ pub(super) const PIECES: usize = 64;
 const BLOCK: u64 = MAX_TRANSFER as u64;
 const BLOCKS: usize = 8;
 
-/// The most that is copied of a member, in bytes: more than full queues and a log take.
+/// The most that is copied of a member, in bytes: more than a full state and a log take.
 const MOST: u64 = 16 << 30;
 
 /// No segment that another follows is shorter, in bytes.

@@ -2,9 +2,9 @@
 //! else is judged when the operation is delivered, by `log/configure.rs`.
 
 use crate::event::Effect;
-use crate::operation::{Command, Configure, Executed, Objection, Operation, Reply};
+use crate::operation::{Command, Configure, Executed, Objection, Operation};
 use crate::replica::Replica;
-use crate::replica::calls::open::Call;
+use crate::service::Call;
 use crate::types::{DiskId, Instant, address_in, ids_of};
 
 impl Replica {
@@ -24,7 +24,7 @@ impl Replica {
         if self.cannot_answer(now).is_none()
             && let Err(objection) = self.check_machines(now, &asked)
         {
-            let result = Ok(self.configured(Err(objection)));
+            let result = Ok(Executed::configured(self.service.state().sequence(), Err(objection)));
             effects.push(Effect::Answer { call: call.id, result, sent: None });
             return None;
         }
@@ -46,11 +46,5 @@ impl Replica {
         }
         let is_safe = moving.is_empty() || voters.has_majority_in(connected - self.peers.leaving());
         if is_safe { Ok(()) } else { Err(Objection::TooFewStay) }
-    }
-
-    /// The answer to [`Configure`].
-    pub(in crate::replica) fn configured(&self, outcome: Result<u64, Objection>) -> Executed {
-        let result = Ok(Reply::Configured(outcome));
-        Executed { sequence: self.queues.sequence(), duplicate: false, result }
     }
 }

@@ -115,7 +115,7 @@ impl Replica {
             && view.set().includes(configuration.moved)
             && self.holders_of_all(now).includes(view.set())
         {
-            self.calls.unsent.add_own(Command::InForce(configuration.number));
+            self.service.propose(Command::InForce(configuration.number));
             self.listing.change.next_in_force = now + REPEAT;
         }
     }

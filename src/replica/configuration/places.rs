@@ -203,7 +203,7 @@ impl Replica {
             self.listing.places.sought_as_listed - ReplicaSet::of(id);
         self.peers.forget(now, id);
         self.detector.forget(id);
-        self.fills.forget(id);
+        self.note_fill(now, id, None);
         self.forget_clock(id);
         self.listing.telling.forget(id);
     }

@@ -30,10 +30,10 @@ impl Replica {
         self.detector.heartbeat_due = now + if quiet { interval * 2 } else { interval };
     }
 
-    /// Sees whether somebody calls, here or elsewhere. Workers that wait for items do not count.
+    /// Sees whether somebody calls, here or elsewhere.
     pub(in crate::replica) fn watch_quiet(&mut self, now: Instant) {
         let highest = self.highest_seq();
-        if self.calls.open() > self.parked.len() || highest != self.detector.quiet.highest {
+        if self.service.pending().is_called || highest != self.detector.quiet.highest {
             self.detector.quiet.highest = highest;
             self.end_quiet(now);
         }

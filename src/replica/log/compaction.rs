@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use super::fill::slack;
-use crate::event::{Effect, Space};
+use crate::event::Effect;
 use crate::planted::planted;
-use crate::queue::Queues;
 use crate::replica::Replica;
+use crate::service::ServiceState;
 use crate::types::{Instant, ReplicaId, Seq};
 
 /// How often a snapshot is made at most, only to give space back.
@@ -15,7 +14,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const INTERVAL_WHILE_LENDING: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
-pub(super) struct Snapshots {
+pub(in crate::replica) struct Snapshots {
     /// When it last asked for one, and what was delivered and stored then.
     asked_at: Option<Instant>,
     asked_with: (Seq, u64),
@@ -35,18 +34,17 @@ impl Replica {
     /// Whether a snapshot or backup of its log would not fit the memory. That can be so after an upgrade, or with less memory
     /// than before. It ends when the log is next replaced.
     pub fn is_oversized(&self) -> bool {
-        self.fills.snapshots.is_oversized
+        self.snapshots.is_oversized
     }
 
     /// The start has read some more of the log.
     pub(in crate::replica) fn note_replayed_state(&mut self) {
-        self.fills.snapshots.is_oversized |=
-            self.queues.state_memory() > self.config.memory / 5 * 2;
+        self.snapshots.is_oversized |= self.service.state().memory() > self.config.memory / 5 * 2;
         self.note_peak();
     }
 
-    pub(super) fn note_peak(&mut self) {
-        self.fills.snapshots.peak = self.fills.snapshots.peak.max(self.queues.state_memory());
+    pub(in crate::replica) fn note_peak(&mut self) {
+        self.snapshots.peak = self.snapshots.peak.max(self.service.state().memory());
     }
 
     /// A copy passes through every state since the last snapshot. If `taker` has memory for the present state but not for an
@@ -56,48 +54,46 @@ impl Replica {
         taker: ReplicaId,
         effects: &mut Vec<Effect>,
     ) -> bool {
-        let state = self.queues.state_memory();
-        let most =
-            self.fill_of(taker).map(|it| Queues::largest_state(it.memory) + slack(it.memory));
-        if most.is_some_and(|most| state <= most && most < self.fills.snapshots.peak) {
-            if self.fill().is_tight {
+        let state = self.service.state().memory();
+        let most = self.fill_of(taker).map(|it| ServiceState::largest_in(it.memory));
+        if most.is_some_and(|most| state <= most && most < self.snapshots.peak) {
+            if self.fill_of(self.me.id).is_some_and(|fill| fill.is_tight) {
                 // The new files would take the room that acks need.
                 return false;
             }
             tracing::info!(replica = %self.me.id, peer = %taker, "writing the log again, so that a copy fits the memory of that replica");
             self.write_log_again(effects);
-            (self.fills.snapshots.peak, self.fills.snapshots.shrinking) =
-                (state, self.writes.last());
+            (self.snapshots.peak, self.snapshots.shrinking) = (state, self.writes.last());
         }
-        self.writes.durable() >= self.fills.snapshots.shrinking
+        self.writes.durable() >= self.snapshots.shrinking
     }
 
     pub(in crate::replica) fn note_failed_copy(&mut self) {
-        self.fills.snapshots.copy_failed = true;
+        self.snapshots.copy_failed = true;
     }
 
     pub(in crate::replica) fn note_lent(&mut self, now: Instant) {
-        self.fills.snapshots.lent_at = Some(now);
+        self.snapshots.lent_at = Some(now);
     }
 
     /// Once workers have shrunk an oversized state, it replaces the log. A fold would pass through its old size again.
-    pub(super) fn rewrite_if_shrunk(&mut self, effects: &mut Vec<Effect>) {
-        if self.is_oversized() && self.queues.fits(self.config.memory) {
-            self.fills.snapshots.is_oversized = false;
+    pub(in crate::replica) fn rewrite_if_shrunk(&mut self, effects: &mut Vec<Effect>) {
+        if self.is_oversized() && self.service.state().fits(self.config.memory) {
+            self.snapshots.is_oversized = false;
             tracing::info!(replica = %self.me.id, "the queues fit the memory now: snapshots and backups go on");
             self.write_log_again(effects);
         }
     }
 
     /// Files are swept after a snapshot. Acks hardly make the log grow, so draining alone would bring none.
-    pub(super) fn ask_for_snapshot(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let Some(Space { stored, .. }) = self.fills.space else { return };
-        let (bodies, last) = (self.queues.bodies(), &self.fills.snapshots);
+    pub(in crate::replica) fn ask_for_snapshot(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let Some(stored) = self.service.headroom().stored else { return };
+        let (bodies, last) = (self.service.state().bodies(), &self.snapshots);
         let elsewhere = bodies.loose_bytes() + bodies.missing_bytes();
         let garbage = stored.saturating_sub(bodies.bytes().saturating_sub(elsewhere));
         let is_worth = self.disk_is_short()
             || last.copy_failed
-            || garbage >= self.config.log_bytes.max(self.queues.state_memory());
+            || garbage >= self.config.log_bytes.max(self.service.state().memory());
         let lends = last.lent_at.is_some_and(|at| now.since(at) < self.config.view_timeout);
         let interval = if lends { INTERVAL_WHILE_LENDING } else { INTERVAL };
         let with = (self.log.delivered_through(), stored);
@@ -107,8 +103,8 @@ impl Replica {
             && !self.has_new_disk()
             && !planted!(self, NoSnapshotOnDrain)
         {
-            (self.fills.snapshots.asked_with, self.fills.snapshots.asked_at) = (with, Some(now));
-            self.fills.snapshots.copy_failed = false;
+            (self.snapshots.asked_with, self.snapshots.asked_at) = (with, Some(now));
+            self.snapshots.copy_failed = false;
             self.write_delivered(effects);
             effects.push(Effect::Snapshot);
         }
@@ -119,6 +115,7 @@ impl Replica {
 mod tests {
     use super::*;
     use crate::config::Config;
+    use crate::event::{Event, Space};
     use crate::types::Incarnation;
     use crate::wire::{ClusterId, ClusterKey, Fill};
 
@@ -130,8 +127,9 @@ mod tests {
         let (config, key) =
             (Config::new(ReplicaId(0), 3).unwrap(), ClusterKey::new(0, &[1; 32], ClusterId(1)));
         let mut source = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-        source.fills.told[TAKER.index()] = Some(Fill { memory: MEMORY, ..source.fill() });
-        source.fills.snapshots.peak = Queues::largest_state(MEMORY) + excess;
+        let fill = source.fill_of(ReplicaId(0)).map(|own| Fill { memory: MEMORY, ..own });
+        source.note_fill(Instant(1), TAKER, fill);
+        source.snapshots.peak = ServiceState::largest_in(MEMORY) + excess;
         source
     }
 
@@ -143,17 +141,22 @@ mod tests {
     }
 
     #[test]
-    fn a_slightly_smaller_memory_costs_no_rewrite() {
-        assert_eq!(asked(&mut source(1 << 20)), (true, false));
-        assert_eq!(asked(&mut source(4 << 20)), (false, true));
+    fn only_a_state_that_did_not_fit_costs_a_rewrite() {
+        assert_eq!(asked(&mut source(0)), (true, false));
+        assert_eq!(asked(&mut source(1)), (false, true));
     }
 
     #[test]
     fn a_source_with_a_tight_disk_lends_nothing_until_it_has_room_for_one_rewrite() {
         let mut source = source(MEMORY);
-        source.on_space(Space { size: 1 << 40, free: 0, stored: 0 });
+        source
+            .service
+            .handle(Event::Space(Space { size: 1 << 40, free: 0, stored: 0 }), &mut Vec::new());
         assert_eq!(asked(&mut source), (false, false));
-        source.on_space(Space { size: 1 << 40, free: 1 << 39, stored: 0 });
+        source.service.handle(
+            Event::Space(Space { size: 1 << 40, free: 1 << 39, stored: 0 }),
+            &mut Vec::new(),
+        );
         assert_eq!(asked(&mut source), (false, true));
         assert_eq!(asked(&mut source), (false, false));
     }

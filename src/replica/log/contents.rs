@@ -9,7 +9,7 @@ use crate::codec::Writer;
 use crate::entry::{
     Configuration, DiskState, Entry, Replacement, encode_disks, encode_entry, encode_view_number,
 };
-use crate::queue::Queues;
+use crate::service::ServiceState;
 use crate::types::{Boundary, DiskId, Level, Seq, ViewNumber};
 
 pub(super) const HEAD: u8 = 1;
@@ -28,7 +28,7 @@ pub(super) struct Contents<'a> {
     pub(super) configuration: &'a Configuration,
     pub(super) boundaries: &'a Boundaries,
     pub(super) undelivered: Vec<&'a Entry>,
-    pub(super) queues: &'a Queues,
+    pub(super) state: &'a ServiceState,
     /// A planted bug.
     pub(super) drops_loose: bool,
 }
@@ -37,10 +37,10 @@ pub(super) struct Contents<'a> {
 type Each<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
 
 impl Contents<'_> {
-    /// All of it, to be put in the place of a log; with the queues' parts, where they were encoded ahead.
-    pub(super) fn to_replacement(&self, queues: Vec<Vec<u8>>) -> Replacement {
-        let mut parts = in_memory(|each| self.encode_all_but_queues(each));
-        parts.extend(if queues.is_empty() { self.queues_in_parts() } else { queues });
+    /// All of it, to be put in the place of a log; with the state's parts, if they were encoded ahead.
+    pub(super) fn to_replacement(&self, state: Vec<Vec<u8>>) -> Replacement {
+        let mut parts = in_memory(|each| self.encode_all_but_state(each));
+        parts.extend(if state.is_empty() { self.state_in_parts() } else { state });
         parts.extend(in_memory(|each| self.encode_loose(each)));
         let of_entries = self.undelivered.iter().map(|entry| entry.level_of_files());
         let of_list = (!self.configuration.is_first()).then_some(Level::WIDE);
@@ -51,7 +51,7 @@ impl Contents<'_> {
             disk: self.disk,
             boundaries: self.boundaries.last(usize::MAX),
             parts,
-            level: of_entries.chain(of_list).fold(self.queues.level(), Level::max),
+            level: of_entries.chain(of_list).fold(self.state.level(), Level::max),
         }
     }
 
@@ -60,17 +60,17 @@ impl Contents<'_> {
     /// # Errors
     /// Those of `each`.
     pub(super) fn encode(&self, each: Each<'_>) -> io::Result<()> {
-        self.encode_all_but_queues(each)?;
-        self.encode_queues(each)?;
+        self.encode_all_but_state(each)?;
+        self.encode_state(each)?;
         self.encode_loose(each)
     }
 
-    /// The parts of the queues' state, without long bodies.
-    pub(super) fn queues_in_parts(&self) -> Vec<Vec<u8>> {
-        in_memory(|each| self.encode_queues(each))
+    /// The parts of the state, without long bodies.
+    pub(super) fn state_in_parts(&self) -> Vec<Vec<u8>> {
+        in_memory(|each| self.encode_state(each))
     }
 
-    fn encode_all_but_queues(&self, each: Each<'_>) -> io::Result<()> {
+    fn encode_all_but_state(&self, each: Each<'_>) -> io::Result<()> {
         let mut part = vec![HEAD];
         let mut writer = Writer::new(&mut part);
         encode_view_number(self.promised, &mut writer);
@@ -100,16 +100,16 @@ impl Contents<'_> {
         Ok(())
     }
 
-    fn encode_queues(&self, each: Each<'_>) -> io::Result<()> {
-        self.queues.encode(&mut of_state(each))
+    fn encode_state(&self, each: Each<'_>) -> io::Result<()> {
+        self.state.encode(&mut of_state(each))
     }
 
     fn encode_loose(&self, each: Each<'_>) -> io::Result<()> {
-        if self.drops_loose { Ok(()) } else { self.queues.encode_loose(&mut of_state(each)) }
+        if self.drops_loose { Ok(()) } else { self.state.encode_loose(&mut of_state(each)) }
     }
 }
 
-/// Passes parts of the queues' state on as parts of a snapshot.
+/// Passes parts of the state on as parts of a snapshot.
 fn of_state(each: Each<'_>) -> impl FnMut(&[u8]) -> io::Result<()> {
     let mut part = Vec::new();
     move |state| {

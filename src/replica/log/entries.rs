@@ -21,7 +21,7 @@ pub(crate) struct Log {
     trimmed_through: Seq,
     /// Entries through this one are durable here: what an ack says.
     durable_through: Seq,
-    /// Entries through this one are applied to the queues. Never more than what is committed and held.
+    /// Entries through this one are executed. Never more than what is committed and held.
     delivered_through: Seq,
     /// Each origin's last delivered message.
     delivered_names: LastNames,

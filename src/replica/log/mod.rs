@@ -9,12 +9,14 @@
 //! weights     what entries count for in bounds
 //! writes      which records are durable                   Effect::Write, Event::Synced
 //! snapshot    the state that replaces old records
+//! compaction  when space calls for a snapshot, or forbids one
 //! recovery    reading both at a start
 //! contents    the bytes of a snapshot
 //! rewrite     a log that storage cannot read back is written again
 //! ```
 
 pub(super) mod boundaries;
+pub(super) mod compaction;
 mod configure;
 mod contents;
 pub(super) mod entries;

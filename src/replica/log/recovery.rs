@@ -5,8 +5,8 @@ use bytes::Bytes;
 use super::snapshot::Snapshot;
 use crate::codec::Malformed;
 use crate::entry::{LooseBodies, Record, Replay};
-use crate::queue::{Queues, Stored};
 use crate::replica::Replica;
+use crate::service::{ServiceState, Stored};
 use crate::types::Stub;
 
 /// What storage holds, as a replica takes it in when its incarnation begins.
@@ -24,11 +24,11 @@ impl<'a> Recovery<'a> {
 
     /// Storage has no more.
     pub fn finish(self) {
-        self.replica.queues.find_missing(&self.replica.keeper.stored);
+        self.replica.service.state_mut().find_missing(&self.replica.keeper.stored);
     }
 
-    fn queues(&self) -> &Queues {
-        self.snapshot.as_ref().map_or(&self.replica.queues, Snapshot::queues)
+    fn state(&self) -> &ServiceState {
+        self.snapshot.as_ref().map_or(self.replica.service.state(), Snapshot::state)
     }
 
     fn snapshot(&mut self) -> &mut Snapshot {
@@ -59,17 +59,17 @@ impl Replay for Recovery<'_> {
 
 impl LooseBodies for Recovery<'_> {
     fn loose_bytes(&self) -> u64 {
-        self.queues().bodies().loose_bytes()
+        self.state().bodies().loose_bytes()
     }
 
     fn oldest_loose(&self, bytes: u64) -> Vec<(Stub, Bytes)> {
-        self.queues().bodies().oldest_loose(u64::MAX, bytes)
+        self.state().bodies().oldest_loose(u64::MAX, bytes)
     }
 
     fn drop_loose(&mut self, stub: Stub) {
         match &mut self.snapshot {
             Some(snapshot) => snapshot.drop_loose(stub),
-            None => self.replica.queues.bodies_mut().drop_loose(stub),
+            None => self.replica.service.state_mut().bodies_mut().drop_loose(stub),
         }
     }
 }

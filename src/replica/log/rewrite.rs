@@ -42,7 +42,7 @@ impl Replica {
             configuration: self.log.configuration(),
             boundaries: self.log.boundaries(),
             undelivered,
-            queues: &self.queues,
+            state: self.service.state(),
             drops_loose: planted!(self, RewriteDropsLoose),
         };
         let replacement = Arc::new(contents.to_replacement(Vec::new()));

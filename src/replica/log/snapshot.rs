@@ -6,7 +6,7 @@
 //!              | the configuration, unless it is the first
 //! views    2 | boundaries
 //! entry    3 | an entry that is not delivered                                  in order
-//! state    4 | a part of the queues' state, then the loose bodies                in order
+//! state    4 | a part of the state, then the loose bodies                in order
 //! ```
 
 use std::io;
@@ -26,8 +26,8 @@ use crate::entry::{
 };
 use crate::operation::decode_message;
 use crate::planted::PlantedBug;
-use crate::queue::{Limits, MAX_STATE_PART, Queues, Stored};
 use crate::replica::Replica;
+use crate::service::{Limits, MAX_STATE_PART, ServiceState, Stored};
 use crate::types::{
     Boundary, DiskId, Incarnation, LOST_ROUNDS, MAX_PLACES, ReplicaId, Seq, Stub, ViewNumber,
 };
@@ -47,13 +47,13 @@ pub struct Snapshot {
     /// The disks of all replicas when the cluster was first started; none where that is not known.
     first_disks: Vec<DiskId>,
     configuration: Configuration,
-    queues: Queues,
+    state: ServiceState,
     boundaries: Boundaries,
     /// The entries past the delivered ones.
     undelivered: Blocks<Entry>,
     /// The kind of the last part that was read; 0 before the first.
     part: u8,
-    /// The queues' parts as of the last delivered entry, where they were encoded ahead.
+    /// The state's parts as of the last delivered entry, where they were encoded ahead.
     encoded: Vec<Vec<u8>>,
     /// Which bodies need no memory, and how many bytes of the others are kept.
     stored: Stored,
@@ -72,8 +72,7 @@ impl Default for Snapshot {
 impl Snapshot {
     /// Of no records; with a bug planted in the state machine, if it is one of its.
     pub fn new(limits: Limits, planted: Option<PlantedBug>) -> Self {
-        let mut queues = Queues::new(limits);
-        queues.plant(planted);
+        let state = ServiceState::new(limits, planted);
         Self {
             promised: ViewNumber::NONE,
             delivered_through: Seq(0),
@@ -82,7 +81,7 @@ impl Snapshot {
             disk: DiskState::Empty,
             first_disks: Vec::new(),
             configuration: Configuration::default(),
-            queues,
+            state,
             boundaries: Boundaries::default(),
             undelivered: Blocks::default(),
             part: 0,
@@ -105,16 +104,16 @@ impl Snapshot {
 }
 
 impl Snapshot {
-    /// The beginning of a cluster that has these queues from its first entry on, which was `view`'s and is delivered. So
+    /// The beginning of a cluster that has this state from its first entry on, which was `view`'s and is delivered. So
     /// a replica without it lacks an entry, and has to copy it.
-    pub(crate) fn beginning(queues: Queues, view: ViewNumber) -> Self {
+    pub(crate) fn beginning(state: ServiceState, view: ViewNumber) -> Self {
         let first = Seq(1);
         let boundaries = Boundaries::of(&[Boundary { view, first }]);
         Self {
             promised: view,
             delivered_through: first,
             disk: DiskState::Sound,
-            queues,
+            state,
             boundaries,
             ..Self::default()
         }
@@ -125,9 +124,9 @@ impl Snapshot {
         self.delivered_through
     }
 
-    /// The queues as of that entry.
-    pub fn queues(&self) -> &Queues {
-        &self.queues
+    /// The state as of that entry.
+    pub fn state(&self) -> &ServiceState {
+        &self.state
     }
 
     /// The tenure of a place as of that entry.
@@ -138,7 +137,7 @@ impl Snapshot {
     /// Whether the files can forget a body, now that this state `is_written` as a snapshot or found no room. While a body's
     /// push is in the log, its file keeps it out of the memory of each start and fold.
     pub fn can_sweep(&self, number: u64, is_written: bool) -> bool {
-        self.queues.bodies().is_garbage(number) && (is_written || number <= self.last_body_read)
+        self.state.bodies().is_garbage(number) && (is_written || number <= self.last_body_read)
     }
 
     /// The highest promise.
@@ -193,21 +192,21 @@ impl Snapshot {
         }
     }
 
-    /// Encodes the queues, of which there may be so much that a replica's turn must not wait for it: what then takes the
+    /// Encodes the state, which can be so large that a replica's turn must not wait for it: what then takes the
     /// place of a log is that. Finds the missing bodies, too.
     pub fn encode_ahead(&mut self) {
-        self.encoded = self.contents().queues_in_parts();
-        self.queues.find_missing(&self.stored);
+        self.encoded = self.contents().state_in_parts();
+        self.state.find_missing(&self.stored);
     }
 
     /// Takes the bodies that it misses from a state that it replaces, and from that state's undelivered entries. A replica
     /// must keep what it has acked: it may be one of the few that have it (docs/internals/backlog.md, B5).
     pub(in crate::replica) fn keep_bodies_of<'a>(
         &mut self,
-        old: &mut Queues,
+        old: &mut ServiceState,
         undelivered: impl Iterator<Item = &'a Entry>,
     ) {
-        let bodies = self.queues.bodies_mut();
+        let bodies = self.state.bodies_mut();
         old.bodies_mut().hand_over(bodies);
         let mut unused = Configuration::default();
         for entry in undelivered {
@@ -233,7 +232,7 @@ impl Snapshot {
             configuration: &self.configuration,
             boundaries: &self.boundaries,
             undelivered: self.undelivered.iter().collect(),
-            queues: &self.queues,
+            state: &self.state,
             drops_loose: false,
         }
     }
@@ -251,8 +250,8 @@ impl Snapshot {
     /// Delivers the first entry that is not delivered. False where there is none, or it cannot be read: then it stays, and a
     /// replica that gets to it ends.
     fn deliver(&mut self) -> bool {
-        let Self { undelivered, queues, configuration, .. } = self;
-        if !undelivered.get(0).is_some_and(|entry| execute(queues, configuration, entry, |_| {})) {
+        let Self { undelivered, state, configuration, .. } = self;
+        if !undelivered.get(0).is_some_and(|entry| execute(state, configuration, entry, |_| {})) {
             return false;
         }
         self.encoded.clear();
@@ -262,14 +261,14 @@ impl Snapshot {
         if let Some(name) = entry.name() {
             self.delivered_names.note(name);
         }
-        self.queues.free_deleted(u64::MAX);
+        self.state.free_garbage();
         self.drop_bodies();
         true
     }
 
     fn drop_bodies(&mut self) {
-        self.queues.bodies_mut().drop_stored(&self.stored);
-        self.queues.bodies_mut().drop_loose_beyond(self.most_loose);
+        self.state.bodies_mut().drop_stored(&self.stored);
+        self.state.bodies_mut().drop_loose_beyond(self.most_loose);
     }
 
     fn take_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
@@ -316,7 +315,7 @@ impl Snapshot {
                 self.lives.note(&entry);
                 self.undelivered.push_back(entry);
             }
-            STATE => return self.queues.take_part(reader).map(|()| self.drop_bodies()),
+            STATE => return self.state.take_part(reader).map(|()| self.drop_bodies()),
             _ => return Err(Malformed("a part's kind is unknown")),
         }
         if reader.is_empty() { Ok(()) } else { Err(Malformed("bytes follow a part")) }
@@ -325,22 +324,22 @@ impl Snapshot {
 
 /// Executes an entry, and calls `after` after each operation. False if it cannot be read: then nothing was executed.
 fn execute(
-    queues: &mut Queues,
+    state: &mut ServiceState,
     configuration: &mut Configuration,
     entry: &Entry,
-    mut after: impl FnMut(&mut Queues),
+    mut after: impl FnMut(&mut ServiceState),
 ) -> bool {
     match &entry.body {
         Body::View(members, quorum) => {
-            queues.begin_view(entry.view, members);
+            state.begin_view(entry.view, members);
             configuration.begin_view(entry.view, *quorum);
         }
         Body::Message { name, payload } => {
             let Ok(operations) = decode_message(payload) else { return false };
             for operation in &operations {
-                queues.deliver(name.member(), operation);
+                state.replay(name.member(), operation);
                 configuration.execute(entry.view, &operation.command);
-                after(queues);
+                after(state);
             }
         }
     }
@@ -356,9 +355,8 @@ impl Replay for Snapshot {
         if self.part != STATE {
             return Err(Malformed("it has no state"));
         }
-        self.last_body_read = self.queues.bodies().last();
-        self.queues.go_on_in(self.last_view().unwrap_or(ViewNumber::NONE));
-        self.queues.parts_end()
+        self.last_body_read = self.state.bodies().last();
+        self.state.parts_end(self.last_view().unwrap_or(ViewNumber::NONE))
     }
 
     fn record(&mut self, record: Record) {
@@ -389,8 +387,8 @@ impl Salvage for Snapshot {
     fn add_from(&mut self, mut other: Self) {
         self.raise_promise(other.promised);
         self.lives.merge(&other.lives);
-        self.queues.find_missing(&self.stored);
-        self.keep_bodies_of(&mut other.queues, other.undelivered.iter());
+        self.state.find_missing(&self.stored);
+        self.keep_bodies_of(&mut other.state, other.undelivered.iter());
     }
 
     fn promise_beyond_lost(&mut self, life: Incarnation) {
@@ -418,15 +416,15 @@ impl Fold for Snapshot {
 
 impl LooseBodies for Snapshot {
     fn loose_bytes(&self) -> u64 {
-        self.queues.bodies().loose_bytes()
+        self.state.bodies().loose_bytes()
     }
 
     fn oldest_loose(&self, bytes: u64) -> Vec<(Stub, Bytes)> {
-        self.queues.bodies().oldest_loose(u64::MAX, bytes)
+        self.state.bodies().oldest_loose(u64::MAX, bytes)
     }
 
     fn drop_loose(&mut self, stub: Stub) {
-        self.queues.bodies_mut().drop_loose(stub);
+        self.state.bodies_mut().drop_loose(stub);
     }
 }
 
@@ -441,7 +439,7 @@ impl Replica {
             disk,
             first_disks,
             configuration,
-            queues,
+            state,
             boundaries,
             undelivered,
             ..
@@ -457,10 +455,8 @@ impl Replica {
             configuration,
         );
         self.own_disk.begin_with(disk, first_disks);
-        let old =
-            (std::mem::replace(&mut self.log, log), std::mem::replace(&mut self.queues, queues));
+        let old = (std::mem::replace(&mut self.log, log), self.service.restore(state));
         self.discard(old);
-        self.look_again();
     }
 }
 

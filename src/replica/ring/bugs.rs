@@ -1,31 +1,13 @@
 //! Planted bugs of the ring. Each does what a step would refuse to do, so the steps need no branches for them. Only tests
 //! turn them on.
 
-use crate::event::{CallId, Effect, Event};
-use crate::operation::{Action, Answer, Command, Executed, Operation, Reply};
+use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::types::{Instant, LocalSeq, MessageName, Quorum, ReplicaSet, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
-    /// Answers a read without ordering it. Says whether it did.
-    pub(in crate::replica) fn plant_in_call(
-        &self,
-        event: &Event,
-        effects: &mut Vec<Effect>,
-    ) -> bool {
-        if planted!(self, ReadLocally)
-            && self.status.is_member()
-            && let Event::Call { call, operation, .. } = event
-            && matches!(operation.command, Command::Action(Action::Size { .. }))
-        {
-            effects.push(self.early_answer(*call, Answer::Size(0)));
-            return true;
-        }
-        false
-    }
-
     /// Numbers, delivers or answers against the rules.
     pub(in crate::replica) fn plant_in_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if !planted!(any in self) || !self.status.is_member() {
@@ -39,14 +21,11 @@ impl Replica {
             let before = self.log.delivered_through();
             self.deliver_through(through.min(self.log.ordered_through()), effects);
             self.note_if_view_began(before);
-            self.serve_workers(now);
+            self.follow_up(now);
         }
         if planted!(self, AnswerBeforeDelivery) {
-            for call in self.calls.of_message(self.status.ring().order.own_numbered_through()) {
-                if self.calls.end(call) {
-                    effects.push(self.early_answer(call, Answer::Pushed));
-                }
-            }
+            let local = self.status.ring().order.own_numbered_through();
+            self.service.plant_early_answers(local, effects);
         }
     }
 
@@ -108,27 +87,5 @@ impl Replica {
         } else {
             planted!(self, AckUnheld).then(|| ring.order.highest_seq())
         }
-    }
-
-    /// Skips a message's operations, or forgets their request names.
-    pub(super) fn plant_in_delivery(
-        &self,
-        seq: Seq,
-        name: MessageName,
-        operations: &mut Vec<Operation>,
-    ) {
-        if planted!(self, DeliverGap) && seq.0.is_multiple_of(100) && name.member() != self.me {
-            operations.clear();
-        }
-        if planted!(self, ExecuteAgain) || planted!(self, NoteOwnNames) && name.member() != self.me
-        {
-            operations.iter_mut().for_each(|operation| operation.request = None);
-        }
-    }
-
-    fn early_answer(&self, call: CallId, answer: Answer) -> Effect {
-        let sequence = self.queues.sequence() + 1;
-        let executed = Executed { sequence, duplicate: false, result: Ok(Reply::Answer(answer)) };
-        Effect::Answer { call, result: Ok(executed), sent: None }
     }
 }

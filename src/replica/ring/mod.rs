@@ -8,12 +8,14 @@
 //! order      which message gets the next number
 //! commit     counts acks
 //! deliver    reads committed entries, and trims them
+//! describe   what an operation waits for, in words
 //! bugs       planted bugs, for tests
 //! ```
 
 mod bugs;
 pub(super) mod commit;
 pub(super) mod deliver;
+mod describe;
 pub(super) mod messages;
 mod multicast;
 mod order;

@@ -16,13 +16,14 @@ const NEAR: Duration = Duration::from_millis(1);
 impl Replica {
     /// Packs waiting operations into this replica's next message, if one is due.
     pub(super) fn pack_message(&mut self, now: Instant) -> Option<(MessageName, Bytes)> {
-        let only_short = self.is_braking(now);
-        if self.calls.unsent.bytes() == 0 {
+        let (only_short, pending) = (self.is_braking(now), self.service.pending());
+        if pending.bytes == 0 {
             return None;
         }
-        let limit = self.message_limit();
-        let is_full = !only_short && self.calls.unsent.bytes() >= limit;
-        if only_short && !self.calls.unsent.has_short(limit) || !self.message_can_leave(is_full) {
+        let limit = self.message_limit(self.service.state().level());
+        let is_full = !only_short && pending.bytes >= limit;
+        let has_short = pending.least_message.is_some_and(|least| least <= limit);
+        if only_short && !has_short || !self.message_can_leave(is_full) {
             return None;
         }
         self.last_local = self.last_local.next();
@@ -32,9 +33,9 @@ impl Replica {
         if !only_short {
             self.brake.last_open = now;
         }
-        let payload = self.calls.pack(now, self.last_local, limit, self.queues.level(), only_short);
+        let payload = self.service.pack(now, self.last_local, limit, only_short);
         self.counters.messages_sent += 1;
-        Some((self.status.ring().view().name(self.me.id, self.last_local), payload.into()))
+        Some((self.status.ring().view().name(self.me.id, self.last_local), payload))
     }
 
     /// Whether a message that arrived has another member as its origin. Counts those that do not.

@@ -4,7 +4,7 @@
 //! the replica that was called    DATA      "here is a message of operations"    steps 1 and 2
 //! the member whose turn it is    SEQUENCE  "that message is entry k"            step 3
 //! every member                   ACK       "my log is durable through k"        steps 4 and 5
-//! every member                   executes entry k once a majority has acked it  steps 6 to 8
+//! every member                   executes entry k once a majority has acked it  steps 6 and 7
 //! ```
 //!
 //! Each of the three goes to all replicas. `on_chunk` drops those of another view. The handlers here only record what
@@ -13,26 +13,21 @@
 use bytes::Bytes;
 
 use crate::entry::{Body, Entry, Record};
-use crate::event::{CallId, Effect};
-use crate::operation::Executed;
+use crate::event::Effect;
 use crate::replica::Replica;
-use crate::replica::calls::open::Call;
+use crate::service::Call;
 use crate::types::{Instant, MessageName, ReplicaId, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
-    /// Step 1, on `Event::Call`: the operation waits in `self.calls` for the next message.
+    /// Step 1, on `Event::Call`: the service keeps the operation for the next message.
     pub(in crate::replica) fn on_call(
         &mut self,
         now: Instant,
         call: Call,
         effects: &mut Vec<Effect>,
     ) {
-        let id = call.id;
-        match self.admit(now, call) {
-            Ok(call) => self.open_call(now, call),
-            Err(why) => effects.push(Effect::Answer { call: id, result: Err(why), sent: None }),
-        }
+        self.serve(|service, cluster| service.call(cluster, now, call, effects));
     }
 
     /// Step 2: waiting operations leave as one message, named by this member (its origin) and a counter.
@@ -112,39 +107,21 @@ impl Replica {
         self.log.delivered_through() > before || self.steps() > steps
     }
 
-    /// Step 7: every member executes every operation, in the log's order. So does a replica that catches up. After much work it
-    /// pauses until the next turn.
+    /// Step 7: every member executes every message, in the log's order. So does a replica that catches up. The service of the
+    /// origin answers its callers. After much work, a message pauses until the next turn.
     pub(in crate::replica) fn deliver_through(&mut self, through: Seq, effects: &mut Vec<Effect>) {
-        while let Some(mut delivery) = self.next_delivery(through) {
-            let name = delivery.name;
-            // Only the origin has calls for it. Some go on, such as a `Receive` that waits for items.
-            while let Some((operation, call)) = delivery.next(self.slice_is_full()) {
-                let executed = self.execute(name, operation);
-                if let Some(call) = call
-                    && let Some(executed) = self.unless_call_goes_on(call, executed, effects)
-                {
-                    self.answer(call, executed, effects);
-                }
-            }
-            self.end_or_pause(delivery);
-        }
-    }
-
-    /// Step 8: the replica that was called answers, unless the caller has given up.
-    fn answer(&mut self, call: CallId, mut executed: Executed, effects: &mut Vec<Effect>) {
-        let sent = self.calls.start_of_leases(call, &executed);
-        if self.calls.end(call) {
-            self.add_loose_bodies(&mut executed);
-            effects.push(Effect::Answer { call, result: Ok(executed), sent });
-        } else {
-            self.give_back_unheard(&executed);
+        while let Some(mut message) = self.next_message_through(through) {
+            let most_steps = self.rest_of_slice();
+            let configure = |command: &_| self.log.configure(command);
+            self.slices.steps += self.service.execute(&mut message, most_steps, configure, effects);
+            self.slices.paused = Some(message).filter(|message| !message.is_done());
         }
     }
 
     /// `settle` runs this after each batch of events, until no step can go on.
     pub(in crate::replica) fn run_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         while self.status.is_member() {
-            let mut moved = self.deliver(effects); // Steps 6 to 8 make room for more entries.
+            let mut moved = self.deliver(effects); // Steps 6 and 7 make room for more entries.
             self.take_turn(now);
             while self.append(effects) {
                 moved = true;
@@ -154,7 +131,7 @@ impl Replica {
             if !moved {
                 return;
             }
-            self.serve_workers(now); // A push can wake a `Receive` that waits.
+            self.follow_up(now); // What was executed can call for more operations.
         }
     }
 }

@@ -39,7 +39,7 @@ impl Replica {
             windows: self.incoming.windows().take(self.known().end()).map(small).collect(),
             unasked: small(self.incoming.share(self.known().len() - 1)),
             brake: self.wanted_brake(now),
-            fill: self.fill(),
+            fill: self.fill_of(self.me.id).expect("it knows its own"),
             clock: self.own_clock(now),
         };
         self.outbox.for_all(Chunk::Capacity(Box::new(capacity)));
@@ -61,7 +61,7 @@ impl Replica {
         };
         self.incoming.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
-        self.note_fill(now, from.id, capacity.fill);
+        self.note_fill(now, from.id, Some(capacity.fill));
         self.note_clock(now, from.id, capacity.clock);
         self.note_level(from, capacity.level);
         self.note_brake(from.id, capacity.brake);
@@ -69,9 +69,9 @@ impl Replica {
 
     /// How long this replica's next message can be, in bytes. Two windows take about two round trips on any link, so no
     /// message holds up a turn for long.
-    pub(in crate::replica) fn message_limit(&self) -> usize {
+    pub(in crate::replica) fn message_limit(&self, level: Level) -> usize {
         let (least, most) = (max_payload(self.config.max_datagram), self.config.max_message);
-        if self.queues.level() < Level::WIDE {
+        if level < Level::WIDE {
             return least;
         }
         let window = self.told_by_members().map(|told| told.window).min();

@@ -13,7 +13,7 @@ pub(super) const MOST: usize = 1_024;
 
 /// A window shrinks if answers wait in a queue for longer than this divided by its size. So a small window tolerates a long
 /// queue, which is then somebody else's: with a fixed bound, a TCP transfer that fills the queue would take the whole link.
-const QUEUE_TIME: Duration = Duration::from_secs(1);
+const BUFFER_TIME: Duration = Duration::from_secs(1);
 
 /// A shorter delay can come from a busy processor.
 const NOISE: Duration = Duration::from_millis(4);
@@ -108,10 +108,10 @@ impl Window {
 
     fn is_congested(&self) -> bool {
         let Round { came, lost, quickest, .. } = self.round;
-        let queued = quickest.unwrap_or_default().saturating_sub(self.distance);
-        let tolerated = QUEUE_TIME / u32::try_from(self.size).expect("a window is small");
+        let waited = quickest.unwrap_or_default().saturating_sub(self.distance);
+        let tolerated = BUFFER_TIME / u32::try_from(self.size).expect("a window is small");
         // A few losses are chance.
-        queued > tolerated.max(NOISE)
+        waited > tolerated.max(NOISE)
             || lost >= 2 && lost * 16 > came + lost
             || lost > 0 && planted!(in self.planted, ShrinkOnAnyLoss)
     }

@@ -174,7 +174,7 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
     let reading = shared.backup.begin(0);
     let state = read_through(source, shared, sequence, to)?;
     drop(reading);
-    let queues = state.queues();
+    let queues = state.state().queues();
     hold.narrow(queues.bodies().last());
     let mut stored: Vec<Stub> =
         queues.stubs().filter(|stub| queues.bodies().loose(*stub).is_none()).collect();
@@ -283,10 +283,11 @@ impl Replica {
             let Some((report, _)) = runtime.block_on(self.handle.ask_in_turn(Query::Report)) else {
                 break;
             };
-            if report.usage.check_percent.is_none() && !report.usage.is_healing {
-                return Ok(report.sequence);
+            if report.service.usage.check_percent.is_none() && !report.service.usage.is_healing {
+                return Ok(report.service.sequence);
             }
-            let progress = (self.handle.shared.files.check_progress(), report.usage.missing_bodies);
+            let progress =
+                (self.handle.shared.files.check_progress(), report.service.usage.missing_bodies);
             if last.replace(progress) != Some(progress) {
                 since = Instant::now();
             }
@@ -323,7 +324,7 @@ fn read_through(
         }
         let (state, has_bodies) = state.state.finish();
         has_bodies.map_err(|error| Ended::Failed(error.to_string()))?;
-        let reached = state.queues().sequence();
+        let reached = state.state().queues().sequence();
         let why = match read {
             Ok(_) if reached >= sequence => return Ok(state),
             Ok(_) => format!("the log says only that {reached} of {sequence} were delivered"),

@@ -29,7 +29,9 @@ impl EventLoop {
         let now = self.clock.now();
         self.replica.set_wall_clock(now, wall_clock());
         self.take_progress(now)?;
-        self.replica.set_answers_wait(self.shared.waiting_answers.load(Relaxed) >= WAITING_ANSWERS);
+        self.replica
+            .service_mut()
+            .set_answers_wait(self.shared.waiting_answers.load(Relaxed) >= WAITING_ANSWERS);
         let now = self.take_copies().unwrap_or(now);
         let datagrams = self.take_datagrams(now);
         let mut calls = 0;
@@ -133,19 +135,19 @@ impl EventLoop {
             Some(Query::Report(answer)) => {
                 let check_percent = self.take_damage(self.clock.now());
                 let mut report = self.replica.report(self.clock.now());
-                report.usage.check_percent = check_percent;
+                report.service.usage.check_percent = check_percent;
                 self.note_dismissal(&mut report.configuration);
-                report.usage.snapshot_percent = self.shared.snapshot.get();
-                report.usage.backup_percent = self.shared.backup.get();
+                report.service.usage.snapshot_percent = self.shared.snapshot.get();
+                report.service.usage.backup_percent = self.shared.backup.get();
                 answer.send((report, self.counters.clone())).ok();
             }
             Some(Query::Queues(mut stats, answer)) => {
-                let is_all = self.replica.look_at_queues(&mut stats);
+                let is_all = self.replica.service().queues().look(&mut stats);
                 answer.send((stats, is_all)).ok();
             }
-            Some(Query::Read(read)) => read(self.replica.queues()),
+            Some(Query::Read(read)) => read(self.replica.service().queues()),
             Some(Query::Activity(answer)) => {
-                let activity = Some(self.replica.take_activity());
+                let activity = Some(self.replica.service_mut().take_activity());
                 let present = activity.filter(|_| keeps_pace(self.replica.readiness()));
                 answer.send(present.unwrap_or_default()).ok();
             }
@@ -206,7 +208,7 @@ impl EventLoop {
             return;
         }
         if let Some(screen) = screen
-            && let Err(held) = screen.check(&operation.command, self.replica.queues())
+            && let Err(held) = screen.check(&operation.command, self.replica.service().queues())
         {
             answer.send(Err(Stopped::Held(Box::new((operation, held))))).ok();
             return;

@@ -216,7 +216,7 @@ impl EventLoop {
             changed
         });
         if was_behind {
-            self.replica.take_activity();
+            self.replica.service_mut().take_activity();
         }
         if stopping.is_none() {
             self.service_log.tell(self.clock.now(), &self.replica);

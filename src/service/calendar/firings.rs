@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::turns::Turn;
 use crate::cron::Timetable;
 use crate::operation::Upkeep;
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
 /// How many schedules fire together. Other calls wait for them, about a millisecond in all.
@@ -33,11 +33,16 @@ impl Firings {
     }
 }
 
-impl Replica {
+impl Service {
     /// Sends `Fire` for the first schedules that are due, if it is time. Gives when to look again.
-    pub(super) fn send_firings(&mut self, now: Instant, time: Option<u64>) -> Option<Instant> {
-        let first = self.queues.firings().next().map(|(due, ..)| due);
-        let (Some(time), Some(due), Some(patience)) = (time, first, self.patience()) else {
+    pub(super) fn send_firings(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+        time: Option<u64>,
+    ) -> Option<Instant> {
+        let first = self.state.queues.firings().next().map(|(due, ..)| due);
+        let (Some(time), Some(due), Some(patience)) = (time, first, self.patience(cluster)) else {
             self.calendar.firings.turn.note_progress();
             return None;
         };
@@ -46,7 +51,7 @@ impl Replica {
             return Some(at);
         }
         // Many schedules could use up the room that acks and purges need. They stay due, as through an outage.
-        let has_room = self.refusal_for_disks(now, true).is_none();
+        let has_room = self.refusal_for_disks(cluster, now, true).is_none();
         let fires = if has_room { self.due_firings(now, time) } else { Vec::new() };
         let firings = &mut self.calendar.firings;
         if let Some(last @ Upkeep::Fire { version, .. }) = fires.last() {
@@ -57,7 +62,7 @@ impl Replica {
             }
             firings.turn.note_sent(now);
         } else {
-            let later = self.queues.firings().map(|(due, ..)| due).find(|due| *due > time);
+            let later = self.state.queues.firings().map(|(due, ..)| due).find(|due| *due > time);
             let rest = later.map_or(REST, |later| REST.min(later - time));
             firings.turn.rest_until(now + Duration::from_millis(rest));
         }
@@ -67,7 +72,7 @@ impl Replica {
     /// Leaves out the schedules that only another version can read.
     fn due_firings(&mut self, now: Instant, time: u64) -> Vec<Upkeep> {
         let next_warning = &mut self.calendar.firings.next_warning;
-        let due = self.queues.firings().take_while(|(due, ..)| *due <= time);
+        let due = self.state.queues.firings().take_while(|(due, ..)| *due <= time);
         let fires = due.filter_map(|(_, version, schedule)| {
             match Timetable::new(&schedule.cron, &schedule.zone) {
                 Ok(table) => {

@@ -1,15 +1,12 @@
-//! The calendar: the time of day on which the replicas agree, and what happens by it (docs/internals/calendar.md).
+//! The calendar: what happens by the time of day on which the replicas agree (docs/internals/calendar.md).
 //!
 //! ```text
-//! clocks   the replicas' wall clocks, and the time that a majority has reached            CAPACITY
 //! stamps   calls that count from now get their times
 //! turns    which member acts when something is due
 //! timers   due times and expiries; receives that wait for an expiry
 //! firings  schedules
 //! ```
 
-#[path = "../../replica/clocks.rs"]
-mod clocks;
 mod firings;
 mod stamps;
 #[cfg(test)]
@@ -17,17 +14,15 @@ mod tests;
 mod timers;
 mod turns;
 
-use self::clocks::Clocks;
 use self::firings::Firings;
 use self::timers::Timers;
-use super::Replica;
 use crate::operation::Upkeep;
+use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
 /// What a replica knows of the calendar.
 #[derive(Debug, Default)]
 pub(crate) struct Calendar {
-    clocks: Clocks,
     timers: Timers,
     firings: Firings,
     /// When there is something to do next.
@@ -40,15 +35,15 @@ impl Calendar {
     }
 }
 
-impl Replica {
+impl Service {
     /// Sends what is due by the calendar, and notes when to look again.
-    pub(super) fn keep_calendar(&mut self, now: Instant) {
-        let has_work = self.queues.next_timer().is_some()
-            || self.queues.firings().next().is_some()
+    pub(super) fn keep_calendar(&mut self, cluster: &impl Cluster, now: Instant) {
+        let has_work = self.state.queues.next_timer().is_some()
+            || self.state.queues.firings().next().is_some()
             || self.calls.unsent.holds_any();
-        let time = has_work.then(|| self.calendar_of_member(now)).flatten();
+        let time = has_work.then(|| cluster.calendar(now)).flatten();
         self.release_receives(now, time);
-        let due = [self.send_due(now, time), self.send_firings(now, time)];
+        let due = [self.send_due(cluster, now, time), self.send_firings(cluster, now, time)];
         self.calendar.due = due.into_iter().flatten().min();
     }
 
@@ -56,7 +51,7 @@ impl Replica {
     pub(super) fn note_upkeep(&mut self, upkeep: &Upkeep, is_own: bool) {
         match upkeep {
             Upkeep::Due { now } => {
-                let left_some = self.queues.next_timer().is_some_and(|first| first <= *now);
+                let left_some = self.state.queues.next_timer().is_some_and(|first| first <= *now);
                 self.calendar.timers.note_executed(*now, left_some, is_own);
             }
             Upkeep::Fire { version, .. } => self.calendar.firings.note_executed(*version, is_own),

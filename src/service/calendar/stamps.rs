@@ -6,20 +6,17 @@ use crate::cron::{NEVER, Timetable};
 use crate::event::{Refusal, Unavailable};
 use crate::operation::work::{Content, Work};
 use crate::operation::{Command, Operation};
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
-/// The calendar lags by the way of a heartbeat. Up to this much ahead of it, in milliseconds, the replica's clock is the better
-/// time: if all clocks are right, no delay then ends early.
-const LAG: u64 = 50;
-
-impl Replica {
+impl Service {
     /// Gives an operation the times that it needs.
     ///
     /// # Errors
     /// If it needs any, and the clocks do not agree.
-    pub(in crate::replica) fn stamp(
+    pub(in crate::service) fn stamp(
         &self,
+        cluster: &impl Cluster,
         now: Instant,
         operation: &mut Operation,
     ) -> Result<(), Refusal> {
@@ -30,15 +27,13 @@ impl Replica {
         if !needs_time {
             return Ok(());
         }
-        let calendar = self.agreed_time(now).ok_or_else(|| Refusal::Unavailable {
+        let time = cluster.time_of_call(now).ok_or_else(|| Refusal::Unavailable {
             reason: Unavailable::ClocksDiffer,
             sent: false,
             detail: "delays, times to live and schedules need a majority of replicas whose clocks agree within 5 s: \
                      see 'ftqueue status'"
                 .to_owned(),
         })?;
-        // Clocks are rounded down.
-        let time = self.own_clock(now).clamp(calendar, calendar + LAG) + 1;
         let stamp = |item: &mut Content| {
             if counts_from_push(item) {
                 *item = item.pushed_at(time);

@@ -7,10 +7,9 @@ use crate::operation::work::{
     Batch, Content, Done, ItemOptions, Riders, Schedule, SettingChanges, State, Work,
 };
 use crate::operation::{Operation, Reply};
-use crate::replica::calls::open::Call;
 use crate::replica::{CallId, Effect, Event, Readiness, Refusal, Replica, Space};
 use crate::types::{Incarnation, Instant, ReplicaId};
-use crate::wire::{ClusterId, ClusterKey, Heard};
+use crate::wire::{ClusterId, ClusterKey};
 
 /// A whole minute of the calendar, and an hour.
 const NOON: u64 = 1_800_000_000_000;
@@ -18,54 +17,6 @@ const HOUR: u64 = 3_600_000;
 
 fn at(milliseconds: u64) -> Instant {
     Instant(milliseconds * 1_000_000)
-}
-
-fn one_of(replicas: usize) -> Replica {
-    let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
-    Replica::new(Config::new(ReplicaId(0), replicas).unwrap(), Incarnation(7), &key, 1, at(0))
-}
-
-/// A heartbeat arrives at `now` that echoes one of `echo`.
-fn hear(replica: &mut Replica, id: u8, (echo, now): (u64, u64), clock: u64) {
-    let echo = (echo * 1_000) as u32;
-    let heard = Heard { replica: ReplicaId(0), incarnation: Incarnation(7), echo, held_for: 0 };
-    replica.note_transit(at(now), ReplicaId(id), &[heard]);
-    replica.note_clock(at(now), ReplicaId(id), clock);
-}
-
-#[test]
-fn one_wrong_clock_moves_the_calendar_only_back_and_then_nothing_counts_from_it() {
-    let (ahead, behind) = (NOON + HOUR, NOON - HOUR);
-    for (own, others, calendar, agrees) in [
-        (NOON, &[][..], None, false),
-        (NOON, &[NOON], Some(NOON), true),
-        (ahead, &[NOON, NOON], Some(NOON), true),
-        (behind, &[NOON, NOON], Some(NOON), true),
-        (NOON, &[ahead], Some(NOON), false),
-        (NOON, &[behind], Some(behind), false),
-        (NOON, &[NOON - 5_000], Some(NOON - 5_000), true),
-        (NOON, &[NOON - 5_001], Some(NOON - 5_001), false),
-    ] {
-        let mut replica = one_of(3);
-        replica.set_wall_clock(at(0), own);
-        (1..).zip(others).for_each(|(id, clock)| hear(&mut replica, id, (0, 0), *clock));
-        assert_eq!(replica.calendar_time(at(40)), calendar.map(|time| time + 40), "{others:?}");
-        assert_eq!(replica.agreed_time(at(40)).is_some(), agrees, "{own} {others:?}");
-    }
-}
-
-#[test]
-fn what_was_heard_before_or_during_a_pause_does_not_count() {
-    // The monotonic clock goes on while a process is stopped, but not while a machine sleeps.
-    for woken in [60_000, 10] {
-        let mut replica = one_of(3);
-        replica.set_wall_clock(at(0), NOON);
-        hear(&mut replica, 1, (0, 0), NOON);
-        replica.set_wall_clock(at(woken), NOON + 60_000);
-        assert_eq!(replica.calendar_time(at(woken)), None);
-        hear(&mut replica, 1, (0, 60_000), NOON + 25);
-        assert_eq!(replica.calendar_time(at(60_000)), None);
-    }
 }
 
 /// A replica without others, whose disk takes a millisecond.
@@ -81,7 +32,10 @@ struct Alone {
 
 impl Alone {
     fn start() -> Self {
-        let (replica, answers) = (one_of(1), BTreeMap::new());
+        let config = Config { log_bytes: 100 << 20, ..Config::new(ReplicaId(0), 1).unwrap() };
+        let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
+        let (replica, answers) =
+            (Replica::new(config, Incarnation(7), &key, 1, at(0)), BTreeMap::new());
         let mut alone = Self { replica, now: 0, offset: NOON, writes: 0, calls: 0, answers };
         alone.pass(2_000);
         assert_eq!(*alone.replica.readiness(), Readiness::Ready);
@@ -233,7 +187,7 @@ fn all_schedules_fire_once_a_minute_beside_some_that_cannot_be_read() {
         let schedule =
             Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
         let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
-        alone.replica.queues.deliver(alone.replica.me, &operation);
+        alone.replica.service_mut().state.queues.apply(&operation);
     }
     for number in 0..9_800 {
         alone.schedule(&format!("s{number}"), "Asia/Tokyo");
@@ -260,7 +214,7 @@ fn a_schedule_of_the_release_before_fires_only_on_the_days_of_crontab() {
     let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
     assert_eq!(crate::cron::next_time(&schedule), time + 24 * HOUR);
     let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
-    alone.replica.queues.deliver(alone.replica.me, &operation);
+    alone.replica.service_mut().state.queues.apply(&operation);
     for fired in [0, 1, 1] {
         alone.offset += 24 * HOUR;
         alone.pass(1_500);
@@ -289,20 +243,8 @@ fn a_receive_acks_once_and_waits_unless_a_lease_was_lost() {
 }
 
 #[test]
-fn during_an_upgrade_a_receive_goes_without_riders() {
-    for (acks, waits) in [(&[][..], true), (&[1], false)] {
-        let (id, operation) = (CallId(1), Operation::new(receive(acks), None));
-        let mut call = Call { id, operation, deadline: at(9), wait_until: Some(at(8)) };
-        one_of(3).strip_unknown_riders(&mut call);
-        assert_eq!(call.operation.level(), crate::types::Level::WORK);
-        assert_eq!(call.wait_until.is_some(), waits);
-    }
-}
-
-#[test]
 fn a_commit_that_acks_can_use_some_of_the_reserve() {
     let mut alone = Alone::start();
-    alone.replica.config.log_bytes = 100 << 20;
     for (free, expected) in
         [(99 << 20, [true, true, false, false]), (49 << 20, [true, true, true, false])]
     {
@@ -327,7 +269,6 @@ fn a_commit_that_acks_can_use_some_of_the_reserve() {
 #[test]
 fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
     let mut alone = Alone::start();
-    alone.replica.config.log_bytes = 100 << 20;
     let set = alone.schedule("nightly", "UTC");
     alone.end(set);
     let room = |free: u64| Event::Space(Space { size: 1 << 40, free: free << 20, stored: 0 });

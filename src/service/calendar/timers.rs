@@ -8,7 +8,7 @@ use crate::operation::work::Work;
 use crate::operation::{Command, Name, Operation, Upkeep};
 use crate::planted::planted;
 use crate::queue::Queues;
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::{Instant, LocalSeq};
 
 /// The least time between two `Due`s, in milliseconds, unless the first one left work or a receive waits.
@@ -37,14 +37,20 @@ impl Timers {
     }
 }
 
-impl Replica {
+impl Service {
     /// Sends `Due` if it is time. Gives when to look again.
-    pub(super) fn send_due(&mut self, now: Instant, time: Option<u64>) -> Option<Instant> {
+    pub(super) fn send_due(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+        time: Option<u64>,
+    ) -> Option<Instant> {
         let is_urgent = self.calls.unsent.holds_any();
-        let patience = if is_urgent { Some(Duration::ZERO) } else { self.patience() };
-        let is_queued = self.waits_for_slice(self.calendar.timers.sent_in);
+        let patience = if is_urgent { Some(Duration::ZERO) } else { self.patience(cluster) };
+        let is_queued = cluster.waits_for_slice(self.calendar.timers.sent_in);
         let timers = &mut self.calendar.timers;
-        let (Some(time), Some(first), Some(patience)) = (time, self.queues.next_timer(), patience)
+        let (Some(time), Some(first), Some(patience)) =
+            (time, self.state.queues.next_timer(), patience)
         else {
             timers.turn.note_progress();
             return None;
@@ -58,7 +64,7 @@ impl Replica {
         }
         // While nothing can be multicast or executed, no more pile up.
         if !self.calls.unsent.has_timed(&Upkeep::Due { now: time }) && !is_queued {
-            timers.sent_in = self.last_local.next();
+            timers.sent_in = cluster.next_message();
             for _ in 0..if timers.left_some { BURST } else { 1 } {
                 self.calls.unsent.add_timed(Upkeep::Due { now: time });
             }
@@ -69,16 +75,17 @@ impl Replica {
 
     /// Lets a call's operation wait to be multicast. A receive is held back while its queues have items that have expired: after
     /// an outage it would get them before `Due` does.
-    pub(in crate::replica) fn send_or_hold(
+    pub(in crate::service) fn send_or_hold(
         &mut self,
+        cluster: &impl Cluster,
         now: Instant,
         call: CallId,
         operation: Operation,
     ) {
-        if let Some(expiry) = first_expiry(&self.queues, &operation)
+        if let Some(expiry) = first_expiry(&self.state.queues, &operation)
             && !planted!(self, HandOutExpired)
         {
-            let time = self.calendar_of_member(now);
+            let time = cluster.calendar(now);
             if time.is_none_or(|time| expiry <= time) {
                 return self.calls.unsent.hold(call, operation, time);
             }
@@ -90,7 +97,7 @@ impl Replica {
     pub(super) fn release_receives(&mut self, now: Instant, time: Option<u64>) {
         let Some(time) = time.filter(|_| now >= self.calendar.timers.next_look) else { return };
         self.calendar.timers.next_look = now + LOOK_EVERY;
-        let queues = &self.queues;
+        let queues = &self.state.queues;
         self.calls.unsent.release(|operation, since| {
             let since = time.min(*since.get_or_insert(time));
             first_expiry(queues, operation).is_none_or(|expiry| expiry > since)

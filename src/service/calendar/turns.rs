@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::planted::planted;
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
 /// How much later each next member acts.
@@ -56,17 +56,10 @@ impl Turn {
     }
 }
 
-impl Replica {
-    /// The calendar, if this replica can act on it: it is a member, and has executed all that earlier views ordered.
-    pub(super) fn calendar_of_member(&self, now: Instant) -> Option<u64> {
-        self.status.view().filter(|view| self.log.delivered_through() >= view.start)?;
-        self.calendar_time(now)
-    }
-
+impl Service {
     /// How long this member leaves due work to those before it. None if it leaves it to them altogether.
-    pub(super) fn patience(&self) -> Option<Duration> {
-        let members = &self.status.view().filter(|_| !self.leaving)?.members;
-        let rank = members.iter().position(|member| member.id == self.me.id)?;
+    pub(super) fn patience(&self, cluster: &impl Cluster) -> Option<Duration> {
+        let rank = cluster.rank().filter(|_| !cluster.is_leaving())?;
         if rank > 0 && planted!(self, FirstMemberKeepsCalendarAlone) {
             return None;
         }

@@ -1,6 +1,7 @@
 //! Calls, from their arrival to their answer.
 //!
 //! ```text
+//! admit    which calls are refused on arrival
 //! open     the calls that wait: to be multicast, then to be delivered
 //! unsent   which operations the next message takes
 //! overload pushes that cannot leave in time are refused
@@ -10,6 +11,9 @@
 //! refills  the slots of rates are freed on time
 //! ```
 
+pub(super) mod admit;
+#[cfg(test)]
+mod lease_tests;
 pub(super) mod open;
 mod overload;
 pub(super) mod parked;

@@ -1,121 +1,83 @@
 //! The calls that wait for an answer: first to be multicast, then to be delivered; none past its deadline.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
-use std::time::Duration;
 
+use super::admit::{Call, push_bytes};
 use super::overload::Drain;
 use super::unsent::{Packed, Unsent};
-use crate::event::{CallId, Effect, Reason, Refusal, Unavailable};
-use crate::operation::work::Work;
-use crate::operation::{Action, Command, Executed, Operation};
-use crate::replica::Replica;
-use crate::replica::status::Status;
-use crate::types::{Instant, Level, LocalSeq, in_words};
+use crate::event::{CallId, Effect, Refusal, Unavailable};
+use crate::operation::Executed;
+use crate::service::{Cluster, Service};
+use crate::types::{Instant, Level, LocalSeq};
 
-/// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
-fn may_be_long(operation: &Operation) -> bool {
-    let Command::Work(work) = &operation.command else { return false };
-    work.batches().next().is_some() || matches!(**work, Work::SetSchedule { .. })
-}
-
-/// The fields of `Event::Call`.
-pub(crate) struct Call {
-    pub(crate) id: CallId,
-    pub(crate) operation: Operation,
-    pub(crate) deadline: Instant,
-    pub(crate) wait_until: Option<Instant>,
-}
-
-impl Replica {
+impl Service {
     /// Accepts a call: it stays open until its answer or its deadline.
-    pub(in crate::replica) fn open_call(&mut self, now: Instant, call: Call) {
+    pub(in crate::service) fn open_call(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+        call: Call,
+    ) {
         let Call { id, mut operation, deadline, wait_until } = call;
-        self.queues.mark(&mut operation);
+        self.state.queues.mark(&mut operation);
         if let Some(until) = wait_until {
             self.may_wait(id, &operation, until);
         }
-        if operation.level() > self.queues.level().max(Level::WORK) {
-            self.raise_level();
+        if operation.level() > self.state.queues.level().max(Level::WORK) {
+            self.raise_level(cluster);
         }
         self.calls.begin(now, id, push_bytes(&operation), deadline);
-        self.send_or_hold(now, id, operation);
+        self.send_or_hold(cluster, now, id, operation);
     }
 
-    /// Makes a call fit to be sent, or says why it is refused at once.
-    pub(in crate::replica) fn admit(
+    /// Answers a call, unless its caller has given up.
+    pub(in crate::service) fn answer(
         &mut self,
-        now: Instant,
-        mut call: Call,
-    ) -> Result<Call, Refusal> {
-        self.strip_unknown_riders(&mut call);
-        if let Some(refusal) = self.refusal_of(now, &call) {
-            return Err(refusal);
+        call: CallId,
+        mut executed: Executed,
+        effects: &mut Vec<Effect>,
+    ) {
+        let sent = self.calls.start_of_leases(call, &executed);
+        if !self.calls.end(call) {
+            return self.give_back_unheard(&executed);
         }
-        self.stamp(now, &mut call.operation)?;
-        Ok(call)
-    }
-
-    /// Until all replicas know riders, a receive goes without them, so that workers go on during an upgrade. Its answer shows
-    /// that the acks are still to do, and comes at once: their leases run meanwhile.
-    pub(in crate::replica) fn strip_unknown_riders(&self, call: &mut Call) {
-        if self.awaits_upgrade(&call.operation).is_some()
-            && let Command::Work(work) = &mut call.operation.command
-            && let Work::Receive { riders, .. } = Arc::make_mut(work)
-            && !std::mem::take(riders).acks.is_empty()
-        {
-            call.wait_until = None;
+        // The API then need not ask for the bodies that are in memory.
+        if !self.answers_wait {
+            self.state.queues.bodies().complete(&mut executed);
         }
+        effects.push(Effect::Answer { call, result: Ok(executed), sent });
     }
 
-    fn refusal_of(&mut self, now: Instant, call: &Call) -> Option<Refusal> {
-        let operation = &call.operation;
-        let adds_items = may_be_long(operation)
-            || matches!(operation.command, Command::Action(Action::Push { .. }));
-        let acks =
-            || matches!(&operation.command, Command::Work(work) if !work.leases().is_empty());
-        Some(if self.lacks_room() == Some(Reason::StorageFull) {
-            Refusal::StorageFull
-        } else if let Some((reason, detail)) = self.cannot_answer(now) {
-            Refusal::Unavailable { reason, sent: false, detail }
-        } else if let Some((reason, detail)) = self.awaits_upgrade(operation) {
-            Refusal::Unavailable { reason, sent: false, detail }
-        } else if adds_items && let Some(refusal) = self.refusal_for_disks(now, acks()) {
-            refusal
-        } else if call.deadline <= now {
-            let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
-            Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
-        } else if may_be_long(operation) && self.calls.unsent.bytes() >= self.config.unsent_bytes {
-            self.counters.calls_refused_overloaded += 1;
-            Refusal::Backlogged { limit: self.config.unsent_bytes }
-        } else if let Some(limit) = self.exceeded_room(operation) {
-            self.counters.calls_refused_overloaded += 1;
-            Refusal::Backlogged { limit }
-        } else if self.calls.waiting() + self.calls.unsent.uploads() >= self.config.max_waiting {
-            self.counters.calls_refused_overloaded += 1;
-            Refusal::Overloaded { limit: self.config.max_waiting }
-        } else {
-            return None;
-        })
-    }
-
-    /// The disk's room for pushes in progress, if this one would exceed it. One push alone always fits.
-    fn exceeded_room(&self, operation: &Operation) -> Option<usize> {
-        let (more, open) = (push_bytes(operation)?, self.calls.push_bytes);
-        Some(self.room_for_pushes()).filter(|room| open > 0 && open + more > *room)
+    /// Refuses the calls of own messages through `local`, which a copy has executed. A copy has no answers.
+    pub(in crate::service) fn refuse_copied_calls(
+        &mut self,
+        local: LocalSeq,
+        effects: &mut Vec<Effect>,
+    ) {
+        for call in self.calls.forget_through(local) {
+            self.parked.remove(call);
+            if self.calls.end(call) {
+                let detail = "its operation was executed while this replica was away".to_owned();
+                let refusal =
+                    Refusal::Unavailable { reason: Unavailable::NoView, sent: true, detail };
+                effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
+            }
+        }
     }
 
     /// Refuses the calls whose deadline has come. One that was not multicast never will be.
-    pub(in crate::replica) fn refuse_overdue_calls(
+    pub(in crate::service) fn refuse_overdue_calls(
         &mut self,
+        cluster: &impl Cluster,
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
         if self.calls.first_deadline().is_none_or(|deadline| now < deadline) {
             return;
         }
-        let (unsent_for, sent_for) = (self.describe_unsent(now), self.describe_undelivered(now));
-        let minority = self.lacks_majority(now);
+        let (unsent_for, sent_for) =
+            (cluster.describe_unsent(now), cluster.describe_undelivered(now));
+        let minority = cluster.lacks_majority(now);
         for overdue in self.calls.take_overdue(now) {
             self.parked.remove(overdue.call);
             let waiting_for = if overdue.sent { sent_for.clone() } else { unsent_for.clone() };
@@ -127,21 +89,23 @@ impl Replica {
                 None => Refusal::DeadlineExceeded { sent: overdue.sent, waited, waiting_for },
             };
             effects.push(Effect::Answer { call: overdue.call, result: Err(refusal), sent: None });
-            self.counters.calls_overdue += 1;
+            self.refused.overdue += 1;
         }
     }
 
     /// Refuses the calls that were not multicast, where this replica cannot answer: nothing of them is lost by that. What
     /// was multicast may be delivered still, and waits for its deadline.
-    pub(in crate::replica) fn refuse_unsent_calls(
+    pub(in crate::service) fn refuse_unsent_calls(
         &mut self,
+        cluster: &impl Cluster,
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
         if self.calls.waiting() == 0 && self.parked.len() == 0 {
             return;
         }
-        let Some((reason, detail)) = self.cannot_answer(now).filter(|_| !self.leaving) else {
+        let Some((reason, detail)) = cluster.cannot_answer(now).filter(|_| !cluster.is_leaving())
+        else {
             return;
         };
         self.refuse_parked((reason.clone(), detail.clone()), effects);
@@ -156,18 +120,16 @@ impl Replica {
 
     /// A removed replica is never a member again. So what it has multicast, and has not learnt to be delivered soon after its last
     /// view, would only wait for its deadline.
-    pub(in crate::replica) fn refuse_calls_if_removed(
+    pub(in crate::service) fn refuse_calls_if_removed(
         &mut self,
+        cluster: &impl Cluster,
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
-        if self.calls.open() == 0
-            || !matches!(self.status, Status::Outside(_))
-            || now.since(self.status_since) < self.config.heartbeat_interval * 2
-        {
+        if self.calls.open() == 0 {
             return;
         }
-        let Some(detail) = self.describe_removal() else { return };
+        let Some(detail) = cluster.removed_for_good(now) else { return };
         for Overdue { call, sent, .. } in self.calls.take_overdue(Instant(u64::MAX)) {
             let sent = sent || self.parked.has_acked(call);
             self.parked.remove(call);
@@ -176,51 +138,6 @@ impl Replica {
             effects.push(Effect::Answer { call, result: Err(refusal), sent: None });
         }
     }
-
-    /// What a call that was not multicast waits for.
-    fn describe_unsent(&self, now: Instant) -> String {
-        format!(
-            "its turn to be sent, after {} messages of this replica that have no number yet; they wait for {}",
-            self.unnumbered(),
-            self.describe_turn(now)
-        )
-    }
-
-    /// What a call that was multicast waits for.
-    fn describe_undelivered(&self, now: Instant) -> String {
-        let committed = self.marks().committed;
-        if self.unnumbered() > 0 {
-            self.describe_turn(now)
-        } else if self.log.ordered_through() < self.highest_seq() {
-            format!("entry {}, which this replica lacks", self.log.ordered_through().next().0)
-        } else {
-            format!(
-                "acks of entry {} by {} replicas",
-                committed.next().0,
-                self.quorum().voters.majority()
-            )
-        }
-    }
-
-    fn describe_turn(&self, now: Instant) -> String {
-        let seq = self.highest_seq().next();
-        match self.status.view() {
-            None => "the next view".to_owned(),
-            Some(view) => {
-                let sequencer = view.sequencer_of(seq);
-                let heard = match self.peers.unheard_for(sequencer, now) {
-                    Some(unheard) => format!("last heard {} ms ago", unheard.as_millis()),
-                    None => "this replica itself".to_owned(),
-                };
-                format!("{} to give out number {} ({heard})", in_words(&[sequencer]), seq.0)
-            }
-        }
-    }
-}
-
-/// The length of a push. None for other operations.
-fn push_bytes(operation: &Operation) -> Option<usize> {
-    may_be_long(operation).then(|| operation.known_len().unwrap_or(0))
 }
 
 /// A call that is not answered yet.
@@ -261,6 +178,11 @@ impl Calls {
         self.deadlines.insert((deadline, call));
         let known = self.open.insert(call, Open { push_bytes, since: now, deadline, sent: None });
         assert!(known.is_none(), "a call has its own id");
+    }
+
+    /// The length of all open pushes, in bytes.
+    pub(super) fn push_bytes(&self) -> usize {
+        self.push_bytes
     }
 
     /// How many callers' operations wait to be multicast.

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::event::{Effect, Refusal};
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
 /// Over how long the ring's speed is measured. The better of two periods counts: one stall does not make the ring slow.
@@ -43,10 +43,17 @@ impl Drain {
     }
 }
 
-impl Replica {
+impl Service {
     /// Refuses the pushes that would still wait when half of their time is over: the longest first, then the newest.
-    pub(in crate::replica) fn shed_load(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        if !self.status.is_member() || self.calls.unsent.bytes() <= self.message_limit() {
+    pub(in crate::service) fn shed_load(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+        effects: &mut Vec<Effect>,
+    ) {
+        if cluster.rank().is_none()
+            || self.calls.unsent.bytes() <= cluster.message_limit(self.state.level())
+        {
             return self.calls.drain.begin_again(now);
         }
         let rate = self.calls.drain.measure(now);
@@ -65,7 +72,7 @@ impl Replica {
         }
         for (call, limit) in refused {
             self.calls.end(call);
-            self.counters.calls_refused_overloaded += 1;
+            self.refused.overloaded += 1;
             effects.push(Effect::Answer {
                 call,
                 result: Err(Refusal::Backlogged { limit }),

@@ -9,7 +9,7 @@ use crate::operation::work::limits::MAX_IDS;
 use crate::operation::work::{Done, Riders, Work};
 use crate::operation::{Command, Executed, Name, Operation, Reply, Upkeep};
 use crate::planted::planted;
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
 /// The receives that may wait.
@@ -51,7 +51,7 @@ impl Parked {
     }
 
     /// How many there are.
-    pub(in crate::replica) fn len(&self) -> usize {
+    pub(in crate::service) fn len(&self) -> usize {
         self.receives.len()
     }
 
@@ -109,7 +109,7 @@ impl Parked {
     }
 }
 
-impl Replica {
+impl Service {
     /// A call may wait for items until this time.
     pub(super) fn may_wait(&mut self, call: CallId, operation: &Operation, until: Instant) {
         let Command::Work(work) = &operation.command else {
@@ -134,7 +134,7 @@ impl Replica {
 
     /// The answer to a call whose operation was delivered. There is none yet for a receive that found no items, which is
     /// parked, or for an upload that a change of view interrupted, which is sent again.
-    pub(in crate::replica) fn unless_call_goes_on(
+    pub(in crate::service) fn unless_call_goes_on(
         &mut self,
         call: CallId,
         executed: Option<Executed>,
@@ -165,7 +165,7 @@ impl Replica {
             if found_nothing && !receive.is_over && self.calls.is_open(call) {
                 receive.empty = Some(executed);
                 if !planted!(self, WaitUnwatched) {
-                    self.queues.watch();
+                    self.state.queues.watch();
                 }
                 effects.push(Effect::Waits { call });
                 self.parked.enter(call);
@@ -176,45 +176,36 @@ impl Replica {
         Some(executed)
     }
 
-    /// Adds the operations that workers need next: parked receives that can get items now, a tick for their leases, and what
-    /// the calendar calls for.
-    pub(in crate::replica) fn serve_workers(&mut self, now: Instant) {
-        self.wake_parked(now);
-        self.tick(now);
-        self.refill(now);
-        self.keep_calendar(now);
-    }
-
     /// Gives back the items in an answer whose caller is gone.
-    pub(in crate::replica) fn give_back_unheard(&mut self, executed: &Executed) {
+    pub(in crate::service) fn give_back_unheard(&mut self, executed: &Executed) {
         if !planted!(self, KeepForGone) {
             self.give_back(executed.leases());
         }
     }
 
     /// Nobody heard that these items were handed out: others may have them at once.
-    pub(in crate::replica) fn give_back(&mut self, leases: Vec<u64>) {
+    pub(in crate::service) fn give_back(&mut self, leases: Vec<u64>) {
         for leases in leases.chunks(MAX_IDS) {
             self.calls.unsent.add_upkeep(Upkeep::GiveBack { leases: leases.to_vec() });
         }
     }
 
     /// The queues are others than before: of any there may be items.
-    pub(in crate::replica) fn look_again(&mut self) {
+    pub(in crate::service) fn look_again(&mut self) {
         if !self.parked.waiting.is_empty() {
-            self.queues.watch();
+            self.state.queues.watch();
             self.parked.looked_at_again.extend(self.parked.waiting.keys().cloned());
         }
     }
 
     /// Sends parked receives again for which there may be items: of each queue as many as it lacks, who waits longest first.
-    fn wake_parked(&mut self, now: Instant) {
-        let mut stirred = self.queues.take_stirred();
+    pub(in crate::service) fn wake_parked(&mut self, cluster: &impl Cluster, now: Instant) {
+        let mut stirred = self.state.queues.take_stirred();
         stirred.extend(std::mem::take(&mut self.parked.looked_at_again));
         // Counting what is available takes time in a queue with groups.
         stirred.retain(|name| self.parked.waiting.contains_key(name));
         for name in stirred {
-            let available = self.queues.available(&name);
+            let available = self.state.queues.available(&name);
             let asked = self.parked.asked.get(&name).copied().unwrap_or(0);
             let mut free = available.saturating_sub(asked);
             let waiting = self.parked.waiting.get(&name).map_or(0, BTreeSet::len) as u64;
@@ -224,19 +215,26 @@ impl Replica {
                 && let Some(call) =
                     self.parked.waiting.get(&name).and_then(|calls| calls.first().copied())
             {
-                free = free.saturating_sub(self.wake(now, call, &name, share));
+                free = free.saturating_sub(self.wake(cluster, now, call, &name, share));
                 if planted!(self, WakeOne) {
                     break;
                 }
             }
         }
         if planted!(self, WaitUnwatched) && !self.parked.waiting.is_empty() {
-            self.queues.watch();
+            self.state.queues.watch();
         }
     }
 
     /// Sends a parked receive again, for a share of a queue's items; gives how many it asks for.
-    fn wake(&mut self, now: Instant, call: CallId, name: &Name, share: u64) -> u64 {
+    fn wake(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+        call: CallId,
+        name: &Name,
+        share: u64,
+    ) -> u64 {
         self.parked.leave(call);
         if !self.calls.is_open(call) {
             self.parked.remove(call);
@@ -252,12 +250,12 @@ impl Replica {
         let (queues, lease) = (receive.queues.clone(), receive.lease);
         let riders = Riders { acks: Vec::new(), worker: receive.worker.clone() };
         let again = Operation::new(Work::Receive { queues, most, lease, riders }, None);
-        self.send_or_hold(now, call, again);
+        self.send_or_hold(cluster, now, call, again);
         most.into()
     }
 
     /// Answers those that have waited long enough.
-    pub(in crate::replica) fn end_waits(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+    pub(in crate::service) fn end_waits(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         while let Some((until, call)) = self.parked.ends.first().copied()
             && until <= now
         {
@@ -282,7 +280,7 @@ impl Replica {
     }
 
     /// Nobody may wait here any more: the replica stops, or cannot serve.
-    pub(in crate::replica) fn refuse_parked(
+    pub(in crate::service) fn refuse_parked(
         &mut self,
         (reason, detail): (Unavailable, String),
         effects: &mut Vec<Effect>,
@@ -305,119 +303,11 @@ impl Replica {
     }
 
     /// The callers of these receives are gone.
-    pub(in crate::replica) fn on_gone(&mut self, calls: &[CallId]) {
+    pub(in crate::service) fn on_gone(&mut self, calls: &[CallId]) {
         for call in calls {
             // What it is handed all the same is given back then.
             self.calls.end(*call);
             self.parked.remove(*call);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-    use crate::config::Config;
-    use crate::event::{Event, Readiness};
-    use crate::operation::work::Content;
-    use crate::types::{Incarnation, ReplicaId};
-    use crate::wire::{ClusterId, ClusterKey};
-
-    /// A replica without others, whose disk is as fast as it is told.
-    struct Alone {
-        replica: Replica,
-        now: Instant,
-        writes: u64,
-        last_call: u64,
-    }
-
-    impl Alone {
-        fn start() -> Self {
-            let config = Config::new(ReplicaId(0), 1).unwrap();
-            let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
-            let replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-            let mut alone = Self { replica, now: Instant(1), writes: 0, last_call: 0 };
-            alone.pass(Duration::from_secs(2), true);
-            assert_eq!(*alone.replica.readiness(), Readiness::Ready);
-            alone
-        }
-
-        fn call(&mut self, work: Work) {
-            self.last_call += 1;
-            let operation = Operation::new(work, None);
-            let deadline = self.now + Duration::from_secs(60);
-            let wait_until = Some(deadline);
-            let call =
-                Event::Call { call: CallId(self.last_call), operation, deadline, wait_until };
-            self.replica.handle(self.now, call, &mut Vec::new());
-        }
-
-        /// Lets time pass; gives how long ago the operations were sent whose answers tell of leases.
-        fn pass(&mut self, time: Duration, syncs: bool) -> Vec<Duration> {
-            let (end, mut ages) = (self.now + time, Vec::new());
-            loop {
-                let mut effects = Vec::new();
-                if syncs {
-                    let synced = Event::Synced { writes: self.writes };
-                    self.replica.handle(self.now, synced, &mut effects);
-                }
-                if self.replica.next_timeout() <= self.now {
-                    self.replica.handle(self.now, Event::Timeout, &mut effects);
-                }
-                self.replica.settle(self.now, &mut effects);
-                self.replica.send(self.now, &mut effects);
-                let before = self.writes;
-                for effect in effects {
-                    match effect {
-                        Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
-                            self.writes += 1;
-                        }
-                        Effect::Answer { sent, .. } => {
-                            ages.extend(sent.map(|sent| self.now.since(sent)));
-                        }
-                        _ => {}
-                    }
-                }
-                if self.now >= end && (self.writes == before || !syncs) {
-                    return ages;
-                }
-                if self.writes == before || !syncs {
-                    let step = self.now + Duration::from_millis(1);
-                    self.now = self.replica.next_timeout().max(step).min(end.max(step));
-                }
-            }
-        }
-    }
-
-    /// T3: a lease can have begun as soon as its operation was sent, however late the answer is.
-    #[test]
-    fn an_answer_tells_how_long_ago_its_leases_can_have_begun() {
-        let mut alone = Alone::start();
-        let receive = || Work::Receive {
-            queues: vec!["mail".into()],
-            most: 1,
-            lease: None,
-            riders: Default::default(),
-        };
-        let push = || Work::Push {
-            queue: "mail".into(),
-            items: vec![Content::new(1, Vec::new(), b"job")],
-        };
-        let second = Duration::from_secs(1);
-        alone.call(push());
-        alone.pass(second, true);
-        alone.call(receive());
-        assert!(alone.pass(second / 5, false).is_empty(), "the disk is slow");
-        let [age] = alone.pass(second, true)[..] else { panic!("no lease") };
-        assert!((second / 5..second / 4).contains(&age), "{age:?}");
-
-        // The time for which it waited for an item does not count.
-        alone.call(receive());
-        assert!(alone.pass(10 * second, true).is_empty());
-        alone.call(push());
-        let [age] = alone.pass(second, true)[..] else { panic!("no lease") };
-        assert!(age < second / 100, "{age:?}");
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::operation::{SlotBatch, Upkeep};
 use crate::planted::planted;
 use crate::queue::Taken;
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
 /// A slot is held so much longer, because some jobs take longer than others to reach their workers.
@@ -29,19 +29,19 @@ pub(crate) struct Refills {
 
 impl Refills {
     /// A call of this replica has taken these.
-    pub(in crate::replica) fn note(&mut self, taken: impl Iterator<Item = Taken>) {
+    pub(in crate::service) fn note(&mut self, taken: impl Iterator<Item = Taken>) {
         self.new.extend(taken.filter(|taken| taken.time <= LONGEST));
     }
 
     /// When the next ones are freed.
-    pub(in crate::replica) fn due(&self) -> Option<Instant> {
+    pub(in crate::service) fn due(&self) -> Option<Instant> {
         self.due.first_key_value().map(|((at, _), _)| *at)
     }
 }
 
-impl Replica {
+impl Service {
     /// Starts to count for the slots that were just taken, and frees those whose time is over.
-    pub(in crate::replica) fn refill(&mut self, now: Instant) {
+    pub(in crate::service) fn refill(&mut self, cluster: &impl Cluster, now: Instant) {
         let is_hasty = planted!(self, RefillEarly);
         for Taken { batch, count, time } in self.refills.new.drain(..) {
             let at = now + if is_hasty { time / 2 } else { time + MARGIN };
@@ -50,7 +50,7 @@ impl Replica {
         }
         while let Some(first) = self.refills.due.first_entry().filter(|it| it.key().0 <= now) {
             let ((_, batch), count) = first.remove_entry();
-            if self.queues.holds(batch) && !self.leaving {
+            if self.state.queues.holds(batch) && !cluster.is_leaving() {
                 self.calls.unsent.add_timed(Upkeep::Refill { batch, count });
             }
         }

@@ -1,34 +1,89 @@
-//! What a replica does for workers, each rule by itself.
+//! What the service does for workers, each rule by itself.
 
 use std::time::Duration;
 
-use super::open::Call;
-use crate::config::UNSENT_BYTES;
+use super::admit::Call;
+use crate::config::{Config, UNSENT_BYTES};
+use crate::event::{CallId, Effect, Refusal, Unavailable};
 use crate::operation::work::limits::MAX_IDS;
-use crate::operation::work::{Content, Work};
+use crate::operation::work::{Content, Riders, Work};
 use crate::operation::{Action, Command, Operation, Upkeep, decode_operations};
-use crate::replica::view::NewView;
-use crate::replica::*;
-use crate::types::{Level, ReplicaId};
-use crate::wire::ClusterId;
+use crate::service::{Cluster, Service};
+use crate::types::{Incarnation, Instant, Level, LocalSeq, Member, Quorum, ReplicaId, ReplicaSet};
 
 const START: Instant = Instant(1);
+const ME: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
 
-/// One that is alone, in a view that works.
-fn member() -> Replica {
-    let me = ReplicaId(0);
-    let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
-    let mut replica = Replica::new(Config::new(me, 1).unwrap(), Incarnation(7), &key, 1, START);
-    let number = ViewNumber { round: 1, proposer: me };
-    let view = View { number, members: vec![replica.me], start: Seq(1), quorum: replica.quorum() };
-    let ring = replica.begin_ring(NewView {
-        view,
-        source: me,
-        boundaries: Vec::new(),
-        names_voters: false,
-    });
-    replica.status = Status::Member(ring);
-    replica
+/// One member that knows this level, in a view that works.
+struct Alone(Level);
+
+const ALONE: &Alone = &Alone(Level::HIGHEST);
+
+impl Cluster for Alone {
+    fn rank(&self) -> Option<usize> {
+        Some(0)
+    }
+    fn is_leaving(&self) -> bool {
+        false
+    }
+    fn quorum(&self) -> Quorum {
+        Quorum::of(ReplicaSet::of(ME.id))
+    }
+    fn connected(&self, _: Instant) -> ReplicaSet {
+        ReplicaSet::of(ME.id)
+    }
+    fn able(&self, _: Instant) -> ReplicaSet {
+        ReplicaSet::of(ME.id)
+    }
+    fn sources(&self, _: Instant) -> ReplicaSet {
+        ReplicaSet::EMPTY
+    }
+    fn all_take_part(&self) -> bool {
+        true
+    }
+    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
+        [(ME.id, self.0)].into_iter()
+    }
+    fn cannot_answer(&self, _: Instant) -> Option<(Unavailable, String)> {
+        None
+    }
+    fn lacks_majority(&self, _: Instant) -> Option<(Unavailable, String)> {
+        None
+    }
+    fn removed_for_good(&self, _: Instant) -> Option<String> {
+        None
+    }
+    fn describe_unsent(&self, _: Instant) -> String {
+        "its turn".to_owned()
+    }
+    fn describe_undelivered(&self, _: Instant) -> String {
+        "acks".to_owned()
+    }
+    fn next_message(&self) -> LocalSeq {
+        LocalSeq(1)
+    }
+    fn message_limit(&self, _: Level) -> usize {
+        1_000
+    }
+    fn waits_for_slice(&self, _: LocalSeq) -> bool {
+        false
+    }
+    fn calendar(&self, _: Instant) -> Option<u64> {
+        None
+    }
+    fn time_of_call(&self, _: Instant) -> Option<u64> {
+        None
+    }
+    fn disk_is_full(&self) -> bool {
+        false
+    }
+    fn cannot_spill(&self) -> bool {
+        false
+    }
+}
+
+fn service() -> Service {
+    Service::new(&Config::new(ME.id, 1).unwrap(), ME)
 }
 
 fn push() -> Operation {
@@ -37,10 +92,10 @@ fn push() -> Operation {
 }
 
 /// What waits to be multicast and is no caller's, as the others will read it.
-fn upkeep(replica: &mut Replica) -> Vec<Upkeep> {
+fn upkeep(service: &mut Service) -> Vec<Upkeep> {
     let mut payload = Vec::new();
-    if replica.calls.unsent.has_upkeep() {
-        payload = replica.calls.pack(START, LocalSeq(1), usize::MAX, Level::WIDE, false);
+    if service.calls.unsent.has_upkeep() {
+        payload = service.calls.pack(START, LocalSeq(1), usize::MAX, Level::WIDE, false);
     }
     let operations = decode_operations(&payload).expect("replicas read what replicas write");
     let upkeep = |operation: Operation| match operation.command {
@@ -53,10 +108,10 @@ fn upkeep(replica: &mut Replica) -> Vec<Upkeep> {
 /// An operation with more leases would be unreadable.
 #[test]
 fn however_much_was_handed_to_one_that_is_gone_is_given_back() {
-    let mut replica = member();
+    let mut service = service();
     let handed: Vec<u64> = (1..=2 * MAX_IDS as u64 + 5).collect();
-    replica.give_back(handed.clone());
-    let given_back = upkeep(&mut replica).into_iter().flat_map(|upkeep| match upkeep {
+    service.give_back(handed.clone());
+    let given_back = upkeep(&mut service).into_iter().flat_map(|upkeep| match upkeep {
         Upkeep::GiveBack { leases } => leases,
         other => panic!("{other:?}"),
     });
@@ -66,7 +121,7 @@ fn however_much_was_handed_to_one_that_is_gone_is_given_back() {
 /// Without a majority nothing can be multicast, perhaps for days.
 #[test]
 fn ticks_that_cannot_leave_do_not_pile_up() {
-    let mut replica = member();
+    let mut service = service();
     let receive = Work::Receive {
         queues: vec!["mail".into()],
         most: 1,
@@ -74,26 +129,26 @@ fn ticks_that_cannot_leave_do_not_pile_up() {
         riders: Default::default(),
     };
     for operation in [push(), Operation::new(receive, None)] {
-        replica.queues.deliver(replica.me, &operation);
+        service.state.replay(ME, &operation);
     }
     for second in 1..=100 {
-        replica.tick(START + Duration::from_secs(second));
+        service.tick(ALONE, START + Duration::from_secs(second));
     }
-    assert_eq!(upkeep(&mut replica), [Upkeep::Tick { from: 0 }]);
+    assert_eq!(upkeep(&mut service), [Upkeep::Tick { from: 0 }]);
 }
 
 /// Otherwise, a producer that uploads much would keep workers from acking.
 #[test]
 fn long_pushes_that_wait_refuse_only_pushes() {
-    let mut replica = member();
+    let mut service = service();
     let mut is_refused = |id, operation| {
         let mut effects = Vec::new();
         let deadline = START + Duration::from_secs(9);
         let call = Call { id: CallId(id), operation, deadline, wait_until: None };
-        replica.on_call(START, call, &mut effects);
+        service.call(ALONE, START, call, &mut effects);
         if id == 1 {
             let bytes = vec![0; UNSENT_BYTES].into();
-            replica.calls.unsent.add_upkeep(Upkeep::Piece { upload: 1, bytes });
+            service.calls.unsent.add_upkeep(Upkeep::Piece { upload: 1, bytes });
         }
         match effects.as_slice() {
             [] => false,
@@ -105,4 +160,17 @@ fn long_pushes_that_wait_refuse_only_pushes() {
     assert!(is_refused(2, push()));
     assert!(!is_refused(3, Operation::new(Work::Ack { leases: vec![1] }, None)));
     assert!(!is_refused(4, Operation::new(Action::Create { label: 7 }, None)));
+}
+
+#[test]
+fn during_an_upgrade_a_receive_goes_without_riders() {
+    for (acks, waits) in [(&[][..], true), (&[1], false)] {
+        let riders = Riders { acks: acks.to_vec(), worker: Some("w".into()) };
+        let receive = Work::Receive { queues: vec!["mail".into()], most: 1, lease: None, riders };
+        let (id, operation) = (CallId(1), Operation::new(receive, None));
+        let mut call = Call { id, operation, deadline: Instant(9), wait_until: Some(Instant(8)) };
+        service().strip_unknown_riders(&Alone(Level::WORK), &mut call);
+        assert_eq!(call.operation.level(), Level::WORK);
+        assert_eq!(call.wait_until.is_some(), waits);
+    }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::refills::Refills;
 use crate::operation::Upkeep;
 use crate::planted::planted;
-use crate::replica::Replica;
+use crate::service::{Cluster, Service};
 use crate::types::{Instant, LocalSeq};
 
 /// What a tick is.
@@ -28,53 +28,52 @@ pub(crate) struct Ticks {
     sent_in: LocalSeq,
 }
 
-impl Replica {
+impl Service {
     /// Notes whether the clock has gone on, or ended some of what is overdue.
     fn watch_clock(&mut self, now: Instant) {
-        let shows = self.queues.clock();
+        let shows = self.state.queues.clock();
         if shows != self.ticks.shows || self.ticks.swept {
             self.ticks = Ticks { shows, since: now, not_before: now, swept: false, ..self.ticks };
         }
     }
 
     /// This replica stood still, or its clock jumped: nothing tells how much of a second has passed.
-    pub(in crate::replica) fn count_second_again(&mut self, now: Instant) {
+    pub(in crate::service) fn count_second_again(&mut self, now: Instant) {
         self.ticks.since = now;
         self.refills = Refills::default();
     }
 
     /// Some of what is overdue was ended: the next sweep need not wait.
-    pub(in crate::replica) fn swept(&mut self) {
+    pub(in crate::service) fn swept(&mut self) {
         self.ticks.swept = true;
     }
 
     /// When this replica sends the next tick, unless another one does so before.
-    pub(in crate::replica) fn tick_due(&self) -> Option<Instant> {
-        let view = self.status.view()?;
-        if !self.queues.needs_clock() || self.leaving {
+    pub(in crate::service) fn tick_due(&self, cluster: &impl Cluster) -> Option<Instant> {
+        if !self.state.queues.needs_clock() || cluster.is_leaving() {
             return None;
         }
-        let rank = view.members.iter().position(|member| member.id == self.me.id)?;
+        let rank = cluster.rank()?;
         if rank > 0 && planted!(self, FirstMemberTicksAlone) {
             return None;
         }
         let later = RANK * u32::try_from(rank).unwrap_or(u32::MAX);
-        let wait = if self.queues.is_overdue() { Duration::ZERO } else { SECOND };
+        let wait = if self.state.queues.is_overdue() { Duration::ZERO } else { SECOND };
         Some((self.ticks.since + wait + later).max(self.ticks.not_before))
     }
 
     /// Sends a tick if it is due. It may get lost with a view, so it is sent again until the clock goes on.
-    pub(in crate::replica) fn tick(&mut self, now: Instant) {
+    pub(in crate::service) fn tick(&mut self, cluster: &impl Cluster, now: Instant) {
         // What it shows may have been learnt just now, after a start or by a copy.
         self.watch_clock(now);
-        if self.tick_due().is_none_or(|due| now < due) {
+        if self.tick_due(cluster).is_none_or(|due| now < due) {
             return;
         }
-        let shows = self.queues.clock();
-        let is_overdue = self.queues.is_overdue();
+        let shows = self.state.queues.clock();
+        let is_overdue = self.state.queues.is_overdue();
         // While nothing can be multicast one waits, not one for each second.
-        if !self.calls.unsent.has_upkeep() && !self.waits_for_slice(self.ticks.sent_in) {
-            self.ticks.sent_in = self.last_local.next();
+        if !self.calls.unsent.has_upkeep() && !cluster.waits_for_slice(self.ticks.sent_in) {
+            self.ticks.sent_in = cluster.next_message();
             self.calls.unsent.add_upkeep(match is_overdue {
                 true => Upkeep::Sweep { at: shows },
                 false => Upkeep::Tick { from: shows },

@@ -163,14 +163,12 @@ impl Unsent {
         !self.upkeep.is_empty()
     }
 
-    /// Whether [`Self::pack`] has anything to take if long operations must wait.
-    pub(crate) fn has_short(&self, limit: usize) -> bool {
-        self.has_upkeep()
-            || !self.timed.is_empty()
-            || self
-                .shortest_first()
-                .next()
-                .is_some_and(|(_, length)| length < STEP && length <= limit)
+    /// The least room in which [`Self::pack`] takes something while long operations must wait, in bytes. None if only those wait.
+    pub(crate) fn least_room(&self) -> Option<usize> {
+        if self.has_upkeep() || !self.timed.is_empty() {
+            return Some(0);
+        }
+        self.shortest_first().next().map(|(_, length)| length).filter(|length| *length < STEP)
     }
 
     /// How many callers' operations have not left whole.
@@ -344,6 +342,6 @@ mod tests {
         add(&mut unsent, 0, 2_000);
         add(&mut unsent, 1, 900);
         assert_eq!(next(&mut unsent, true), [1]);
-        assert!(!unsent.has_short(LIMIT));
+        assert_eq!(unsent.least_room(), None);
     }
 }

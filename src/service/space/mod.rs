@@ -2,16 +2,14 @@
 //!
 //! ```text
 //! fill       how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
-//! snapshots  when room calls for a snapshot, or forbids one
+//! headroom   what follows from that for the protocol
 //! usage      how full this replica is, for people
 //! ```
 
-mod fill;
-#[path = "../../replica/log/compaction.rs"]
-mod snapshots;
+pub(super) mod fill;
+pub(super) mod headroom;
 pub(super) mod usage;
 
-use self::snapshots::Snapshots;
 use crate::event::{Reason, Space};
 use crate::types::{Instant, MAX_PLACES, ReplicaId};
 use crate::wire::Fill;
@@ -32,7 +30,6 @@ pub(crate) struct Fills {
     was_outgrown: bool,
     /// When it can send a limit next.
     next_limit: Instant,
-    snapshots: Snapshots,
 }
 
 impl Fills {
@@ -41,8 +38,8 @@ impl Fills {
         self.was_outgrown = false;
     }
 
-    /// A place has another machine, or none.
-    pub(crate) fn forget(&mut self, id: ReplicaId) {
-        self.told[id.index()] = None;
+    /// Another replica has told how full it is. None if its place has another machine, or none.
+    pub(crate) fn note(&mut self, id: ReplicaId, fill: Option<Fill>) {
+        self.told[id.index()] = fill;
     }
 }

@@ -1,7 +1,6 @@
 //! How full a replica is, for `ftqueue status` and the metrics.
 
-use crate::replica::Replica;
-use crate::replica::catch_up::copying::Copying;
+use crate::service::{Cluster, Service};
 
 /// How full a replica is, and how far its long tasks are. All amounts are in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -28,7 +27,7 @@ pub struct Usage {
     pub missing_bodies: u64,
     /// Their bytes.
     pub missing_bytes: u64,
-    /// How many of the missing ones no replica has.
+    /// How many of the missing ones no replica has. The protocol fills in this field and the next two.
     pub lost_bodies: u64,
     /// How many bodies it has found damaged since it started.
     pub damaged_bodies: u64,
@@ -36,7 +35,7 @@ pub struct Usage {
     pub is_healing: bool,
     /// How far a check of all bodies is. The runtime fills this in.
     pub check_percent: Option<u8>,
-    /// How far its copy of another replica's log is, or else the fetching of missing bodies: 0 to 100.
+    /// How far its copy of another replica's log is, or else the fetching of missing bodies: 0 to 100. The protocol fills this in.
     pub copy_percent: Option<u8>,
     /// How far a snapshot is. The runtime fills this in.
     pub snapshot_percent: Option<u8>,
@@ -44,18 +43,10 @@ pub struct Usage {
     pub backup_percent: Option<u8>,
 }
 
-impl Replica {
-    /// How far its copy is, or else the fetching of missing bodies.
-    pub(in crate::replica) fn copy_percent(&self) -> Option<u8> {
-        let can_fetch = |_: &u8| self.lost_bodies() < self.queues.bodies().missing().len();
-        let copied = self.copies.in_progress().map(Copying::percent);
-        copied.or_else(|| self.percent_of_bodies().filter(can_fetch))
-    }
-
-    pub(in crate::replica) fn usage(&self) -> Usage {
-        let (bodies, space) = (self.queues.bodies(), self.fills.space.unwrap_or_default());
-        let (items_memory, items_memory_limit) = self.queues.fill();
-        let lost = self.lost_bodies();
+impl Service {
+    pub(in crate::service) fn usage(&self, cluster: &impl Cluster) -> Usage {
+        let (bodies, space) = (self.state.queues.bodies(), self.fills.space.unwrap_or_default());
+        let (items_memory, items_memory_limit) = self.state.queues.fill();
         Usage {
             memory: self.config.memory,
             items_memory,
@@ -63,18 +54,12 @@ impl Replica {
             disk_size: space.size,
             disk_free: space.free,
             disk_reserve: self.reserve(),
-            disk_is_short: self.disk_is_short() || self.own_disk.is_full(),
+            disk_is_short: self.disk_is_short(cluster) || cluster.disk_is_full(),
             body_bytes: bodies.bytes(),
             loose_bytes: bodies.loose_bytes(),
             missing_bodies: bodies.missing().len() as u64,
             missing_bytes: bodies.missing_bytes(),
-            lost_bodies: lost as u64,
-            damaged_bodies: self.counters.bodies_damaged,
-            is_healing: self.is_healing(),
-            check_percent: None,
-            copy_percent: self.copy_percent(),
-            snapshot_percent: None,
-            backup_percent: None,
+            ..Usage::default()
         }
     }
 }

@@ -116,7 +116,8 @@ impl Town {
 
     /// Lets the replicas agree on a limit, and pushes bodies that go to their files.
     pub(super) fn push_backlog(&mut self) {
-        while self.nodes.iter().any(|node| node.replica.queues().memory_limit().is_none()) {
+        while self.nodes.iter().any(|node| node.replica.service().queues().memory_limit().is_none())
+        {
             assert!(self.now < Instant(0) + Duration::from_secs(5), "no limit is agreed on");
             self.pass(Duration::from_millis(25));
         }
@@ -162,7 +163,7 @@ impl Town {
             view,
             liar: self.liar(),
             marks: [0, ordered, ordered, delivered].into_iter().chain(locals).collect(),
-            stubs: replica.queues().stubs().collect(),
+            stubs: replica.service().queues().stubs().collect(),
             fragment_size: fragment_size(DATAGRAM),
         }
     }
@@ -300,7 +301,8 @@ impl Town {
         for node in &self.nodes {
             let counted = node.replica.counters().each().filter(|(_, count)| *count > 0);
             self.reached.extend(counted.map(|(name, _)| name));
-            if node.replica.queues().memory_limit().is_some_and(|memory| memory < 1 << 30) {
+            if node.replica.service().queues().memory_limit().is_some_and(|memory| memory < 1 << 30)
+            {
                 self.reached.insert("a limit of the liar");
             }
         }
@@ -372,7 +374,7 @@ fn carry_out(
 /// What may not be, whatever a member says.
 fn judge(index: usize, node: &mut Node, now: Instant) {
     let replica = &node.replica;
-    let (through, digest) = (replica.delivered_through().0, replica.queues().digest());
+    let (through, digest) = (replica.delivered_through().0, replica.service().queues().digest());
     let (before, digest_before) = node.delivered;
     assert!(before <= through, "r{index} takes back what it delivered");
     assert!(
@@ -386,7 +388,7 @@ fn judge(index: usize, node: &mut Node, now: Instant) {
     assert!(replica.promised() >= node.promised, "r{index} takes a promise back");
     node.promised = replica.promised();
 
-    for (stub, content) in replica.queues().bodies().all_loose() {
+    for (stub, content) in replica.service().queues().bodies().all_loose() {
         assert!(stub.matches(&content.shared()), "r{index} takes a lie for a body");
     }
 

@@ -38,10 +38,10 @@ impl Bodies {
     /// Goes on to the end of the agreed order.
     pub(crate) fn follow(&mut self, entries: &[Entry]) {
         for entry in &entries[self.state.delivered_through().0 as usize..] {
-            let before = self.state.queues().bodies().last();
+            let before = self.state.state().queues().bodies().last();
             self.state.record(Record::Append(entry.clone()));
             self.state.record(Record::Delivered(entry.seq));
-            let bodies = self.state.queues().bodies();
+            let bodies = self.state.state().queues().bodies();
             if bodies.last() > before {
                 let stubs = bodies.all_loose().map(|(stub, _)| stub);
                 self.seen.extend(stubs.filter(|stub| stub.number > before));
@@ -51,12 +51,12 @@ impl Bodies {
 
     /// The bodies whose items have not left.
     pub(crate) fn live(&self) -> Vec<Stub> {
-        self.state.queues().bodies().all_loose().map(|(stub, _)| stub).collect()
+        self.state.state().queues().bodies().all_loose().map(|(stub, _)| stub).collect()
     }
 
     /// Whether a body's item has left.
     pub(crate) fn is_garbage(&self, stub: Stub) -> bool {
-        self.state.queues().bodies().is_garbage(stub.number)
+        self.state.state().queues().bodies().is_garbage(stub.number)
     }
 
     /// All that were ever live.
@@ -166,12 +166,12 @@ pub(crate) fn on_no_disk(
     }
     if state.delivered_through().0 > entries {
         // It crashed in the turn in which it delivered more, so the world does not know of these acks yet.
-        lacking.retain(|stub| !state.queues().bodies().is_garbage(stub.number));
+        lacking.retain(|stub| !state.state().queues().bodies().is_garbage(stub.number));
     }
     // After each entry: the next one may be an ack that was never committed.
     for through in state.delivered_through().0..=state.end().1.0 {
         state.record(Record::Delivered(Seq(through)));
-        lacking.retain(|stub| state.queues().bodies().loose(*stub).is_none());
+        lacking.retain(|stub| state.state().queues().bodies().loose(*stub).is_none());
     }
-    (lacking, state.queues().bodies().last())
+    (lacking, state.state().queues().bodies().last())
 }

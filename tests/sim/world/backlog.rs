@@ -89,7 +89,7 @@ impl World {
         let most = 4 * self.options.keeping.loose_bytes + 4 * PUSHED_AT_ONCE;
         self.step_within(STEP, "the bodies are pushed", |world| {
             for replica in world.nodes.iter().flat_map(|node| &node.replica) {
-                let loose = replica.queues().bodies().loose_bytes();
+                let loose = replica.service().queues().bodies().loose_bytes();
                 assert!(loose <= most, "{loose} bytes of bodies are in memory, of at most {most}");
             }
             world.crew_calls().len() > 200
@@ -230,7 +230,8 @@ impl World {
             let replica = world.nodes.last().and_then(|node| node.replica.as_ref());
             let asked = world.crew_calls().last().map(|call| &call.work);
             matches!(asked, Some(Work::Receive { .. }))
-                && replica.is_some_and(|it| it.queues().bodies().bytes() < SMALL_DISK / 10)
+                && replica
+                    .is_some_and(|it| it.service().queues().bodies().bytes() < SMALL_DISK / 10)
         });
     }
 

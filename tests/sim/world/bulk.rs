@@ -39,7 +39,7 @@ pub(crate) fn run_bulk(replicas: usize, planted: Option<PlantedBug>) -> Report {
             .nodes
             .iter()
             .flat_map(|node| &node.replica)
-            .all(|it| it.queues().next_timer().is_none())
+            .all(|it| it.service().queues().next_timer().is_none())
     });
     world.at_once(ITEMS / 1_000, || Work::Retry { queue: "q".into(), ids: Vec::new() });
     world.at_once(ITEMS / 100, || Work::Receive {
@@ -49,7 +49,11 @@ pub(crate) fn run_bulk(replicas: usize, planted: Option<PlantedBug>) -> Report {
         riders: Default::default(),
     });
     world.until_upkeep_ends("all leases have ended", |world| {
-        world.nodes.iter().flat_map(|node| &node.replica).all(|it| !it.queues().needs_clock())
+        world
+            .nodes
+            .iter()
+            .flat_map(|node| &node.replica)
+            .all(|it| !it.service().queues().needs_clock())
     });
     world.at_once(ITEMS / 1_000, || Work::ListItems {
         queue: "q".into(),

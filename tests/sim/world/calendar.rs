@@ -38,7 +38,7 @@ impl World {
         let (Some(jobs), Some(replica)) = (&self.options.jobs, &self.nodes[index].replica) else {
             return;
         };
-        let (queues, time) = (replica.queues(), self.time_of_day());
+        let (queues, time) = (replica.service().queues(), self.time_of_day());
         let firsts = [queues.next_timer(), queues.firings().next().map(|(due, ..)| due)];
         let is_judged = self.calm && !jobs.is_wild;
         for (first, seen) in firsts.into_iter().zip(&mut self.nodes[index].due_since) {
@@ -62,7 +62,7 @@ impl World {
         let watched = if self.options.broken.is_empty() { self.watched().1 } else { 0 };
         let until = self.time_of_day() + watched / MILLISECOND + 1_000;
         self.whole().into_iter().flat_map(|node| &self.nodes[node].replica).all(|replica| {
-            let queues = replica.queues();
+            let queues = replica.service().queues();
             !queues.needs_clock()
                 && queues.next_timer().is_none()
                 && queues.firings().next().is_none_or(|(due, ..)| due > until)

@@ -81,7 +81,7 @@ impl World {
         let call = &self.workload.calls[id.0 as usize];
         let node = call.node;
         if let (Ok(executed), Some(replica)) = (&result, &self.nodes[node].replica) {
-            let executed_here = replica.queues().sequence();
+            let executed_here = replica.service().queues().sequence();
             assert!(executed.sequence <= executed_here, "an answer comes before its execution");
         }
         if !self.nodes[node].open.remove(&(id.0 as usize)) {

@@ -91,7 +91,7 @@ impl World {
         let mut effects = Vec::new();
         replica.take_over(local, state, &mut effects);
         node.pieces_taken_over = replica.counters().copy_pieces_taken;
-        if !replica.queues().bodies().missing().is_empty() {
+        if !replica.service().queues().bodies().missing().is_empty() {
             self.probes.hit("copy_without_all_bodies");
         }
         self.carry_out_all(index, &mut effects);

@@ -110,7 +110,9 @@ impl World {
     pub(super) fn check_missing_are_known(&mut self, index: usize) {
         self.follow_bodies();
         let node = &self.nodes[index];
-        let Some(queues) = node.replica.as_ref().map(|replica| replica.queues()) else { return };
+        let Some(queues) = node.replica.as_ref().map(|replica| replica.service().queues()) else {
+            return;
+        };
         if queues.bodies().bytes() == queues.bodies().loose_bytes() {
             return;
         }
@@ -178,7 +180,7 @@ impl World {
     pub(super) fn unsettled(&self, index: usize) -> Option<String> {
         let node = &self.nodes[index];
         let report = node.replica.as_ref()?.report(node.local(self.now));
-        let usage = report.usage;
+        let usage = report.service.usage;
         if node.has_damaged_bodies || usage.missing_bodies > usage.lost_bodies {
             return Some(format!("r{index} misses bodies"));
         }

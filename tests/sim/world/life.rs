@@ -85,13 +85,15 @@ impl World {
             node.disk.crash(&mut self.random);
             return self.schedule(self.now + RETRY, Happening::Restart { node: index });
         }
-        let loose = replica.queues().bodies().loose_bytes();
+        let loose = replica.service().queues().bodies().loose_bytes();
         assert!(
             loose <= 3 * self.options.keeping.loose_bytes || node.disk.room().is_some(),
             "r{index} starts with {loose} bytes of bodies in memory"
         );
         // Then even loose bodies are looked for after the answer.
-        replica.set_answers_wait(self.options.backlog.is_some() && self.body_random.per_mille(200));
+        replica
+            .service_mut()
+            .set_answers_wait(self.options.backlog.is_some() && self.body_random.per_mille(200));
         let promised = replica.promised();
         assert!(
             promised >= node.promised || self.planted.is_some(),
@@ -102,7 +104,7 @@ impl World {
         (node.rotten, node.may_lack_its_end) = (false, false);
         node.delivered = replica.delivered_through().0;
         node.base = node.log.len();
-        let digest = Some(replica.queues().digest());
+        let digest = Some(replica.service().queues().digest());
         let unseen = (self.ledger.last(), node.delivered);
         (node.replica, node.storage) = (Some(replica), Some(storage));
         (node.syncing, node.full, node.leaving, node.crash_in) = (false, false, None, None);

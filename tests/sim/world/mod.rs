@@ -544,7 +544,9 @@ impl World {
     /// Whether no replica still works on a call, even one whose caller has gone.
     fn has_no_open_calls(&self) -> bool {
         self.whole().into_iter().map(|index| &self.nodes[index]).all(|node| {
-            node.replica.as_ref().is_none_or(|it| it.report(node.local(self.now)).open_calls == 0)
+            node.replica
+                .as_ref()
+                .is_none_or(|it| it.report(node.local(self.now)).service.open_calls == 0)
         })
     }
 
@@ -560,7 +562,7 @@ impl World {
         let of_majority = Some(memories[memories.len() / 2]);
         let mut replicas = self.whole().into_iter().flat_map(|at| &self.nodes[at].replica);
         self.levels().all(|level| level == Level::HIGHEST)
-            && replicas.all(|replica| replica.queues().memory_limit() == of_majority)
+            && replicas.all(|replica| replica.service().queues().memory_limit() == of_majority)
     }
 
     /// Goes on until something is so, which must take no longer than `most`.

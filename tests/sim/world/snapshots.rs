@@ -113,7 +113,7 @@ impl Node {
             // The bodies that were in no file come last. The checks of bodies judge those.
             let state = self.log.fold(past, || empty().beside(Stored::by(|_| true)));
             let expected = parts(&state);
-            let has_bodies = state.queues().bodies().last() > 0;
+            let has_bodies = state.state().queues().bodies().last() > 0;
             let found =
                 held.parts.iter().take(if has_bodies { expected.len() } else { usize::MAX });
             assert!(found.eq(&expected), "a snapshot is what it stands for");
@@ -233,7 +233,7 @@ impl World {
         if crash.is_some() {
             self.nodes[index].disk.work();
         }
-        let (delivered, digest) = (state.delivered_through().0, state.queues().digest());
+        let (delivered, digest) = (state.delivered_through().0, state.state().queues().digest());
         self.ledger.check_state(index, delivered, digest);
         self.check_bodies_after(index, "a snapshot");
         self.begin_sweeping(index, state, is_written);

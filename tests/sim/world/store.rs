@@ -167,7 +167,7 @@ impl World {
     }
 
     fn sweep(&mut self, index: usize, state: &Snapshot, is_written: bool) {
-        let (store, bodies) = (&self.nodes[index].store, state.queues().bodies());
+        let (store, bodies) = (&self.nodes[index].store, state.state().queues().bodies());
         let is_hasty = self.planted == Some(PlantedBug::SweepUnknownNumbers);
         store.files.sweep(|number| {
             state.can_sweep(number, is_written) || is_hasty && number > bodies.last()
@@ -176,7 +176,7 @@ impl World {
         let how = Tidying {
             file_length: self.options.keeping.loose_bytes,
             is_eager: free < size / SHORT,
-            keeps_damaged: state.queues().without_bodies(&store.stored()).next().is_some(),
+            keeps_damaged: state.state().queues().without_bodies(&store.stored()).next().is_some(),
         };
         self.check_missing_are_known(index);
         let after = self.file_time(index);

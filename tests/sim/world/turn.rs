@@ -117,7 +117,7 @@ impl World {
         assert!(before <= through, "r{index} takes back what it delivered");
         let is_within = replica.is_within_message();
         if before < through || self.nodes[index].was_within_message && !is_within {
-            let digest = (!is_within).then(|| replica.queues().digest());
+            let digest = (!is_within).then(|| replica.service().queues().digest());
             self.nodes[index].was_within_message = is_within;
             let logs = logs_of(&self.nodes);
             self.ledger.delivered(index, &logs, (before, through), digest);

@@ -98,6 +98,6 @@ impl World {
         self.wanted_machines()
             .into_iter()
             .flat_map(|at| &self.nodes[at].replica)
-            .map(|replica| replica.queues().level())
+            .map(|replica| replica.service().queues().level())
     }
 }

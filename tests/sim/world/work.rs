@@ -157,7 +157,7 @@ impl World {
         });
         let first = first.min();
         let has_some = first.is_some_and(|(_, queues)| {
-            queues.iter().any(|name| replica.queues().available(&Name::from(&**name)) > 0)
+            queues.iter().any(|name| replica.service().queues().available(&Name::from(&**name)) > 0)
         });
         if !has_some {
             node.has_jobs_since = None;

@@ -1,0 +1,56 @@
+//! The service judges whether this replica has room. This is what follows for the protocol.
+
+use super::Replica;
+use crate::event::{Effect, Reason};
+use crate::service::Service;
+use crate::types::{Instant, ReplicaId};
+use crate::wire::Fill;
+
+impl Replica {
+    /// Why this replica wants a view without it, if it lacks room.
+    pub(super) fn lacks_room(&self) -> Option<Reason> {
+        if self.own_disk.is_full() {
+            Some(Reason::StorageFull)
+        } else {
+            self.service.headroom().lack
+        }
+    }
+
+    /// Whether it has no room for the entries that it lacks.
+    pub(super) fn cannot_learn(&self) -> bool {
+        let is_stuck =
+            self.status.new_view().is_none() && self.cannot_spill() && self.has_too_much_loose();
+        self.own_disk.is_full() || !self.service.headroom().can_learn || is_stuck
+    }
+
+    /// Whether its disk is nearly full.
+    pub(super) fn disk_is_short(&self) -> bool {
+        self.service.headroom().is_short || self.cannot_spill()
+    }
+
+    /// How full a replica is. None for one that has told nothing.
+    pub(super) fn fill_of(&self, id: ReplicaId) -> Option<Fill> {
+        self.service.fill_of(self, id)
+    }
+
+    /// Another replica has told how full it is. None if its place has another machine, or none.
+    pub(super) fn note_fill(&mut self, now: Instant, from: ReplicaId, fill: Option<Fill>) {
+        self.judge_room(|service, cluster| service.note_fill(cluster, now, from, fill));
+    }
+
+    /// With each heartbeat.
+    pub(super) fn watch_room(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        self.judge_room(|service, cluster| service.watch_space(cluster, now));
+        self.note_peak();
+        self.ask_for_snapshot(now, effects);
+        self.ask_for_garbage(now, self.service.headroom().stored.unwrap_or(0));
+        self.rewrite_if_shrunk(effects);
+    }
+
+    /// Another verdict calls for another view.
+    fn judge_room(&mut self, judge: impl FnOnce(&mut Service, &Self)) {
+        let before = self.service.headroom().lack;
+        self.serve(judge);
+        self.view_attention |= self.service.headroom().lack != before;
+    }
+}

@@ -1,0 +1,95 @@
+//! Which calls are refused on arrival, and what the others get before they are sent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::event::{CallId, Reason, Refusal};
+use crate::operation::work::Work;
+use crate::operation::{Action, Command, Operation};
+use crate::service::{Cluster, Service};
+use crate::types::Instant;
+
+/// The fields of `Event::Call`.
+pub(crate) struct Call {
+    pub(crate) id: CallId,
+    pub(crate) operation: Operation,
+    pub(crate) deadline: Instant,
+    pub(crate) wait_until: Option<Instant>,
+}
+
+impl Service {
+    /// Makes a call fit to be sent, or says why it is refused at once.
+    pub(in crate::service) fn admit(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+        mut call: Call,
+    ) -> Result<Call, Refusal> {
+        self.strip_unknown_riders(cluster, &mut call);
+        if let Some(refusal) = self.refusal_of(cluster, now, &call) {
+            return Err(refusal);
+        }
+        self.stamp(cluster, now, &mut call.operation)?;
+        Ok(call)
+    }
+
+    /// Until all replicas know riders, a receive goes without them, so that workers go on during an upgrade. Its answer shows
+    /// that the acks are still to do, and comes at once: their leases run meanwhile.
+    pub(in crate::service) fn strip_unknown_riders(&self, cluster: &impl Cluster, call: &mut Call) {
+        if self.awaits_upgrade(cluster, &call.operation).is_some()
+            && let Command::Work(work) = &mut call.operation.command
+            && let Work::Receive { riders, .. } = Arc::make_mut(work)
+            && !std::mem::take(riders).acks.is_empty()
+        {
+            call.wait_until = None;
+        }
+    }
+
+    fn refusal_of(&mut self, cluster: &impl Cluster, now: Instant, call: &Call) -> Option<Refusal> {
+        let operation = &call.operation;
+        let adds_items = may_be_long(operation)
+            || matches!(operation.command, Command::Action(Action::Push { .. }));
+        let acks =
+            || matches!(&operation.command, Command::Work(work) if !work.leases().is_empty());
+        Some(if cluster.disk_is_full() || self.headroom().lack == Some(Reason::StorageFull) {
+            Refusal::StorageFull
+        } else if let Some((reason, detail)) = cluster.cannot_answer(now) {
+            Refusal::Unavailable { reason, sent: false, detail }
+        } else if let Some((reason, detail)) = self.awaits_upgrade(cluster, operation) {
+            Refusal::Unavailable { reason, sent: false, detail }
+        } else if adds_items && let Some(refusal) = self.refusal_for_disks(cluster, now, acks()) {
+            refusal
+        } else if call.deadline <= now {
+            let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
+            Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
+        } else if may_be_long(operation) && self.calls.unsent.bytes() >= self.config.unsent_bytes {
+            self.refused.overloaded += 1;
+            Refusal::Backlogged { limit: self.config.unsent_bytes }
+        } else if let Some(limit) = self.exceeded_room(cluster, operation) {
+            self.refused.overloaded += 1;
+            Refusal::Backlogged { limit }
+        } else if self.calls.waiting() + self.calls.unsent.uploads() >= self.config.max_waiting {
+            self.refused.overloaded += 1;
+            Refusal::Overloaded { limit: self.config.max_waiting }
+        } else {
+            return None;
+        })
+    }
+
+    /// The disk's room for pushes in progress, if this one would exceed it. One push alone always fits.
+    fn exceeded_room(&self, cluster: &impl Cluster, operation: &Operation) -> Option<usize> {
+        let (more, open) = (push_bytes(operation)?, self.calls.push_bytes());
+        Some(self.room_for_pushes(cluster)).filter(|room| open > 0 && open + more > *room)
+    }
+}
+
+/// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
+fn may_be_long(operation: &Operation) -> bool {
+    let Command::Work(work) = &operation.command else { return false };
+    work.batches().next().is_some() || matches!(**work, Work::SetSchedule { .. })
+}
+
+/// The length of a push. None for other operations.
+pub(super) fn push_bytes(operation: &Operation) -> Option<usize> {
+    may_be_long(operation).then(|| operation.known_len().unwrap_or(0))
+}

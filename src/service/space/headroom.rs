@@ -1,0 +1,37 @@
+//! What the protocol must know about this replica's memory and disk.
+
+use crate::event::Reason;
+use crate::service::Service;
+
+/// Whether a replica has room.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Headroom {
+    /// Why it leaves the view to the others, if it does: [`Reason::StorageFull`] or [`Reason::MemoryFull`].
+    pub(crate) lack: Option<Reason>,
+    /// Whether it has room for the entries that it lacks.
+    pub(crate) can_learn: bool,
+    /// Whether it must catch up by a copy: the entries that it missed for lack of room would fill it again.
+    pub(crate) needs_copy: bool,
+    /// Whether less than the reserve of its disk is free.
+    pub(crate) is_short: bool,
+    /// How many bytes a new body file can take. The log keeps a quarter of its reserve: without room for acks, nothing drains.
+    pub(crate) for_file: u64,
+    /// The bytes in body files that a sweep would look at. None until storage has told.
+    pub(crate) stored: Option<u64>,
+}
+
+impl Headroom {
+    pub(in crate::service) fn of(service: &Service) -> Self {
+        let fills = &service.fills;
+        let for_file =
+            fills.space.map(|it| it.free.saturating_sub(service.log_reserve(it.size) / 4));
+        Self {
+            lack: fills.aside,
+            can_learn: fills.aside.is_none() || fills.learns_to_free,
+            needs_copy: fills.learns_to_free || fills.was_outgrown,
+            is_short: fills.is_short,
+            for_file: for_file.unwrap_or(u64::MAX),
+            stored: fills.space.map(|space| space.stored),
+        }
+    }
+}
