@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::Queues;
-use super::fresh::Value;
+use super::items::fresh::Value;
 use crate::codec::Malformed;
 use crate::operation::work::Content;
 use crate::operation::{Executed, integer};

@@ -3,68 +3,41 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
-mod activity;
 mod bodies;
-mod budget;
-mod dead;
-mod details;
 mod digest;
 mod execute;
-mod facts;
-mod freeing;
-mod fresh;
-mod groups;
-mod held;
 mod items;
-mod keys;
-mod labelled;
-mod leases;
-mod line;
-mod listing;
-mod lists;
-mod lookup;
+mod memory;
 mod numbers;
-mod order;
+mod observe;
+mod operations;
 mod parts;
-mod rate;
-mod record;
-mod records;
-mod refills;
 mod requests;
-mod schedules;
-mod search;
-mod size;
-mod slots;
-mod stats;
-mod store;
-mod timers;
-mod totals;
-mod uploads;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use activity::Noted;
-pub(crate) use activity::{Activity, MOST_ACTIVE};
 pub use bodies::{Bodies, Stored};
 use digest::Digest;
-pub(crate) use facts::{Hindrance, Holding, QueueFacts};
+pub(crate) use items::slots::Taken;
 use items::{Leases, StoredQueue};
-pub(crate) use lookup::{Lookup, Pattern};
+use memory::size::Size;
+use memory::totals::Tally;
+use observe::activity::Noted;
+pub(crate) use observe::activity::{Activity, MOST_ACTIVE};
+pub(crate) use observe::facts::{Hindrance, Holding, QueueFacts};
+pub(crate) use observe::lookup::{Lookup, Pattern};
+use operations::schedules::Schedules;
+pub(crate) use operations::uploads::check_of;
 pub(crate) use parts::{MAX_STATE_PART, body_part};
 use requests::Requests;
-use schedules::Schedules;
-use size::Size;
-pub(crate) use slots::Taken;
-use totals::Tally;
-pub(crate) use uploads::check_of;
 
 use crate::codec::Malformed;
 use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, integer};
 use crate::planted::PlantedBug;
 use crate::types::{Level, Member, ViewNumber};
 
-pub use stats::{ItemEvents, LONGEST, QueueLength, QueueStats};
+pub use observe::stats::{ItemEvents, LONGEST, QueueLength, QueueStats};
 
 /// How much the queues and the table of requests may hold. Part of the state machine: a replica with other limits would reject what its peers
 /// execute and so differ from them for ever. Hence constants of the program, not settings of a replica.
@@ -147,7 +120,7 @@ pub struct Queues {
     round: u64,
 
     /// Operations that are longer than a message, in pieces.
-    uploads: uploads::Uploads,
+    uploads: operations::uploads::Uploads,
     unreadable: Option<Malformed>,
     /// Deleted queues whose memory is given back in steps. No part of the state.
     deleted: Vec<StoredQueue>,
@@ -196,7 +169,7 @@ impl Queues {
             level: Level::INTEGERS,
             has_worked: false,
             round: 0,
-            uploads: uploads::Uploads::default(),
+            uploads: operations::uploads::Uploads::default(),
             unreadable: None,
             deleted: Vec::new(),
             steps: 0,

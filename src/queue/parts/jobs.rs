@@ -6,7 +6,7 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::operation::QueueId;
 use crate::operation::work::limits::MAX_NAME;
 use crate::operation::work::{Schedule, Skips};
-use crate::queue::schedules::Stored;
+use crate::queue::operations::schedules::Stored;
 use crate::queue::{Queues, StoredQueue};
 
 impl Queues {

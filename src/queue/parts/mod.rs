@@ -36,9 +36,9 @@ use self::clients::{decode_client, encode_client};
 use self::queues::{
     content, counted, decode_queue, decode_record, encode_queue, encode_record, encode_run,
 };
-use super::fresh::Value;
 use super::items::Leases;
-use super::totals::Tally;
+use super::items::fresh::Value;
+use super::memory::totals::Tally;
 use super::{Queues, StoredQueue};
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};

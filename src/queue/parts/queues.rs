@@ -7,12 +7,12 @@ use crate::operation::options::Options as _;
 use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
 use crate::operation::work::{Content, MAX_CONTENT, SettingChanges, Settings};
 use crate::queue::StoredQueue;
-use crate::queue::details::Details;
-use crate::queue::fresh::{Run, Value, Values};
-use crate::queue::line::Line;
-use crate::queue::record::{Error, Record, Stand, short};
-use crate::queue::records::Records;
-use crate::queue::slots::Slots;
+use crate::queue::items::details::Details;
+use crate::queue::items::fresh::{Run, Value, Values};
+use crate::queue::items::line::Line;
+use crate::queue::items::record::{Error, Record, Stand, short};
+use crate::queue::items::records::Records;
+use crate::queue::items::slots::Slots;
 
 /// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
 const NO_SETTINGS: u8 = 0;

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use super::*;
-use crate::queue::size::PREPAID;
+use crate::queue::memory::size::PREPAID;
 
 const ITEMS: u64 = 20_000;
 

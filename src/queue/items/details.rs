@@ -1,0 +1,50 @@
+//! What only some records have: the options of their items, read once, and the names of their workers.
+
+use std::sync::Arc;
+
+use super::line::Rank;
+use crate::operation::work::Content;
+use crate::queue::digest::Digest;
+use crate::queue::memory::size::Size;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(in crate::queue) struct Details {
+    pub(in crate::queue) worker: Option<Arc<str>>,
+    /// Without options, the fields below have their defaults.
+    pub(in crate::queue) has_options: bool,
+    pub(in crate::queue) group: Option<Arc<str>>,
+    pub(in crate::queue) key: Option<Arc<str>>,
+    pub(in crate::queue) rank: Rank,
+    /// In milliseconds since 1970. A retry of a dead item clears it.
+    pub(in crate::queue) expires: Option<u64>,
+    /// Whether the calendar has reached that time. The state does not keep the calendar.
+    pub(in crate::queue) has_expired: bool,
+}
+
+impl Details {
+    /// Those of a new item, and when it is due. None if it has no options.
+    pub(in crate::queue) fn of(content: &Content) -> Option<(Self, Option<u64>)> {
+        if content.is_plain() {
+            return None;
+        }
+        let (options, push_time) = (content.options(), content.push_time());
+        let (due, expires) = (options.due(push_time), options.expiry(push_time));
+        let rank = Rank::try_from(-options.priority.unwrap_or(0)).unwrap_or(0);
+        let (group, key) = (options.group, options.key);
+        Some((Self { has_options: true, group, key, rank, expires, ..Self::default() }, due))
+    }
+
+    /// What the options add to the size of an item, from its push on.
+    pub(in crate::queue) fn options_size(&self) -> Size {
+        if !self.has_options {
+            return Size::default();
+        }
+        Size::of_options(self.group.as_deref(), self.key.as_deref())
+    }
+
+    /// Adds what the item's content does not have.
+    pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
+        digest.add_bytes(self.worker.as_deref().unwrap_or_default().as_bytes());
+        digest.add(u64::from(self.expires.is_some()) << 1 | u64::from(self.has_expired));
+    }
+}

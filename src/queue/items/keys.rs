@@ -1,0 +1,112 @@
+//! The keys of a queue: which items have them, and which are kept after their acks.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::record::Stand;
+use crate::queue::digest::Digest;
+use crate::queue::memory::size::Size;
+
+/// How an item holds its key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Hold {
+    /// No worker has begun it. So it will see whatever a skipped push was about.
+    Waits,
+    /// It has a lease that counts.
+    Runs,
+    /// Not at all: the item can only be found by it.
+    Dead,
+}
+
+impl Hold {
+    fn of(stand: Stand) -> Self {
+        match stand {
+            Stand::Leased { .. } | Stand::Ready { claimed: true } => Self::Runs,
+            Stand::Ready { claimed: false } | Stand::Delayed { .. } | Stand::NotDue { .. } => {
+                Self::Waits
+            }
+            Stand::Dead { .. } => Self::Dead,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(in crate::queue) struct Keys {
+    items: BTreeSet<(Arc<str>, Hold, u64)>,
+    /// The tick of each kept key's last ack, and the inverse.
+    kept: BTreeMap<Arc<str>, u64>,
+    kept_by_tick: BTreeSet<(u64, Arc<str>)>,
+    kept_size: Size,
+}
+
+impl Keys {
+    /// Whether a new item with this key is skipped, in a queue that `keeps` keys or not.
+    pub(in crate::queue) fn is_taken(&self, key: &Arc<str>, keeps: bool) -> bool {
+        let has = |hold| self.holders(key, hold).next().is_some();
+        has(Hold::Waits) || keeps && (has(Hold::Runs) || self.kept.contains_key(key))
+    }
+
+    /// The id of the newest item with this key.
+    pub(in crate::queue) fn newest(&self, key: &Arc<str>) -> Option<u64> {
+        let holds = [Hold::Waits, Hold::Runs, Hold::Dead].into_iter();
+        holds.filter_map(|hold| self.holders(key, hold).next_back()).max()
+    }
+
+    /// The ids of all items with this key.
+    pub(in crate::queue) fn ids(&self, key: &Arc<str>) -> impl Iterator<Item = u64> {
+        [Hold::Waits, Hold::Runs, Hold::Dead].into_iter().flat_map(|hold| self.holders(key, hold))
+    }
+
+    fn holders(&self, key: &Arc<str>, hold: Hold) -> impl DoubleEndedIterator<Item = u64> {
+        let range = (Arc::clone(key), hold, 0)..=(Arc::clone(key), hold, u64::MAX);
+        self.items.range(range).map(|(.., id)| *id)
+    }
+
+    /// An item moves; None is outside the queue.
+    pub(in crate::queue) fn shift(&mut self, key: &Arc<str>, id: u64, stands: [Option<Stand>; 2]) {
+        let [before, after] = stands.map(|stand| stand.map(Hold::of));
+        if before == after {
+            return;
+        }
+        if let Some(hold) = before {
+            self.items.remove(&(Arc::clone(key), hold, id));
+        }
+        self.items.extend(after.map(|hold| (Arc::clone(key), hold, id)));
+    }
+
+    /// An item with this key was acked at this tick.
+    pub(in crate::queue) fn keep(&mut self, key: &Arc<str>, tick: u64) {
+        // The two trees share one copy of the key.
+        let key = self.kept.get_key_value(key).map_or(key, |(known, _)| known).clone();
+        match self.kept.insert(Arc::clone(&key), tick) {
+            Some(before) => drop(self.kept_by_tick.remove(&(before, Arc::clone(&key)))),
+            None => self.kept_size += Size::of_kept_key(&key),
+        }
+        self.kept_by_tick.insert((tick, key));
+    }
+
+    /// The kept keys with the ticks of their acks, the oldest first.
+    pub(in crate::queue) fn kept(&self) -> impl Iterator<Item = &(u64, Arc<str>)> {
+        self.kept_by_tick.iter()
+    }
+
+    /// What the kept keys count for.
+    pub(in crate::queue) fn kept_size(&self) -> Size {
+        self.kept_size
+    }
+
+    /// Forgets the oldest kept key. False if there is none.
+    pub(in crate::queue) fn forget_oldest(&mut self) -> bool {
+        let Some((_, key)) = self.kept_by_tick.pop_first() else { return false };
+        self.kept_size -= Size::of_kept_key(&key);
+        self.kept.remove(&key).is_some()
+    }
+
+    /// Adds what the records do not have.
+    pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
+        for (tick, key) in self.kept() {
+            digest.add(*tick);
+            digest.add_bytes(key.as_bytes());
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! The order of a queue's ready items that have no group: by priority, then by place.
+//!
+//! The line has two stores. Plain items that were never handed out stand in [`Fresh`], by their ids. All others have
+//! a record, so the line keeps only their places. [`Line::ids`] merges the two.
+
+use std::collections::BTreeMap;
+
+use super::fresh::{Fresh, Value};
+use crate::codec::Malformed;
+
+/// A place in the line. A new item has (its id, 0). An item that joins the end again has the last id that was given out,
+/// and a number that rises.
+pub(in crate::queue) type Place = (u64, u64);
+
+/// The opposite of a priority: the lowest one is handed out first.
+pub(in crate::queue) type Rank = i8;
+
+/// The place of a delayed item that will join the end of the line.
+pub(in crate::queue) const NO_PLACE: Place = (0, 0);
+
+/// The ready items of a queue that have no group. It also gives out the ids and places of those that have one.
+#[derive(Debug)]
+pub(in crate::queue) struct Line {
+    /// Ids below this one were given out.
+    next_id: u64,
+    fresh: Fresh,
+    /// Boxed, because queues of integers never need it.
+    returned: Option<Box<Returned>>,
+}
+
+#[derive(Debug, Default)]
+struct Returned {
+    /// Those of rank 0, and the others.
+    ids: BTreeMap<Place, u64>,
+    ranked: BTreeMap<(Rank, Place), u64>,
+    /// How many items have joined the end again.
+    joined: u64,
+}
+
+impl Line {
+    /// An empty line. Its next item gets this id, and so many items have joined its end again.
+    pub(in crate::queue) fn new(next_id: u64, joined: u64) -> Self {
+        let returned = (joined > 0).then(|| Box::new(Returned { joined, ..Returned::default() }));
+        Self { next_id, fresh: Fresh::default(), returned }
+    }
+
+    /// How many items stand in it.
+    pub(in crate::queue) fn len(&self) -> u64 {
+        self.fresh.len()
+            + self.returned.as_ref().map_or(0, |it| (it.ids.len() + it.ranked.len()) as u64)
+    }
+
+    /// The ranks and ids of its items, in their order.
+    pub(in crate::queue) fn ids(&self) -> impl Iterator<Item = (Rank, u64)> {
+        self.merged(self.fresh.ids())
+    }
+
+    /// Its first item.
+    pub(in crate::queue) fn first(&self) -> Option<(Rank, u64)> {
+        if self.returned.is_none() { Some((0, self.fresh.first_id()?)) } else { self.ids().next() }
+    }
+
+    /// Its first item that has a record.
+    pub(in crate::queue) fn first_returned(&self) -> Option<(Rank, u64)> {
+        self.merged(std::iter::empty()).next()
+    }
+
+    fn merged(&self, fresh: impl Iterator<Item = u64>) -> impl Iterator<Item = (Rank, u64)> {
+        let mut returned = self.returned.iter().flat_map(|returned| &returned.ids).peekable();
+        let mut ranked = self.returned.iter().flat_map(|returned| &returned.ranked).peekable();
+        let mut fresh = fresh.peekable();
+        std::iter::from_fn(move || {
+            if let Some(((rank, _), id)) = ranked.next_if(|((rank, _), _)| *rank < 0) {
+                return Some((*rank, *id));
+            }
+            let earlier =
+                returned.next_if(|(place, _)| fresh.peek().is_none_or(|id| **place < (*id, 0)));
+            let usual = earlier.map(|(_, id)| *id).or_else(|| fresh.next());
+            usual.map(|id| (0, id)).or_else(|| ranked.next().map(|((rank, _), id)| (*rank, *id)))
+        })
+    }
+
+    /// Gives out an id, which is at least `least_id`.
+    pub(in crate::queue) fn new_id(&mut self, least_id: u64) -> u64 {
+        let id = self.next_id.max(least_id);
+        self.next_id = id + 1;
+        id
+    }
+
+    /// Appends a new item without options. Gives its id, which is at least `least_id`.
+    pub(in crate::queue) fn push(&mut self, value: Value, least_id: u64) -> u64 {
+        let id = self.new_id(least_id);
+        self.fresh.push(id, value);
+        id
+    }
+
+    /// Takes out an item that was never handed out. Gives the place that it had, too.
+    pub(in crate::queue) fn take_fresh(&mut self, id: u64) -> Option<(Place, Value)> {
+        self.fresh.remove(id).map(|value| ((id, 0), value))
+    }
+
+    /// A new place behind all others.
+    pub(in crate::queue) fn place_at_end(&mut self) -> Place {
+        let returned = self.returned.get_or_insert_default();
+        returned.joined += 1;
+        (self.next_id - 1, returned.joined)
+    }
+
+    /// An item with a record takes a place. False if another item had it.
+    pub(in crate::queue) fn enter(&mut self, rank: Rank, place: Place, id: u64) -> bool {
+        let returned = self.returned.get_or_insert_default();
+        match rank {
+            0 => returned.ids.insert(place, id).is_none(),
+            _ => returned.ranked.insert((rank, place), id).is_none(),
+        }
+    }
+
+    /// An item with a record leaves its place.
+    pub(in crate::queue) fn leave(&mut self, rank: Rank, place: Place) {
+        match (&mut self.returned, rank) {
+            (Some(returned), 0) => drop(returned.ids.remove(&place)),
+            (Some(returned), _) => drop(returned.ranked.remove(&(rank, place))),
+            (None, _) => {}
+        }
+    }
+
+    /// No record remembers a place any more, so places count from the start again.
+    pub(in crate::queue) fn forget_places(&mut self) {
+        self.returned = None;
+    }
+
+    /// The items, which are integers that were never handed out, get the ids from 1 on.
+    pub(in crate::queue) fn renumber(&mut self) {
+        self.fresh.renumber();
+        self.next_id = self.fresh.len() + 1;
+    }
+
+    /// The items that were never handed out, to be read by id.
+    pub(in crate::queue) fn fresh(&self) -> &Fresh {
+        &self.fresh
+    }
+
+    /// Ids below this one were given out.
+    pub(in crate::queue) fn next_id(&self) -> u64 {
+        self.next_id
+    }
+
+    /// How many items have joined the end again.
+    pub(in crate::queue) fn joined(&self) -> u64 {
+        self.returned.as_ref().map_or(0, |returned| returned.joined)
+    }
+
+    /// Appends an item from a snapshot.
+    ///
+    /// # Errors
+    /// If its id was not given out, or does not rise.
+    pub(in crate::queue) fn restore(&mut self, id: u64, value: Value) -> Result<(), Malformed> {
+        if id <= self.fresh.last_id().unwrap_or(0) {
+            return Err(Malformed("items are out of order"));
+        }
+        if id >= self.next_id {
+            return Err(Malformed("an item's id was not given out"));
+        }
+        self.fresh.push(id, value);
+        Ok(())
+    }
+}

@@ -1,0 +1,408 @@
+//! One queue: its items, and where each of them stands.
+//!
+//! Items that have no options and were never handed out stand in the line by their ids, and are nowhere else. Any other has a
+//! record until it is done, removed or deleted. So a queue of integers that the seven calls use has no records.
+
+pub(super) mod dead;
+pub(super) mod details;
+pub(super) mod fresh;
+pub(super) mod groups;
+pub(super) mod keys;
+pub(super) mod line;
+pub(super) mod lists;
+pub(super) mod order;
+pub(super) mod rate;
+pub(super) mod record;
+pub(super) mod records;
+pub(super) mod search;
+pub(super) mod slots;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use self::details::Details;
+use self::fresh::Value;
+use self::groups::Groups;
+use self::line::{Line, NO_PLACE};
+use self::lists::Position;
+use self::record::{Error, Record, Stand, end_of, short};
+use self::records::Records;
+use crate::codec::{Malformed, Writer};
+use crate::operation::options::Options as _;
+use crate::operation::work::{Content, Item, Released, Settings};
+use crate::operation::{Name, QueueId};
+use crate::queue::Now;
+use crate::queue::bodies::Bodies;
+use crate::queue::digest::Digest;
+use crate::queue::memory::size::{RUN, Size};
+use crate::types::Stub;
+
+/// The queue and the item of each hand-out that was the last of its item.
+pub(in crate::queue) type Leases = BTreeMap<u64, (QueueId, u64)>;
+
+/// A queue.
+#[derive(Debug)]
+pub(in crate::queue) struct StoredQueue {
+    pub(in crate::queue) name: Name,
+    line: Line,
+    /// Of the items without a record.
+    size: Size,
+    work: Option<Box<Records>>,
+}
+
+/// The terms of a hand-out.
+pub(in crate::queue) struct Lease<'a> {
+    pub(in crate::queue) number: u64,
+    /// None for the queue's.
+    pub(in crate::queue) seconds: Option<u32>,
+    pub(in crate::queue) worker: Option<&'a Arc<str>>,
+}
+
+impl StoredQueue {
+    /// An empty queue whose first item has this id.
+    pub(in crate::queue) fn new(name: Name, next_id: u64) -> Self {
+        Self { name, line: Line::new(next_id, 0), size: Size::default(), work: None }
+    }
+
+    /// Appends an item. Gives its id, which is at least `least_id`.
+    pub(in crate::queue) fn push(&mut self, value: Value, least_id: u64) -> u64 {
+        self.size += value.size();
+        self.line.push(value, least_id)
+    }
+
+    /// As [`Self::push`]. An item with `options` gets a record, and can wait for the due time that comes with them.
+    pub(in crate::queue) fn push_content(
+        &mut self,
+        content: Content,
+        options: Option<(Box<Details>, Option<u64>)>,
+        least_id: u64,
+    ) -> u64 {
+        let value = Value::Content(content);
+        let Some((details, due)) = options else { return self.push(value, least_id) };
+        let id = self.line.new_id(least_id);
+        let (stand, place) = match due {
+            Some(due) => (Stand::NotDue { due }, NO_PLACE),
+            None => (Stand::Ready { claimed: false }, (id, 0)),
+        };
+        let (error, details) = (Error::None, Some(details));
+        self.add_record(
+            id,
+            Record { value, lease: 0, seconds: 0, attempts: 0, place, stand, error, details },
+        );
+        id
+    }
+
+    /// The ready items that have no group.
+    pub(in crate::queue) fn line(&self) -> &Line {
+        &self.line
+    }
+
+    /// What it has only while workers use it.
+    pub(in crate::queue) fn records(&self) -> Option<&Records> {
+        self.work.as_deref()
+    }
+
+    /// Changes the records, if there are any.
+    pub(in crate::queue) fn with_records<T>(
+        &mut self,
+        change: impl FnOnce(&mut Records, &mut Line) -> T,
+    ) -> Option<T> {
+        let changed = change(self.work.as_mut()?, &mut self.line);
+        self.tidy();
+        Some(changed)
+    }
+
+    /// Its groups, if it has any.
+    pub(in crate::queue) fn groups(&self) -> Option<&Groups> {
+        self.records()?.lists.groups()
+    }
+
+    /// What all that it holds counts for towards the limits.
+    pub(in crate::queue) fn size(&self) -> Size {
+        let runs = Size::memory(RUN * self.line.fresh().further_runs());
+        self.size + runs + self.records().map(Records::size).unwrap_or_default()
+    }
+
+    /// The stubs of its long bodies.
+    pub(in crate::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
+        let records = self.records().into_iter().flat_map(|work| work.records.values());
+        records.filter_map(|record| record.value.stub()).chain(self.line.fresh().stubs())
+    }
+
+    pub(in crate::queue) fn settings(&self) -> &Settings {
+        self.work.as_ref().map_or(&Settings::DEFAULT, |work| &work.settings)
+    }
+
+    /// Changes the settings.
+    pub(in crate::queue) fn set(&mut self, settings: Settings, clock: u64) {
+        self.work.get_or_insert_default().set(settings, clock);
+        self.tidy();
+    }
+
+    /// How many items are ready, leased, delayed and dead.
+    pub(in crate::queue) fn counts(&self) -> [u64; 4] {
+        let ready = self.line.len();
+        self.records().map_or([ready, 0, 0, 0], |Records { lists, .. }| {
+            let indexes = lists.indexes.as_ref();
+            let (grouped, not_due) =
+                indexes.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
+            let [leased, delayed] = [lists.leased.len(), lists.delayed.len() + not_due];
+            [ready + grouped, leased as u64, delayed as u64, lists.dead.len()]
+        })
+    }
+
+    /// Whether a new item with this key is skipped.
+    pub(in crate::queue) fn is_taken(&self, key: &Arc<str>) -> bool {
+        let keys = self.records().and_then(|work| work.lists.keys());
+        keys.is_some_and(|keys| keys.is_taken(key, self.settings().keep_keys > 0))
+    }
+
+    /// What a ready item counts for once it is handed out, besides what it counts for now.
+    pub(in crate::queue) fn needs(&self, id: u64, value: &Value) -> Size {
+        if self.record(id).is_none() { Record::overhead(value) } else { Size::default() }
+    }
+
+    /// Frees any item or kept key of a deleted queue. False if none is left.
+    pub(in crate::queue) fn free_any(&mut self, leases: &mut Leases, bodies: &mut Bodies) -> bool {
+        let with_record = self.records().and_then(|work| work.records.keys().next().copied());
+        let id = with_record.or_else(|| self.line.fresh().first_id());
+        match id.and_then(|id| self.remove(id, leases)) {
+            Some(value) => bodies.leave(&value),
+            None => return self.work.as_mut().is_some_and(|work| work.lists.forget_key()),
+        }
+        true
+    }
+
+    /// Hands out a ready item. The lease of its hand-out before no longer counts.
+    pub(in crate::queue) fn hand_out(
+        &mut self,
+        id: u64,
+        lease: &Lease<'_>,
+        now: Now,
+        leases: &mut Leases,
+    ) -> Option<Item> {
+        let (work, clock) = (self.work.get_or_insert_default(), now.clock);
+        work.serve(id, now);
+        let seconds = lease.seconds.unwrap_or(work.settings.lease);
+        let stand = Stand::Leased { until: end_of(clock, seconds), since: short(clock) };
+        let Some((place, value)) = self.line.take_fresh(id) else {
+            work.change(&mut self.line, id, |record| {
+                leases.remove(&std::mem::replace(&mut record.lease, lease.number));
+                (record.stand, record.seconds) = (stand, seconds);
+                record.attempts = record.attempts.saturating_add(1);
+                record.set_worker(lease.worker.cloned());
+            });
+            return self.item(id, clock);
+        };
+        self.size -= value.size();
+        let (error, details) = (Error::None, None);
+        let mut record = Record {
+            value,
+            lease: lease.number,
+            seconds,
+            attempts: 1,
+            place,
+            stand,
+            error,
+            details,
+        };
+        record.set_worker(lease.worker.cloned());
+        let item = record.item(self.name.clone(), id, clock);
+        self.add_record(id, record).then_some(item)
+    }
+
+    /// Adds an item with a record. False if another item has its id or its place.
+    pub(in crate::queue) fn add_record(&mut self, id: u64, record: Record) -> bool {
+        self.work.get_or_insert_default().add(&mut self.line, id, record)
+    }
+
+    /// By how much the ack of this lease would undo the push of its item. None if the lease does not count any more.
+    ///
+    /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
+    pub(in crate::queue) fn freed_by_ack(&self, id: u64, lease: u64) -> Option<Size> {
+        let record = self.record(id).filter(|record| record.is_claimed_by(lease))?;
+        let kept = record.key().filter(|_| self.settings().keep_keys > 0);
+        Some(
+            record.pushed_size().beyond(kept.map(|key| Size::of_kept_key(key)).unwrap_or_default()),
+        )
+    }
+
+    /// An item is done. Gives what it held, unless the lease does not count any more.
+    pub(in crate::queue) fn ack(
+        &mut self,
+        (id, lease): (u64, u64),
+        clock: u64,
+        leases: &mut Leases,
+    ) -> Option<Value> {
+        if self.claimed(id, lease) { self.finish(id, clock, leases) } else { None }
+    }
+
+    /// A ready item is handed out and acked in one step.
+    pub(in crate::queue) fn pop(
+        &mut self,
+        id: u64,
+        now: Now,
+        leases: &mut Leases,
+    ) -> Option<Value> {
+        self.work.iter_mut().for_each(|work| work.serve(id, now));
+        self.finish(id, now.clock, leases)
+    }
+
+    fn finish(&mut self, id: u64, clock: u64, leases: &mut Leases) -> Option<Value> {
+        if let Some(work) = self.work.as_mut().filter(|work| work.settings.keep_keys > 0)
+            && let Some(key) = work.records.get(&id).and_then(Record::key)
+        {
+            work.lists.indexes.get_or_insert_default().keys.keep(key, clock);
+        }
+        self.remove(id, leases)
+    }
+
+    /// A lease starts again. False if it does not count any more, or has ended and lost its room.
+    pub(in crate::queue) fn renew(
+        &mut self,
+        id: u64,
+        lease: u64,
+        seconds: Option<u32>,
+        clock: u64,
+    ) -> bool {
+        let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {
+            return false;
+        };
+        let since = match record.stand {
+            Stand::Leased { since, .. } => since,
+            _ if self.admits_late_renewal(id, record) => short(clock),
+            _ => return false,
+        };
+        let seconds = seconds.unwrap_or(record.seconds);
+        let stand = Stand::Leased { until: end_of(clock, seconds), since };
+        self.with_records(|work, line| {
+            work.change(line, id, |it| (it.stand, it.seconds) = (stand, seconds))
+        });
+        true
+    }
+
+    /// A leased item is given back, and its error is kept if it takes `room` at most. False where the lease does not count
+    /// any more.
+    pub(in crate::queue) fn release(
+        &mut self,
+        (id, lease): (u64, u64),
+        as_what: Released,
+        (error, room): (&str, u64),
+        now: Now,
+    ) -> bool {
+        let claimed = self.claimed(id, lease);
+        if let Some(work) = self.work.as_mut().filter(|_| claimed) {
+            if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
+                work.change(&mut self.line, id, |record| {
+                    record.error = Error::told(error, room + record.error.size().memory);
+                });
+            }
+            work.release(&mut self.line, id, as_what, now);
+        }
+        claimed
+    }
+
+    /// Takes an item away, wherever it stands. Gives what it held, if there is one.
+    pub(in crate::queue) fn remove(&mut self, id: u64, leases: &mut Leases) -> Option<Value> {
+        if let Some(record) = self.work.as_mut().and_then(|work| work.take(&mut self.line, id)) {
+            leases.remove(&record.lease);
+            self.tidy();
+            return Some(record.value);
+        }
+        let (_, value) = self.line.take_fresh(id)?;
+        self.size -= value.size();
+        Some(value)
+    }
+
+    /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires. False if it is not dead.
+    pub(in crate::queue) fn retry(&mut self, id: u64) -> bool {
+        let is_dead = self.record(id).is_some_and(|it| matches!(it.stand, Stand::Dead { .. }));
+        if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
+            work.change(&mut self.line, id, |record| {
+                record.attempts = 0;
+                if let Some(details) = &mut record.details {
+                    (details.expires, details.has_expired) = (None, false);
+                }
+            });
+            work.join(&mut self.line, id, false);
+        }
+        is_dead
+    }
+
+    /// The items, which are integers that were never handed out, get the ids from 1 on.
+    pub(in crate::queue) fn renumber(&mut self) {
+        self.line.renumber();
+    }
+
+    /// A queue from a snapshot that workers use. Its items follow.
+    pub(in crate::queue) fn restored(name: Name, line: Line, work: Records) -> Self {
+        Self { name, line, size: Size::default(), work: Some(Box::new(work)) }
+    }
+
+    /// Appends an item from a snapshot that was never handed out.
+    ///
+    /// # Errors
+    /// Those of [`Line::restore`].
+    pub(in crate::queue) fn restore(&mut self, id: u64, value: Value) -> Result<(), Malformed> {
+        self.size += value.size();
+        self.line.restore(id, value)
+    }
+
+    /// As [`Self::add_record`], for an item from a snapshot whose group has this turn.
+    pub(in crate::queue) fn restore_record(&mut self, id: u64, record: Record, turn: u64) -> bool {
+        if let Some(name) = record.group().filter(|_| Position::of(&record).role().is_some()) {
+            let lists = &mut self.work.get_or_insert_default().lists;
+            lists.indexes.get_or_insert_default().groups.restore(name, turn);
+        }
+        self.add_record(id, record)
+    }
+
+    /// Adds all of it; `with_ids`: also the items' ids.
+    pub(in crate::queue) fn add_to(&self, digest: &mut Digest, with_ids: bool) {
+        match &self.name {
+            Name::Label(label) => digest.add(label.cast_unsigned()),
+            Name::Text(text) => digest.add_bytes(text.as_bytes()),
+        }
+        digest.add(self.line.fresh().len());
+        let (mut next, mut is_plain) = (1, true);
+        for (id, value) in self.line.fresh().after(0) {
+            is_plain &= id == next;
+            next = id + 1;
+            value.add_to(digest);
+        }
+        if !with_ids || is_plain && next == self.line.next_id() && self.work.is_none() {
+            return;
+        }
+        digest.add(self.line.next_id());
+        self.line.fresh().after(0).for_each(|(id, _)| digest.add(id));
+        let Some(work) = &self.work else {
+            return;
+        };
+        let changes = work.settings.changes();
+        if changes.needs_tags() {
+            let mut bytes = Vec::new();
+            changes.encode_tagged(&mut Writer::new(&mut bytes));
+            digest.add_bytes(&bytes);
+        } else {
+            work.settings.untagged().into_iter().for_each(|word| digest.add(word));
+        }
+        digest.add(self.line.joined());
+        work.add_to(digest);
+    }
+
+    pub(in crate::queue) fn record(&self, id: u64) -> Option<&Record> {
+        self.work.as_ref()?.records.get(&id)
+    }
+
+    fn claimed(&self, id: u64, lease: u64) -> bool {
+        self.record(id).is_some_and(|record| record.is_claimed_by(lease))
+    }
+
+    /// A queue that no worker uses any more takes no more than one that none ever used.
+    fn tidy(&mut self) {
+        if self.work.as_ref().is_some_and(|work| work.is_unused()) {
+            self.work = None;
+            self.line.forget_places();
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Which item a queue hands out next, and how many its limits allow.
+
+use super::fresh::Value;
+use super::line::Rank;
+use super::record::Record;
+use crate::operation::work::limits::MAX_TOUCHED;
+use crate::queue::StoredQueue;
+
+impl StoredQueue {
+    /// The id of the item that is next, and what it holds. Limits of the whole queue do not count here.
+    pub(in crate::queue) fn first(&self) -> Option<(u64, Value)> {
+        let id = self.choose(self.line().first())?;
+        let value = self.line().fresh().get(id).or_else(|| Some(self.record(id)?.value.clone()))?;
+        Some((id, value))
+    }
+
+    /// The same among the items that have a record.
+    pub(in crate::queue) fn first_with_record(&self) -> Option<(u64, Value)> {
+        let id = self.choose(self.line().first_returned())?;
+        Some((id, self.record(id)?.value.clone()))
+    }
+
+    /// The items without a group compete as one group that always has room.
+    fn choose(&self, ungrouped: Option<(Rank, u64)>) -> Option<u64> {
+        let Some(groups) = self.groups() else { return ungrouped.map(|(_, id)| id) };
+        let leases = self.leased() - groups.leases();
+        let ungrouped = ungrouped.map(|(rank, id)| ((rank, leases, groups.turns.ungrouped), id));
+        let grouped = groups.next(self.settings().max_leased_per_group);
+        ungrouped.into_iter().chain(grouped).min().map(|(_, id)| id)
+    }
+
+    /// How many hand-outs the limits of the whole queue allow now.
+    pub(in crate::queue) fn allowance(&self) -> u64 {
+        match self.records() {
+            None => u64::MAX,
+            Some(work) if work.settings.paused => 0,
+            Some(work) => self.room_for_leases().min(work.allowed_by_rate()),
+        }
+    }
+
+    pub(in crate::queue) fn room_for_leases(&self) -> u64 {
+        match self.settings().max_leased {
+            0 => u64::MAX,
+            most => u64::from(most).saturating_sub(self.leased()),
+        }
+    }
+
+    /// How many items can be handed out now. Those of groups are counted up to [`MAX_TOUCHED`].
+    pub(in crate::queue) fn available(&self) -> u64 {
+        let (allowance, limit) = (self.allowance(), self.settings().max_leased_per_group);
+        let most = allowance.min(MAX_TOUCHED as u64);
+        allowance.min(self.line().len() + self.groups().map_or(0, |it| it.available(limit, most)))
+    }
+
+    /// [`Self::available`], unless that takes a look at groups.
+    pub(in crate::queue) fn available_at_a_glance(&self) -> Option<u64> {
+        let allowance = self.allowance();
+        let is_plain = allowance == 0 || self.groups().is_none_or(|groups| groups.ready() == 0);
+        is_plain.then(|| allowance.min(self.line().len()))
+    }
+
+    /// Whether an item whose lease has ended can be leased again by a renewal.
+    pub(in crate::queue) fn admits_late_renewal(&self, id: u64, record: &Record) -> bool {
+        let (group, limit) =
+            (record.group().zip(self.groups()), self.settings().max_leased_per_group);
+        self.room_for_leases() > 0
+            && group.is_none_or(|(name, groups)| groups.admits(name, id, limit))
+    }
+
+    fn leased(&self) -> u64 {
+        self.records().map_or(0, |work| work.lists.leased.len() as u64)
+    }
+}

@@ -1,0 +1,244 @@
+//! An item that was handed out, or has options, and where it stands until it is done, removed or deleted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::details::Details;
+use super::fresh::Value;
+use super::line::{Place, Rank};
+use crate::operation::Name;
+use crate::operation::work::{Item, State};
+use crate::queue::digest::Digest;
+use crate::queue::memory::size::{PREPAID, RECORD, Size};
+use crate::types::Level;
+
+/// An item that was handed out, or has options.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::queue) struct Record {
+    pub(in crate::queue) value: Value,
+    /// Its last hand-out; 0 before the first.
+    pub(in crate::queue) lease: u64,
+    /// How long that lease was, in seconds.
+    pub(in crate::queue) seconds: u32,
+    /// How many hand-outs count.
+    pub(in crate::queue) attempts: u32,
+    /// Its place in the line, or the last one that it had.
+    pub(in crate::queue) place: Place,
+    pub(in crate::queue) stand: Stand,
+    pub(in crate::queue) error: Error,
+    /// None if it has neither options nor the name of a worker.
+    pub(in crate::queue) details: Option<Box<Details>>,
+}
+
+/// Where a record's item stands.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::queue) enum Stand {
+    /// In the line. If its lease ended by itself, its worker can still ack or renew it.
+    Ready { claimed: bool },
+    /// With a worker, until the clock shows `until`. Renewals keep `since`, the [`short`] time of the hand-out. That is
+    /// for the metrics alone: it is in no snapshot or digest, so replicas can differ in it.
+    Leased { until: u64, since: u32 },
+    /// It joins the line when the clock shows this.
+    Delayed { until: u64 },
+    /// It joins the line when the calendar shows this.
+    NotDue { due: u64 },
+    /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
+    /// for ever.
+    Dead { since: u64 },
+}
+
+/// Why the last attempt failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::queue) enum Error {
+    None,
+    LeaseEnded,
+    Told(Arc<str>),
+    /// There was no room for what was told.
+    NotKept,
+    Expired,
+    /// It expired after an attempt whose lease ended.
+    ExpiredAfterLease,
+    /// It expired after an attempt of which this was told.
+    ExpiredAfter(Arc<str>),
+}
+
+/// What is said of an attempt that nobody reported on.
+pub(in crate::queue) const LEASE_ENDED: &str = "lease ended";
+/// And of one whose error had no room.
+pub(in crate::queue) const NOT_KEPT: &str = "the error was not kept: the queues are full";
+/// And of an item whose time to live is over.
+const EXPIRED: &str = "expired";
+
+impl Error {
+    /// What a worker said, if there is room for so many bytes.
+    pub(in crate::queue) fn told(error: &str, room: u64) -> Self {
+        match error.len() as u64 {
+            0 => Self::None,
+            length if length > room => Self::NotKept,
+            _ => Self::Told(error.into()),
+        }
+    }
+
+    /// What it becomes when its item expires. That never takes more room.
+    pub(in crate::queue) fn after_expiry(&self, level: Level) -> Self {
+        match self {
+            Self::Told(error) if level >= Level::RATES => Self::ExpiredAfter(Arc::clone(error)),
+            Self::LeaseEnded if level >= Level::RATES => Self::ExpiredAfterLease,
+            _ => Self::Expired,
+        }
+    }
+
+    /// What it counts for towards the limits.
+    pub(in crate::queue) fn size(&self) -> Size {
+        match self {
+            Self::Told(error) | Self::ExpiredAfter(error) => Size::of_text(error),
+            _ => Size::default(),
+        }
+    }
+
+    /// What callers read.
+    fn text(&self) -> Option<Arc<str>> {
+        let expired_after = |error: &str| format!("{EXPIRED}; last error: {error}").into();
+        Some(match self {
+            Self::None => return None,
+            Self::LeaseEnded => LEASE_ENDED.into(),
+            Self::Told(error) => Arc::clone(error),
+            Self::NotKept => NOT_KEPT.into(),
+            Self::Expired => EXPIRED.into(),
+            Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
+            Self::ExpiredAfter(error) => expired_after(error),
+        })
+    }
+}
+
+impl Record {
+    /// What it counts for towards the limits.
+    pub(in crate::queue) fn size(&self) -> Size {
+        let record = if self.has_options() { Size::default() } else { Self::overhead(&self.value) };
+        self.pushed_size() + record + self.notes_size()
+    }
+
+    /// What it counted for when it was pushed.
+    pub(in crate::queue) fn pushed_size(&self) -> Size {
+        self.value.size() + self.details.as_ref().map_or_else(Size::default, |it| it.options_size())
+    }
+
+    /// The part of its size that can change: its error, and the name of its worker.
+    pub(in crate::queue) fn notes_size(&self) -> Size {
+        self.error.size() + self.worker().map_or_else(Size::default, |name| Size::of_worker(name))
+    }
+
+    pub(in crate::queue) fn has_options(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.has_options)
+    }
+
+    pub(in crate::queue) fn group(&self) -> Option<&Arc<str>> {
+        self.details.as_ref()?.group.as_ref()
+    }
+
+    pub(in crate::queue) fn key(&self) -> Option<&Arc<str>> {
+        self.details.as_ref()?.key.as_ref()
+    }
+
+    pub(in crate::queue) fn rank(&self) -> Rank {
+        self.details.as_ref().map_or(0, |details| details.rank)
+    }
+
+    /// Whether its time to live ended while it was leased.
+    pub(in crate::queue) fn has_expired(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.has_expired)
+    }
+
+    /// The name of the worker that got it last.
+    pub(in crate::queue) fn worker(&self) -> Option<&Arc<str>> {
+        self.details.as_ref()?.worker.as_ref()
+    }
+
+    pub(in crate::queue) fn set_worker(&mut self, worker: Option<Arc<str>>) {
+        if worker.is_some() || self.has_options() {
+            self.details.get_or_insert_default().worker = worker;
+        } else {
+            self.details = None;
+        }
+    }
+
+    /// What a record adds to the size of this value.
+    pub(in crate::queue) fn overhead(value: &Value) -> Size {
+        let prepaid = if let Value::Integer(_) = value { PREPAID } else { 0 };
+        Size { prepaid, ..Size::memory(RECORD) }
+    }
+
+    /// Whether a worker that has this lease may still finish.
+    pub(in crate::queue) fn is_claimed_by(&self, lease: u64) -> bool {
+        self.lease == lease
+            && matches!(self.stand, Stand::Leased { .. } | Stand::Ready { claimed: true })
+    }
+
+    pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
+        let Self { value, lease, seconds, attempts, place, stand, error, details } = self;
+        value.add_to(digest);
+        let (kind, until) = match stand {
+            Stand::Ready { claimed } => (u64::from(*claimed), 0),
+            Stand::Leased { until, .. } => (2, *until),
+            Stand::Delayed { until } => (3, *until),
+            Stand::Dead { since } => (4, *since),
+            Stand::NotDue { due } => (5, *due),
+        };
+        let words = [*lease, (*seconds).into(), (*attempts).into(), place.0, place.1, kind, until];
+        words.into_iter().for_each(|word| digest.add(word));
+        match error {
+            Error::None => digest.add(0),
+            Error::LeaseEnded => digest.add(1),
+            Error::Told(error) => digest.add_bytes(error.as_bytes()),
+            Error::NotKept => digest.add(2),
+            Error::Expired => digest.add(3),
+            Error::ExpiredAfterLease => digest.add(4),
+            Error::ExpiredAfter(error) => {
+                digest.add(5);
+                digest.add_bytes(error.as_bytes());
+            }
+        }
+        if let Some(details) = details {
+            details.add_to(digest);
+        }
+    }
+
+    /// Its item as callers see it.
+    pub(in crate::queue) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
+        let until = match self.stand {
+            Stand::Leased { until, .. } | Stand::Delayed { until } => until,
+            Stand::Ready { .. } | Stand::NotDue { .. } | Stand::Dead { .. } => 0,
+        };
+        Item {
+            queue,
+            id,
+            lease: self.lease,
+            content: self.value.content(),
+            attempts: self.attempts,
+            last_error: self.error.text(),
+            state: self.state(),
+            time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
+            expires: self.details.as_ref().and_then(|details| details.expires),
+            worker: self.worker().cloned(),
+        }
+    }
+
+    pub(in crate::queue) fn state(&self) -> State {
+        match self.stand {
+            Stand::Ready { .. } => State::Ready,
+            Stand::Leased { .. } => State::Leased,
+            Stand::Delayed { .. } | Stand::NotDue { .. } => State::Delayed,
+            Stand::Dead { .. } => State::Dead,
+        }
+    }
+}
+
+/// When something ends that lasts for so many seconds from now on: the next tick may follow at once, so one more.
+pub(in crate::queue) fn end_of(clock: u64, seconds: u32) -> u64 {
+    clock + u64::from(seconds) + 1
+}
+
+/// The low bits of the clock. They fit into a record's padding, and are enough for differences of 136 years.
+pub(in crate::queue) fn short(clock: u64) -> u32 {
+    u32::try_from(clock & u64::from(u32::MAX)).unwrap_or_default()
+}

@@ -1,0 +1,239 @@
+//! What a queue has only while workers use it: its settings, its records, and the moves that these make.
+
+use std::collections::BTreeMap;
+
+use super::groups::Turns;
+use super::line::{Line, NO_PLACE};
+use super::lists::{Lists, Position};
+use super::rate::Debt;
+use super::record::{Record, Stand, end_of};
+use super::slots::Slots;
+use crate::operation::work::{Released, Settings};
+use crate::queue::Now;
+use crate::queue::digest::Digest;
+use crate::queue::memory::size::{FIRST_INDEX, FIRST_RECORD, RECORD, Size};
+use crate::types::Level;
+
+#[derive(Debug, Default)]
+pub(in crate::queue) struct Records {
+    pub(in crate::queue) settings: Settings,
+    /// By id. Change one only through [`Self::change`].
+    pub(in crate::queue) records: BTreeMap<u64, Record>,
+    pub(in crate::queue) lists: Lists,
+    pub(in crate::queue) debt: Debt,
+    pub(in crate::queue) slots: Slots,
+    /// The tick at which `keep_dead` was switched on; 0 while it is off.
+    pub(in crate::queue) keeps_dead_since: u64,
+    size: Size,
+}
+
+/// Whether the next attempt has to wait.
+pub(in crate::queue) enum Wait {
+    Until(u64),
+    Not { claimed: bool },
+}
+
+impl Records {
+    /// Those of a snapshot, before its items: with these settings, and what [`Self::counters`] gave.
+    pub(in crate::queue) fn restored(settings: Settings, counters: [u64; 5]) -> Self {
+        let [owed, at, keeps_dead_since, last, ungrouped] = counters;
+        let mut work =
+            Self { settings, debt: Debt { owed, at }, keeps_dead_since, ..Self::default() };
+        if last > 0 {
+            work.lists.indexes.get_or_insert_default().groups.turns = Turns { last, ungrouped };
+        }
+        work
+    }
+
+    /// The numbers that follow from no record. All are 0 in a queue that release 0.2.0 could have.
+    pub(in crate::queue) fn counters(&self) -> [u64; 5] {
+        let turns = self.lists.groups().map(|groups| groups.turns).unwrap_or_default();
+        [self.debt.owed, self.debt.at, self.keeps_dead_since, turns.last, turns.ungrouped]
+    }
+
+    pub(in crate::queue) fn set(&mut self, settings: Settings, clock: u64) {
+        let rate = |settings: &Settings| (settings.max_per_period, settings.rate_period);
+        if rate(&settings) != rate(&self.settings) {
+            self.debt = Debt::default();
+            self.slots.change_rate(&settings);
+        }
+        match (self.settings.keep_dead, settings.keep_dead) {
+            (_, 0) => self.keeps_dead_since = 0,
+            (0, _) => self.keeps_dead_since = clock,
+            _ => {}
+        }
+        self.settings = settings;
+    }
+
+    /// What the records, their items and the kept keys count for.
+    pub(in crate::queue) fn size(&self) -> Size {
+        let records = Size::memory(if self.records.is_empty() { 0 } else { FIRST_RECORD });
+        let indexes = self.lists.keys().map(|keys| Size::memory(FIRST_INDEX) + keys.kept_size());
+        self.size + records + indexes.unwrap_or_default()
+    }
+
+    /// The memory of the records that hand-outs made, without their items.
+    pub(in crate::queue) fn handed_out_memory(&self) -> u64 {
+        let with_options = self.lists.indexes.as_ref().map_or(0, |indexes| indexes.items);
+        match self.records.len() as u64 - with_options {
+            0 => 0,
+            count => FIRST_RECORD + count * RECORD,
+        }
+    }
+
+    /// Adds an item. False if another item has its id or its place.
+    pub(in crate::queue) fn add(&mut self, line: &mut Line, id: u64, record: Record) -> bool {
+        self.size += record.size();
+        let has_place = self.lists.shift(line, (id, &record), [None, Some(Position::of(&record))]);
+        self.records.insert(id, record).is_none() && has_place
+    }
+
+    /// Takes an item away.
+    pub(in crate::queue) fn take(&mut self, line: &mut Line, id: u64) -> Option<Record> {
+        let record = self.records.remove(&id)?;
+        self.size -= record.size();
+        self.lists.shift(line, (id, &record), [Some(Position::of(&record)), None]);
+        Some(record)
+    }
+
+    /// Changes a record, and its size and lists with it.
+    pub(in crate::queue) fn change(
+        &mut self,
+        line: &mut Line,
+        id: u64,
+        change: impl FnOnce(&mut Record),
+    ) {
+        let Some(record) = self.records.get_mut(&id) else { return };
+        let (before, notes) = (Position::of(record), record.notes_size());
+        change(record);
+        self.size = self.size - notes + record.notes_size();
+        self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
+    }
+
+    /// Moves an item to where it stands now.
+    pub(in crate::queue) fn put(&mut self, line: &mut Line, id: u64, stand: Stand) {
+        self.change(line, id, |record| record.stand = stand);
+    }
+
+    /// The item joins the end of its line.
+    pub(in crate::queue) fn join(&mut self, line: &mut Line, id: u64, claimed: bool) {
+        let place = line.place_at_end();
+        self.change(line, id, |record| {
+            (record.stand, record.place) = (Stand::Ready { claimed }, place)
+        });
+    }
+
+    /// How many hand-outs the rate allows now. Without a debt and without held slots, both rules allow the same.
+    pub(in crate::queue) fn allowed_by_rate(&self) -> u64 {
+        let by_slots = self.slots.allowance(&self.settings);
+        match self.debt.owed {
+            0 => by_slots,
+            _ => by_slots.min(self.debt.allowance(self.settings.max_per_period)),
+        }
+    }
+
+    /// An item is served: it takes its share of the rate, and its group's turn.
+    pub(in crate::queue) fn serve(&mut self, id: u64, now: Now) {
+        // An upgrade forgives no debt: both rules hold until it is paid.
+        if now.level < Level::RATES || self.debt.owed > 0 {
+            self.debt.charge(self.settings.max_per_period, now.clock);
+        }
+        if now.level >= Level::RATES {
+            self.slots.take(&self.settings, now.clock);
+        }
+        if let Some(indexes) = &mut self.lists.indexes {
+            indexes.groups.serve(self.records.get(&id).and_then(Record::group));
+        }
+    }
+
+    /// A worker gives an item back.
+    pub(in crate::queue) fn release(
+        &mut self,
+        line: &mut Line,
+        id: u64,
+        as_what: Released,
+        now: Now,
+    ) {
+        let clock = now.clock;
+        let Some(record) = self.records.get_mut(&id) else { return };
+        let delay = match as_what {
+            Released::Dead => return self.bury(line, id, clock),
+            Released::Failed(Some(0)) => {
+                return self.fail(line, id, Wait::Not { claimed: false }, now);
+            }
+            Released::Failed(delay) => {
+                let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, record));
+                return self.fail(line, id, Wait::Until(end_of(clock, delay)), now);
+            }
+            Released::Untried(delay) => delay,
+        };
+        record.attempts = record.attempts.saturating_sub(1);
+        match delay {
+            _ if record.has_expired() => self.bury_expired(line, id, now),
+            0 => self.put(line, id, Stand::Ready { claimed: false }),
+            _ => self.put(line, id, Stand::Delayed { until: end_of(clock, delay) }),
+        }
+    }
+
+    /// An attempt has failed: the item is dead after its last one, waits, or is ready. Only in a group does it keep its place.
+    pub(in crate::queue) fn fail(&mut self, line: &mut Line, id: u64, wait: Wait, now: Now) {
+        let Some(record) = self.records.get(&id) else { return };
+        let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
+        match wait {
+            _ if record.has_expired() => self.bury_expired(line, id, now),
+            _ if most > 0 && record.attempts >= most => self.bury(line, id, now.clock),
+            Wait::Until(until) => self.change(line, id, |record| {
+                record.stand = Stand::Delayed { until };
+                record.place = if keeps_place { record.place } else { NO_PLACE };
+            }),
+            Wait::Not { claimed } if keeps_place => self.put(line, id, Stand::Ready { claimed }),
+            Wait::Not { claimed } => self.join(line, id, claimed),
+        }
+    }
+
+    pub(in crate::queue) fn bury_expired(&mut self, line: &mut Line, id: u64, now: Now) {
+        self.change(line, id, |record| record.error = record.error.after_expiry(now.level));
+        self.bury(line, id, now.clock);
+    }
+
+    fn bury(&mut self, line: &mut Line, id: u64, clock: u64) {
+        let since = if self.settings.keep_dead > 0 { clock } else { 0 };
+        self.put(line, id, Stand::Dead { since });
+    }
+
+    pub(in crate::queue) fn is_unused(&self) -> bool {
+        self.records.is_empty()
+            && self.lists.indexes.is_none()
+            && self.settings == Settings::DEFAULT
+    }
+
+    /// Adds all but the settings.
+    pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
+        for (id, record) in &self.records {
+            digest.add(*id);
+            record.add_to(digest);
+        }
+        if self.counters() != [0; 5] {
+            self.counters().into_iter().for_each(|word| digest.add(word));
+        }
+        self.slots.numbers().into_iter().flatten().flatten().for_each(|word| digest.add(word));
+        if let Some(indexes) = &self.lists.indexes {
+            indexes.groups.add_to(digest);
+            indexes.keys.add_to(digest);
+        }
+    }
+}
+
+/// How many seconds an item waits after a failed attempt, unless its worker says so.
+fn retry_delay(settings: &Settings, record: &Record) -> u32 {
+    let doubled =
+        settings.retry_delay.saturating_mul(1 << record.attempts.saturating_sub(1).min(30));
+    // A long first delay is meant as it is, also if the maximum was left at its default.
+    let delay = doubled.min(settings.max_retry_delay).max(settings.retry_delay);
+    if !settings.retry_jitter {
+        return delay;
+    }
+    let mut hash = Digest::new();
+    hash.add(record.lease);
+    delay + u32::try_from(hash.finish() % u64::from(delay.div_ceil(2) + 1)).unwrap_or(0)
+}

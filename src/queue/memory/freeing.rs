@@ -1,0 +1,38 @@
+//! The memory of deleted queues is freed item by item, after the operation that deleted them. When that happens differs between
+//! replicas, and never decides what an operation does.
+
+use super::size::QUEUE;
+use crate::operation::work::limits::MAX_TOUCHED;
+use crate::queue::Queues;
+
+impl Queues {
+    /// Whether a deleted queue still takes memory.
+    pub(crate) fn has_deleted(&self) -> bool {
+        !self.deleted.is_empty()
+    }
+
+    /// Frees at most so many items of deleted queues.
+    pub(crate) fn free_deleted(&mut self, most: u64) {
+        (0..most).all(|_| self.free_one().is_some());
+    }
+
+    /// An operation has added so many bytes. The limits no longer count deleted queues, so as much of those is freed.
+    pub(in crate::queue) fn make_up_for(&mut self, mut added: u64) {
+        for _ in 0..MAX_TOUCHED {
+            let Some(freed) = (added > 0).then(|| self.free_one()).flatten() else { return };
+            added = added.saturating_sub(freed);
+        }
+    }
+
+    /// Frees an item, a kept key or an empty queue, and gives its bytes. None if nothing is left.
+    fn free_one(&mut self) -> Option<u64> {
+        let queue = self.deleted.last_mut()?;
+        self.steps += 1;
+        let before = queue.size().memory;
+        if queue.free_any(&mut self.leases, &mut self.bodies) {
+            return Some(before.saturating_sub(queue.size().memory));
+        }
+        self.deleted.pop();
+        Some(QUEUE)
+    }
+}

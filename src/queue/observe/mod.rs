@@ -1,0 +1,15 @@
+//! What the monitor, the metrics and the access check read. Nothing here decides what an operation does.
+//!
+//! ```text
+//! activity   what happened in which queue
+//! facts      one queue at one moment
+//! stats      all queues, in steps
+//! held       the oldest lease of a queue
+//! lookup     the queue of an id or a lease
+//! ```
+
+pub(super) mod activity;
+pub(super) mod facts;
+pub(super) mod held;
+pub(super) mod lookup;
+pub(super) mod stats;

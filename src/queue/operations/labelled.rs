@@ -1,0 +1,66 @@
+//! The seven calls of `FTQueue`: queues by label and id, items that are integers.
+
+use super::store::Load;
+use crate::operation::{Action, Answer, Name, QueueId, Rejection};
+use crate::queue::items::fresh::Value;
+use crate::queue::memory::size::Size;
+use crate::queue::{Queues, StoredQueue};
+
+impl Queues {
+    pub(in crate::queue) fn act(&mut self, action: Action) -> Result<Answer, Rejection> {
+        match action {
+            Action::Create { label } => self.find_or_make(Name::Label(label)).map(Answer::Queue),
+            Action::Destroy { queue } if self.delete(queue) => Ok(Answer::Destroyed),
+            Action::Destroy { queue } => Err(Rejection::QueueNotFound { queue }),
+            Action::Id { label } => Ok(Answer::Label(self.labels.get(&label).copied())),
+            Action::Push { queue, item } => self.push_integer(queue, item),
+            Action::Pop { queue } => self.pop_integer(queue),
+            Action::Top { queue } => {
+                let first = self.queue(queue)?.first();
+                first.map(|(_, value)| integer(queue, &value)).transpose().map(Answer::Item)
+            }
+            Action::Size { queue } => self.queue(queue).map(|queue| {
+                let [ready, ..] = queue.counts();
+                Answer::Size(ready)
+            }),
+        }
+    }
+
+    fn push_integer(&mut self, id: QueueId, item: i64) -> Result<Answer, Rejection> {
+        let load = Load { items: 1, size: Size::INTEGER };
+        if let Err(refusal) = self.queue(id)?.admit(load, Load::default(), 0) {
+            self.note(id, |events| events.refused += 1);
+            return Err(refusal);
+        }
+        if self.items >= self.limits.items {
+            return Err(Rejection::ItemsFull { limit: self.limits.items });
+        }
+        self.admit(load.size)?;
+        let least_id = self.least_id;
+        self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))
+            .ok_or(Rejection::QueueNotFound { queue: id })?;
+        self.note(id, |events| events.pushed += 1);
+        Ok(Answer::Pushed)
+    }
+
+    fn pop_integer(&mut self, id: QueueId) -> Result<Answer, Rejection> {
+        let queue = self.queue(id)?;
+        let Some((first, value)) = queue.first().filter(|_| queue.allowance() > 0) else {
+            return Ok(Answer::Item(None));
+        };
+        let item = integer(id, &value)?;
+        let now = self.now();
+        self.serve(id, |queue, leases| queue.pop(first, now, leases));
+        self.note(id, |events| events.done += 1);
+        Ok(Answer::Item(Some(item)))
+    }
+
+    fn queue(&self, id: QueueId) -> Result<&StoredQueue, Rejection> {
+        self.queues.get(&id).ok_or(Rejection::QueueNotFound { queue: id })
+    }
+}
+
+/// What the seven calls answer of an item: integers only.
+fn integer(queue: QueueId, value: &Value) -> Result<i64, Rejection> {
+    value.integer().ok_or(Rejection::NotInteger { queue })
+}

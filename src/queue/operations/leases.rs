@@ -1,0 +1,201 @@
+//! What happens to items after their push: they are handed out on leases, and done.
+
+use crate::operation::work::limits::{HOUR, MAX_ANSWER};
+use crate::operation::work::{Done, Item, Released, Riders, SettingChanges, State, Which};
+use crate::operation::{QueueId, Rejection};
+use crate::planted::planted;
+use crate::queue::Queues;
+use crate::queue::items::Lease;
+use crate::queue::memory::size::Size;
+
+/// The answer to a receive, while it is filled.
+struct HandOut<'a> {
+    /// That of the last item.
+    lease: Lease<'a>,
+    most: usize,
+    items: Vec<Item>,
+    bytes: usize,
+    /// Whether an item had no room for its record.
+    is_full: bool,
+}
+
+impl Queues {
+    /// Gives the leases that do not count, by bit. So do [`Self::renew`] and [`Self::release`].
+    pub(in crate::queue) fn ack(&mut self, leases: &[u64]) -> u128 {
+        self.each_lease(leases, |state, lease, (queue, id)| {
+            if planted!(in state.planted, EndedLeaseIsLost)
+                && state.queues.get(&queue)?.item(id, state.clock)?.state != State::Leased
+            {
+                return None;
+            }
+            let clock = state.clock;
+            let value =
+                state.change(queue, |queue, leases| queue.ack((id, lease), clock, leases))??;
+            state.bodies.leave(&value);
+            state.note(queue, |events| events.done += 1);
+            Some(())
+        })
+    }
+
+    pub(in crate::queue) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> u128 {
+        self.each_lease(leases, |state, lease, (queue, id)| {
+            let (clock, skips) = (state.clock, planted!(in state.planted, RenewKeepsTimer));
+            state
+                .change(queue, |queue, _| skips || queue.renew(id, lease, seconds, clock))?
+                .then_some(())
+        })
+    }
+
+    /// Acks what rides on a receive, and then hands out items.
+    pub(in crate::queue) fn receive(
+        &mut self,
+        names: &[Box<str>],
+        (most, seconds): (u32, Option<u32>),
+        Riders { acks, worker }: &Riders,
+    ) -> Result<Done, Rejection> {
+        self.note_ask(names, worker.as_ref());
+        let lost = self.ack(acks);
+        let room = self.room();
+        let worker =
+            worker.as_ref().filter(|name| u64::from(most) * Size::of_worker(name).memory <= room);
+        let lease = Lease { number: self.last_lease, seconds, worker };
+        let mut batch =
+            HandOut { lease, most: most as usize, items: Vec::new(), bytes: 0, is_full: false };
+        for id in names.iter().filter_map(|name| self.find(name)).collect::<Vec<_>>() {
+            self.hand_out(id, &mut batch);
+        }
+        self.last_lease = batch.lease.number;
+        if !acks.is_empty() {
+            return Ok(Done::Exchanged(lost, batch.items));
+        }
+        // Not an empty answer: a caller that waits would be told at once that there are items.
+        if batch.is_full && batch.items.is_empty() {
+            return Err(self.full());
+        }
+        Ok(Done::Received(batch.items))
+    }
+
+    /// Adds items of one queue to an answer.
+    fn hand_out(&mut self, id: QueueId, batch: &mut HandOut<'_>) {
+        let (now, mut room, counts_memory) =
+            (self.now(), self.room_for_records(), self.memory.is_some());
+        self.serve(id, |queue, leases| {
+            while batch.items.len() < batch.most
+                && queue.allowance() > 0
+                && let Some((mut first, mut value)) = queue.first()
+            {
+                // An item takes far more memory once it was handed out.
+                let needs = queue.needs(first, &value);
+                let left =
+                    room.checked_sub(if counts_memory { needs.memory } else { needs.prepaid });
+                if left.is_none() {
+                    batch.is_full = true;
+                    // Items with a record need no room, and finishing them makes some.
+                    let Some(other) = queue.first_with_record().filter(|_| counts_memory) else {
+                        batch.bytes += value.content().full_len();
+                        break;
+                    };
+                    (first, value) = other;
+                }
+                batch.bytes += value.content().full_len();
+                if batch.bytes > MAX_ANSWER && !batch.items.is_empty() {
+                    break;
+                }
+                batch.lease.number += 1;
+                let Some(item) = queue.hand_out(first, &batch.lease, now, leases) else { break };
+                room = left.unwrap_or(room);
+                leases.insert(item.lease, (id, first));
+                batch.items.push(item);
+            }
+        });
+    }
+
+    /// Does something with the item of each lease that counts; gives which do not, by bit.
+    fn each_lease(
+        &mut self,
+        leases: &[u64],
+        mut each: impl FnMut(&mut Self, u64, (QueueId, u64)) -> Option<()>,
+    ) -> u128 {
+        let mut lost = 0;
+        for (place, lease) in leases.iter().enumerate() {
+            let item = self.leases.get(lease).copied();
+            if item.and_then(|item| each(self, *lease, item)).is_none() {
+                lost |= 1 << place;
+            }
+        }
+        lost
+    }
+
+    pub(in crate::queue) fn release(
+        &mut self,
+        leases: &[u64],
+        as_what: Released,
+        error: &str,
+    ) -> u128 {
+        self.each_lease(leases, |state, lease, (id, item)| {
+            let (now, room) = (state.now(), state.room());
+            let released = state
+                .change(id, |queue, _| queue.release((item, lease), as_what, (error, room), now))?;
+            if released && !matches!(as_what, Released::Untried(_)) {
+                state.note(id, |events| events.failed += 1);
+            }
+            released.then_some(())
+        })
+    }
+
+    /// Items were handed out to callers that are gone.
+    pub(in crate::queue) fn give_back(&mut self, leases: &[u64]) {
+        self.release(leases, Released::Untried(0), "");
+    }
+
+    pub(in crate::queue) fn set(
+        &mut self,
+        id: QueueId,
+        changes: &SettingChanges,
+    ) -> Result<Done, Rejection> {
+        let clock = self.clock;
+        let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
+        let changes = &SettingChanges { rate_period, ..*changes };
+        let report = self.change(id, |queue, _| {
+            queue.set(queue.settings().with(changes), clock);
+            queue.report(id)
+        });
+        report.map(Box::new).map(Done::Settings).ok_or(Rejection::NameNotFound)
+    }
+
+    pub(in crate::queue) fn remove(
+        &mut self,
+        name: &str,
+        which: &Which,
+    ) -> Result<Done, Rejection> {
+        let id = self.find(name).ok_or(Rejection::NameNotFound)?;
+        let ids = self.queues.get(&id).map(|queue| match which {
+            Which::Ids(ids) => ids.clone(),
+            Which::State(state) => queue.first_in(*state),
+            Which::Key(key) => queue.with_key(key),
+        });
+        changed(ids.map(|ids| self.remove_items(id, &ids)))
+    }
+
+    /// Gives how many of them the queue had.
+    pub(in crate::queue) fn remove_items(&mut self, id: QueueId, items: &[u64]) -> usize {
+        let removed = self.change(id, |queue, leases| {
+            items.iter().filter_map(|item| queue.remove(*item, leases)).collect::<Vec<_>>()
+        });
+        removed.iter().flatten().for_each(|value| self.bodies.leave(value));
+        removed.map_or(0, |removed| removed.len())
+    }
+
+    pub(in crate::queue) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<Done, Rejection> {
+        let id = self.find(name).ok_or(Rejection::NameNotFound)?;
+        changed(self.change(id, |queue, _| {
+            let ids = if ids.is_empty() { queue.first_in(State::Dead) } else { ids.to_vec() };
+            ids.into_iter().filter(|item| queue.retry(*item)).count()
+        }))
+    }
+}
+
+fn changed(count: Option<usize>) -> Result<Done, Rejection> {
+    let count = count.ok_or(Rejection::NameNotFound)?;
+    Ok(Done::Changed(u32::try_from(count).unwrap_or(u32::MAX)))
+}

@@ -1,0 +1,174 @@
+//! What ends by itself, on two clocks.
+//!
+//! The replicated clock counts ticks. It ends leases, retry delays, debts, slots, kept keys and dead items. The calendar ends due times
+//! and times to live. One operation ends at most [`MAX_TOUCHED`] things.
+
+use crate::operation::Name;
+use crate::operation::work::limits::MAX_TOUCHED;
+use crate::planted::planted;
+use crate::queue::items::line::{Line, NO_PLACE};
+use crate::queue::items::record::{Error, Stand, end_of};
+use crate::queue::items::records::{Records, Wait};
+use crate::queue::{Now, Queues};
+
+/// What a tick ends, with the item's id. At the same tick they end in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(in crate::queue) enum End {
+    Lease(u64),
+    Delay(u64),
+    Debt,
+    Slots,
+    KeptKey,
+    Dead(u64),
+}
+
+/// What the calendar ends.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(in crate::queue) enum Timer {
+    Due,
+    Expiry,
+}
+
+impl Records {
+    /// What the clock ends next, and at which tick.
+    pub(in crate::queue) fn next_end(&self) -> Option<(u64, End)> {
+        let (lists, settings) = (&self.lists, &self.settings);
+        let key = lists.keys().and_then(|keys| keys.kept().next());
+        let dead = if settings.keep_dead > 0 { lists.dead.oldest() } else { None };
+        let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
+        let ends = [
+            lists.leased.first().map(|&(until, id)| (until, End::Lease(id))),
+            lists.delayed.first().map(|&(until, id)| (until, End::Delay(id))),
+            self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
+            self.slots.next_end().map(|tick| (tick, End::Slots)),
+            key.map(|(acked, _)| (end_of(*acked, settings.keep_keys), End::KeptKey)),
+            dead.map(|(died, id)| (removal(died), End::Dead(id))),
+        ];
+        ends.into_iter().flatten().min()
+    }
+
+    /// Ends what [`Self::next_end`] gave, unless that is a dead item: the queue removes those.
+    pub(in crate::queue) fn end(&mut self, line: &mut Line, (tick, end): (u64, End), now: Now) {
+        match end {
+            End::Lease(id) => {
+                self.change(line, id, |record| record.error = Error::LeaseEnded);
+                self.fail(line, id, Wait::Not { claimed: true }, now);
+            }
+            End::Delay(id) if self.records.get(&id).is_some_and(|it| it.place == NO_PLACE) => {
+                self.join(line, id, false);
+            }
+            End::Delay(id) => self.put(line, id, Stand::Ready { claimed: false }),
+            End::Debt => self.debt.pay(self.settings.max_per_period, tick),
+            End::Slots => self.slots.end(tick),
+            End::KeptKey => drop(self.lists.forget_key()),
+            End::Dead(_) => {}
+        }
+    }
+
+    /// The calendar's next time here, with its item.
+    pub(in crate::queue) fn next_timer(&self) -> Option<(u64, u64, Timer)> {
+        let indexes = self.lists.indexes.as_ref()?;
+        let due = indexes.due_times.first().map(|&(time, id)| (time, id, Timer::Due));
+        let expiry = indexes.expiries.first().map(|&(time, id)| (time, id, Timer::Expiry));
+        due.into_iter().chain(expiry).min()
+    }
+
+    /// That time has come. Says whether an item expired.
+    fn end_timer(&mut self, line: &mut Line, now: Now) -> bool {
+        let Some((_, id, timer)) = self.next_timer() else { return false };
+        if timer == Timer::Due {
+            self.join(line, id, false);
+            return false;
+        }
+        self.change(line, id, |record| record.details.get_or_insert_default().has_expired = true);
+        // A leased item can still finish.
+        let dies =
+            self.records.get(&id).is_some_and(|it| !matches!(it.stand, Stand::Leased { .. }));
+        if dies {
+            self.bury_expired(line, id, now);
+        }
+        dies
+    }
+}
+
+impl Queues {
+    /// A second is over: the clock goes on, unless it has done so already.
+    pub(in crate::queue) fn tick(&mut self, from: u64) {
+        if from == self.clock || planted!(in self.planted, LateTickCounts) {
+            self.clock += 1;
+            self.end_due();
+        }
+    }
+
+    /// Ends some more of what has ended by now.
+    pub(in crate::queue) fn sweep(&mut self, at: u64) {
+        if at == self.clock {
+            self.end_due();
+        }
+    }
+
+    fn end_due(&mut self) {
+        let clock = self.clock + u64::from(planted!(in self.planted, LeaseEndsEarly));
+        let now = Now { clock, ..self.now() };
+        for _ in 0..MAX_TOUCHED {
+            let Some((_, id)) = self.due.first().copied().filter(|(due, _)| *due <= clock) else {
+                return;
+            };
+            let Some(next) = self.queues.get(&id).and_then(|it| it.records()?.next_end()) else {
+                return;
+            };
+            if let (_, End::Dead(item)) = next {
+                self.remove_items(id, &[item]);
+            } else {
+                self.change(id, |queue, _| {
+                    queue.with_records(|work, line| work.end(line, next, now))
+                });
+            }
+            if let (_, End::Lease(_)) = next {
+                self.note(id, |events| events.leases_ended += 1);
+            }
+        }
+    }
+
+    /// The calendar shows this, in milliseconds since 1970.
+    pub(in crate::queue) fn reach(&mut self, calendar: u64) {
+        let now = self.now();
+        for _ in 0..MAX_TOUCHED {
+            let Some((_, id)) = self.timers.first().copied().filter(|(time, _)| *time <= calendar)
+            else {
+                return;
+            };
+            let expired = self
+                .change(id, |queue, _| queue.with_records(|work, line| work.end_timer(line, now)));
+            if expired.flatten() == Some(true) {
+                self.note(id, |events| events.expired += 1);
+            }
+        }
+    }
+
+    /// What the replicated clock shows, in seconds.
+    pub fn clock(&self) -> u64 {
+        self.clock
+    }
+
+    /// Whether anything waits for a tick: only then does the clock go on.
+    pub fn needs_clock(&self) -> bool {
+        !self.due.is_empty()
+    }
+
+    /// Whether the tick of something has come that no operation has ended yet.
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.due.first().is_some_and(|(due, _)| *due <= self.clock)
+    }
+
+    /// The first due time or expiry of any item, in milliseconds since 1970.
+    pub fn next_timer(&self) -> Option<u64> {
+        self.timers.first().map(|(time, _)| *time)
+    }
+
+    /// The first expiry in a queue, in milliseconds since 1970.
+    pub fn next_expiry(&self, name: &Name) -> Option<u64> {
+        let indexes = self.queues.get(&self.id_of(name)?)?.records()?.lists.indexes.as_ref()?;
+        indexes.expiries.first().map(|(time, _)| *time)
+    }
+}
