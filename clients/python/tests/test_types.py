@@ -13,6 +13,8 @@ from shop import invoice, mail
 async def main(job: ftqueue.Job, client: ftqueue.Client, other: ftqueue.AsyncClient) -> bytes:
     invoice.using(delay=5).send(7, customer="ada")
     invoice.send("7", customer="ada")  # wrong
+    job.then(invoice.using(delay=5), 7, customer="ada")
+    job.then(invoice, "7", customer="ada")  # wrong
     job.then(mail, to="ada")  # wrong
     client.send("q", "x", dely=5)  # wrong
     other.send("q", "x")  # wrong

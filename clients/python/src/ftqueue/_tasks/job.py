@@ -1,12 +1,9 @@
 """What a task's function gets, and what it can raise."""
 
-from typing import TYPE_CHECKING, ParamSpec
+from typing import ParamSpec, Protocol
 
 from .._plain import convert
 from ..values import Item, NewItem, Seconds
-
-if TYPE_CHECKING:
-    from .task import Task
 
 P = ParamSpec("P")
 _MAX_QUEUES = 8
@@ -34,6 +31,14 @@ class JobStopped(BaseException):
     """Raised in a job's thread at its time limit, if its lease is lost, or if the worker must end at once."""
 
 
+class Sendable(Protocol[P]):
+    """What `Job.then` needs of a `Task`."""
+
+    queue: str
+
+    def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem: ...
+
+
 class Job:
     """One attempt at an item.
 
@@ -56,7 +61,7 @@ class Job:
         """1 at the first attempt."""
         return self.item.attempts
 
-    def then(self, task: "Task[P]", /, *args: P.args, **kwargs: P.kwargs) -> None:
+    def then(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
 
         A job can have 100 follow-ups with 1 MiB in all, to 8 queues.

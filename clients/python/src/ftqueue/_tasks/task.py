@@ -6,14 +6,13 @@ import json
 import re
 import string
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, Unpack
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, Unpack
 
 from .._plain import convert
+from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Seconds
+from .declared import Declared
 from .job import Job
-
-if TYPE_CHECKING:
-    from .app import App
 
 P = ParamSpec("P")
 # The header that names an item's task.
@@ -37,6 +36,19 @@ class TaskOptions(ItemOptions, total=False):
     time_zone: str
 
 
+class Owner(Protocol):
+    """What a task needs of its `App`. It looks the clients up at each send, because tests can redirect them."""
+
+    default_queue: str
+    _declared: Declared
+
+    @property
+    def client(self) -> Client: ...
+
+    @property
+    def async_client(self) -> AsyncClient: ...
+
+
 class Task(Generic[P]):
     """A function that workers run. `App.task` makes one.
 
@@ -44,7 +56,7 @@ class Task(Generic[P]):
         function: The function itself.
     """
 
-    def __init__(self, app: "App", function: Callable[Concatenate[Job, P], object], options: TaskOptions) -> None:
+    def __init__(self, app: Owner, function: Callable[Concatenate[Job, P], object], options: TaskOptions) -> None:
         _check_options(options, TaskOptions)
         self.function = function
         self.name = options.get("name") or function.__name__
