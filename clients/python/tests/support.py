@@ -13,11 +13,11 @@ from google.rpc import error_details_pb2, status_pb2
 from ftqueue._plain import pb
 
 ROOT = Path(__file__).resolve().parents[3]
-PATIENCE = 60
+TIMEOUT = 60
 
 
 def until(condition):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not (result := condition()):
         assert time.monotonic() < deadline, "it did not happen in time"
         time.sleep(0.05)
@@ -32,7 +32,7 @@ def counts(client, queue):
 def python(program, *arguments, **options):
     """Runs a program to its end, and returns what it printed."""
     command = [sys.executable, "-c", textwrap.dedent(program), *arguments]
-    ran = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False, **options)
+    ran = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False, **options)
     assert ran.returncode == 0, ran.stderr
     return ran.stdout
 
@@ -103,4 +103,4 @@ def refuse(code, reason, **metadata):
 def forward(endpoint, method, request):
     path, answer = pb.METHODS[method]
     with grpc.insecure_channel(endpoint) as channel:
-        return answer.FromString(channel.unary_unary(path)(request.SerializeToString(), timeout=PATIENCE))
+        return answer.FromString(channel.unary_unary(path)(request.SerializeToString(), timeout=TIMEOUT))

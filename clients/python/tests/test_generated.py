@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from support import PATIENCE, ROOT, python
+from support import ROOT, TIMEOUT, python
 
 
 @pytest.fixture
@@ -40,4 +40,4 @@ def test_their_own_package_hides_this_one_and_their_pytest_still_runs(generated)
     (generated / "ftqueue" / "__init__.py").touch()
     (generated / "test_theirs.py").write_text("def test(): from ftqueue.v1 import queues_pb2")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
-    subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=generated, env=environment, check=True, timeout=PATIENCE)
+    subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=generated, env=environment, check=True, timeout=TIMEOUT)

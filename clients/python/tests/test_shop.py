@@ -4,13 +4,13 @@ import subprocess
 import sys
 from datetime import UTC, datetime, timedelta
 
-from support import PATIENCE, ROOT, counts, running, until
+from support import ROOT, TIMEOUT, counts, running, until
 
 SHOP = ROOT / "examples" / "shop"
 
 
 def test_the_shop(client):
-    subprocess.run([sys.executable, "shop.py"], cwd=SHOP, check=True, timeout=PATIENCE)
+    subprocess.run([sys.executable, "shop.py"], cwd=SHOP, check=True, timeout=TIMEOUT)
     with running("-m", "ftqueue", "shop:app", "--concurrency", "1", cwd=SHOP) as worker:
         lines = [worker.stdout.readline().strip() for _ in range(27)]
         # What the cluster sends at three in the morning.
@@ -20,7 +20,7 @@ def test_the_shop(client):
         )
         until(lambda: "the sales before 2020-01-02" in worker.stdout.readline())
         worker.terminate()
-        assert worker.wait(PATIENCE) == 0
+        assert worker.wait(TIMEOUT) == 0
 
     def of(kind):
         return [line.rpartition(": ")[2] for line in lines if line.startswith(kind)]

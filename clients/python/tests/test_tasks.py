@@ -9,7 +9,7 @@ import time
 from datetime import UTC, datetime
 
 import pytest
-from support import PATIENCE, counts, until
+from support import TIMEOUT, counts, until
 
 import ftqueue
 
@@ -31,7 +31,7 @@ def work_during(app, scenario, **options):
             await asyncio.to_thread(scenario)
         finally:
             stop.set()
-            await asyncio.wait_for(worker, PATIENCE)
+            await asyncio.wait_for(worker, TIMEOUT)
 
     asyncio.run(main())
 
@@ -136,7 +136,7 @@ def test_an_exception_that_is_false_fails_its_job(app, client):
 
 
 def test_concurrency_is_reached_and_never_passed(app, client):
-    together, leased = threading.Barrier(4, timeout=PATIENCE), []
+    together, leased = threading.Barrier(4, timeout=TIMEOUT), []
 
     @app.task
     def meet(job):
@@ -201,14 +201,14 @@ def test_a_job_stops_when_its_lease_is_lost(app, client):
 
     def scenario():
         long.send()
-        assert started.wait(PATIENCE)
+        assert started.wait(TIMEOUT)
         client.remove_items("default", ids=[1])
-        assert stopped.wait(PATIENCE)
+        assert stopped.wait(TIMEOUT)
 
     work_during(app, scenario, lease=2)
 
 
-def test_follow_ups_wait_for_room_and_the_job_runs_once(app, client, caplog):
+def test_follow_ups_wait_for_space_and_the_job_runs_once(app, client, caplog):
     app.queue("small", max_items=1)
     runs = []
     second = app.task(lambda job: None, queue="small")
@@ -229,7 +229,7 @@ def test_follow_ups_wait_for_room_and_the_job_runs_once(app, client, caplog):
     assert (runs, counts(client, "small")[0]) == ([1], 1)
 
 
-def test_a_worker_whose_jobs_all_wait_for_room_makes_room(app):
+def test_a_worker_whose_jobs_all_wait_for_space_frees_space(app):
     app.queue("b", max_items=1)
     app.queue("c", max_items=1)
     done = []
@@ -242,7 +242,7 @@ def test_a_worker_whose_jobs_all_wait_for_room_makes_room(app):
     assert done == [0, 1, 2]
 
 
-def test_the_next_stage_makes_room_in_a_full_cluster(cluster, client, app):
+def test_the_next_stage_frees_space_in_a_full_cluster(cluster, client, app):
     cluster.kill(0)
     cluster.start(0, "--memory", "64MiB")
     cluster.wait()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import slow_app
-from support import PATIENCE, ROOT, counts, running, until
+from support import ROOT, TIMEOUT, counts, running, until
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -27,7 +27,7 @@ def test_a_job_that_stops_its_process_keeps_its_lease(client, task):
     with worker("--lease", "2", "--concurrency", "1", "--until-empty") as process:
         assert process.stdout.readline() == "started\n"
         assert client.receive("default", wait=4.5) == []
-        assert (process.wait(PATIENCE), process.stdout.read()) == (0, "")
+        assert (process.wait(TIMEOUT), process.stdout.read()) == (0, "")
     assert counts(client, "default") == (0, 0, 0, 0)
 
 
@@ -45,7 +45,7 @@ def test_the_item_of_a_dead_or_stopped_worker_goes_to_another(client, tmp_path, 
     with worker("--lease", "1", "--concurrency", "1") as process:
         process.stdout.readline()
         process.send_signal(number)
-        assert [item.last_error for item in client.receive("default", wait=PATIENCE)] == ["lease ended"]
+        assert [item.last_error for item in client.receive("default", wait=TIMEOUT)] == ["lease ended"]
 
 
 def test_a_signal_to_the_whole_group_lets_jobs_finish(client, tmp_path):
@@ -57,7 +57,7 @@ def test_a_signal_to_the_whole_group_lets_jobs_finish(client, tmp_path):
         assert client.receive("default", wait=4) == []
         slow_app.wait_for.send(str(tmp_path / "go"))
         (tmp_path / "go").touch()
-        assert process.wait(PATIENCE) == 0
+        assert process.wait(TIMEOUT) == 0
     assert [(item.id, item.attempts) for item in client.list_items("default")] == [(2, 0)]
 
 
@@ -68,7 +68,7 @@ def test_a_second_signal_stops_the_jobs(client, tmp_path):
         process.send_signal(signal.SIGINT)
         assert any("waiting for 1 jobs" in line for line in process.stderr)
         process.send_signal(signal.SIGINT)
-        assert process.wait(PATIENCE) == 0
+        assert process.wait(TIMEOUT) == 0
     assert client.list_items("default")[0].last_error == "stopped, because its worker had to end"
 
 
@@ -80,7 +80,7 @@ def test_a_job_that_ends_during_an_outage_is_acked_after_it(cluster, client, tmp
         (tmp_path / "go").touch()
         process.terminate()
         cluster.start(0)
-        assert (process.wait(PATIENCE), process.stdout.read()) == (0, "")
+        assert (process.wait(TIMEOUT), process.stdout.read()) == (0, "")
     assert counts(client, "default") == (0, 0, 0, 0)
 
 

@@ -20,7 +20,7 @@ from .errors import Unavailable
 
 __all__ = ["Cluster", "redirect_apps"]
 
-_PATIENCE = 60
+_START_TIMEOUT = 60
 
 
 class Cluster:
@@ -106,7 +106,7 @@ class Cluster:
 
     def wait(self) -> None:
         """Waits until all replicas that were started serve. Raises `RuntimeError` with the log of one that does not."""
-        deadline = time.monotonic() + _PATIENCE
+        deadline = time.monotonic() + _START_TIMEOUT
         for replica, process in self._processes.items():
             with Client(self.endpoints[replica], **(self.options | {"timeout": 1})) as client:
                 while not _serves(client):

@@ -10,16 +10,16 @@ from collections.abc import Callable
 from ..errors import ForkError
 
 # How many seconds a fork waits at most.
-_PATIENCE = 1.0
+_TIMEOUT = 1.0
 _ADVICE = 'Start it with multiprocessing.get_context("spawn"), or fork before the first call'
 
 
 class _Calls:
     """The calls in flight in this process."""
 
-    def __init__(self, generation: int = 0, trouble: str = "") -> None:
+    def __init__(self, generation: int = 0, problem: str = "") -> None:
         self.generation = generation
-        self.trouble = trouble
+        self.problem = problem
         self.changed = threading.Condition()
         self.short = self.long = self.forks = 0
         self.is_used = False
@@ -34,8 +34,8 @@ def process() -> tuple[int, int]:
 
 
 def check() -> None:
-    if _calls.trouble:
-        message = f"gRPC cannot work in this process: {_calls.trouble}. {_ADVICE}"
+    if _calls.problem:
+        message = f"gRPC cannot work in this process: {_calls.problem}. {_ADVICE}"
         raise ForkError(message, code="FAILED_PRECONDITION", reason="FORKED", outcome="not_executed")
 
 
@@ -59,7 +59,7 @@ def begin_call(*, is_long: bool) -> Callable[[], None]:
 def _before() -> None:
     with _calls.changed:
         _calls.forks += 1
-        _calls.changed.wait_for(lambda: _calls.long or not _calls.short, _PATIENCE)
+        _calls.changed.wait_for(lambda: _calls.long or not _calls.short, _TIMEOUT)
 
 
 def _in_parent() -> None:
@@ -70,12 +70,12 @@ def _in_parent() -> None:
 
 def _in_child() -> None:
     global _calls
-    trouble = _calls.trouble
+    problem = _calls.problem
     if _calls.long or _calls.short:
-        trouble = "it was forked during a call, such as the receive of a worker"
+        problem = "it was forked during a call, such as the receive of a worker"
     elif _calls.is_used and os.environ.get("GRPC_ENABLE_FORK_SUPPORT", "").lower() in ("0", "false", "no"):
-        trouble = "it was forked after a call, and GRPC_ENABLE_FORK_SUPPORT is off"
-    _calls = _Calls(_calls.generation + 1, trouble)
+        problem = "it was forked after a call, and GRPC_ENABLE_FORK_SUPPORT is off"
+    _calls = _Calls(_calls.generation + 1, problem)
 
 
 if hasattr(os, "register_at_fork"):

@@ -88,10 +88,10 @@ class Replicas:
         threading.Thread(target=self._learn, args=(link,), name="ftqueue-endpoints", daemon=True).start()
 
     def _learn(self, link: Link) -> None:
-        present = search.present_endpoints(link, list(self._endpoints), self._settings)
-        if present is None:
+        current = search.current_endpoints(link, list(self._endpoints), self._settings)
+        if current is None:
             return
         with self._lock:
             # The given ones always stay: the replicas' own endpoints may mean nothing outside their network.
-            kept = [known for known in self._endpoints if known in present or known in self._settings.endpoints]
-            self._endpoints = list(dict.fromkeys(kept + present))
+            kept = [known for known in self._endpoints if known in current or known in self._settings.endpoints]
+            self._endpoints = list(dict.fromkeys(kept + current))

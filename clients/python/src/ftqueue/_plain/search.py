@@ -24,7 +24,7 @@ def connect(endpoints: list[str], settings: Settings) -> Link | Error:
     results: queue.SimpleQueue[tuple[Link, bytes | Error]] = queue.SimpleQueue()
     running: dict[Link, Callable[[], object]] = {}
     answering: list[Link] = []
-    troubles: list[str] = []
+    failures: list[str] = []
 
     def report(link: Link, result: bytes | Error) -> None:
         results.put((link, result))
@@ -34,8 +34,8 @@ def connect(endpoints: list[str], settings: Settings) -> Link | Error:
             if waiting:
                 link = Link(waiting.pop(0), settings)
                 # Looking a name up can take longer than a replica may be silent.
-                patience = max(settings.failover_after, settings.timeout / 2)
-                running[link] = link.start(_HEALTH, b"", patience, functools.partial(report, link))
+                timeout = max(settings.failover_after, settings.timeout / 2)
+                running[link] = link.start(_HEALTH, b"", timeout, functools.partial(report, link))
             try:
                 link, result = results.get(timeout=_HEAD_START if waiting or answering else None)
             except queue.Empty:
@@ -46,7 +46,7 @@ def connect(endpoints: list[str], settings: Settings) -> Link | Error:
             if result == _SERVING:
                 return link
             if isinstance(result, Error) and result.reason in ("NOT_CONNECTED", "CONNECTION_LOST", "NO_ANSWER"):
-                troubles.append(result.message)
+                failures.append(result.message)
                 link.close()
             else:
                 answering.append(link)
@@ -55,19 +55,19 @@ def connect(endpoints: list[str], settings: Settings) -> Link | Error:
     finally:
         for link in running:
             link.close()
-    return answering[0] if answering else failure.not_connected(f"no replica answers: {'; '.join(troubles)}")
+    return answering[0] if answering else failure.not_connected(f"no replica answers: {'; '.join(failures)}")
 
 
-def present_endpoints(link: Link, known: list[str], settings: Settings) -> list[str] | None:
+def current_endpoints(link: Link, known: list[str], settings: Settings) -> list[str] | None:
     """The endpoints of the cluster's replicas, if these have ever changed and the replica at `link` answers."""
     configuration = _status(link, settings).get("configuration", {})
     if int(configuration.get("number", 0)) <= 1:
         return None
     places = [place for place in configuration.get("places", []) if is_endpoint(place.get("endpoint", ""))]
-    return [place["endpoint"] for place in places if place["endpoint"] in known or _is_there(place, settings)]
+    return [place["endpoint"] for place in places if place["endpoint"] in known or _is_verified(place, settings)]
 
 
-def _is_there(place: dict[str, Any], settings: Settings) -> bool:
+def _is_verified(place: dict[str, Any], settings: Settings) -> bool:
     """Seen from here, an endpoint such as 127.0.0.1:7001 may belong to another cluster."""
     if (settings.token or settings.token_file) and not settings.tls_ca:
         # The given endpoints may be proxies that encrypt. Any other would get the token unencrypted.

@@ -14,11 +14,11 @@ from .settings import Settings
 from .steps import Steps, Try, Wait
 
 # In seconds. A shorter try would fail in most cases, and is a load.
-_LEAST_TRY = 0.25
+_SHORTEST_TRY = 0.25
 _FIRST_PAUSE = 0.05
 _LONGEST_PAUSE = 1.0
 # The replica's own word tells more than a failure to reach it.
-_LESS_TELLING = {"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
+_VAGUENESS = {"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
 
 
 class Connections:
@@ -112,9 +112,9 @@ class Session:
                 if wait:
                     request.wait.FromNanoseconds(int(rest * 1e9))
                 # An equal share for each replica and for what comes after, so that one that stalls costs only its own.
-                share = max((deadline - now - rest) / (min(len(replicas), 3) + 1), _LEAST_TRY)
-                patience = min(rest + share, deadline - now) if repeatable else deadline - now
-                result = yield Try(link, path, request.SerializeToString(), patience)
+                share = max((deadline - now - rest) / (min(len(replicas), 3) + 1), _SHORTEST_TRY)
+                try_timeout = min(rest + share, deadline - now) if repeatable else deadline - now
+                result = yield Try(link, path, request.SerializeToString(), try_timeout)
                 if isinstance(result, bytes):
                     answer = answer_class.FromString(result)
                     if not (lacking := lacks(answer)):
@@ -137,7 +137,7 @@ class Session:
             if is_final or refusals > len(replicas) or (maybe_executed and not repeatable):
                 error = result
                 break
-            if _LESS_TELLING.get(result.reason, 0) <= _LESS_TELLING.get(error.reason, 0):
+            if _VAGUENESS.get(result.reason, 0) <= _VAGUENESS.get(error.reason, 0):
                 error = result
 
             failures += 1

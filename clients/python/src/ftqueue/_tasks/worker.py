@@ -118,7 +118,7 @@ class Worker:
             self._runner.changed.clear()
             free = min(self._concurrency - len(self._runner), 1 if self._pace.pause else MAX_ITEMS)
             if free <= 0 or self._pace.rest():
-                if self._pace.rest() or not await self._make_room():
+                if self._pace.rest() or not await self._free_space():
                     await self._changed(self._pace.rest() or _POLL)
                 continue
             was_idle = not self._runner.running
@@ -130,7 +130,7 @@ class Worker:
                     return
                 await self._changed(_POLL)
 
-    async def _make_room(self) -> bool:
+    async def _free_space(self) -> bool:
         """If all jobs wait for room, starts one job of a full queue: this may be that queue's only worker."""
         waiting = self._settler.waiting.values()
         # Not of a queue whose own job waits. So there is at most one extra job for each queue.

@@ -49,7 +49,7 @@ class Leases:
     ) -> None:
         self._broker, self._worker, self._deliver, self._warn = broker, worker, deliver, warn
         self._lock = threading.RLock()
-        self._has_room = threading.Condition(self._lock)
+        self._has_capacity = threading.Condition(self._lock)
         self._is_half_free = threading.Condition(self._lock)
         self._has_ended = threading.Condition(self._lock)
         self._prefetch = _DEFAULT_PREFETCH
@@ -64,7 +64,7 @@ class Leases:
         self._ended: dict[int, tuple[Fate, str]] = {}
         self._sending: set[int] = set()
         # The calls of Receive in flight that carry acks. They do not wait, and another Receive follows each.
-        self._rides = 0
+        self._receives_with_acks = 0
         self._warned = -math.inf
         for loop in (self._renew_forever, self._report_forever):
             threading.Thread(target=loop, daemon=True).start()
@@ -72,7 +72,7 @@ class Leases:
     def prefetch(self, count: int) -> None:
         with self._lock:
             self._prefetch = count or _DEFAULT_PREFETCH
-            self._has_room.notify_all()
+            self._has_capacity.notify_all()
 
     def subscribe(self, subscriptions: dict[str, int], temporary: set[str]) -> None:
         """`temporary` names the queues that are deleted at the end."""
@@ -97,8 +97,8 @@ class Leases:
                 self._held.pop(lease, None)
                 self._lost.discard(lease)
                 self._ended[lease] = (fate, why)
-            self._has_room.notify_all()
-            if 2 * self._room() >= self._prefetch:
+            self._has_capacity.notify_all()
+            if 2 * self._capacity() >= self._prefetch:
                 self._is_half_free.notify_all()
             self._has_ended.notify()
 
@@ -118,23 +118,23 @@ class Leases:
     def _receive_from(self, queues: list[str]) -> None:
         while True:
             with self._lock:
-                while self._room() < 1:
-                    self._has_room.wait()
-                    self._is_half_free.wait_for(lambda: 2 * self._room() >= self._prefetch, _GATHER)
+                while self._capacity() < 1:
+                    self._has_capacity.wait()
+                    self._is_half_free.wait_for(lambda: 2 * self._capacity() >= self._prefetch, _GATHER)
                 self._with_receiver -= set(queues) - self._subscriptions.keys()
                 # A Receive prefers its first queue, so they take turns at being first.
                 queues = [queue for queue in queues[1:] + queues[:1] if queue in self._subscriptions]
                 if not queues:
                     return
-                room = min(self._room(), _MAX_ITEMS)
+                capacity = min(self._capacity(), _MAX_ITEMS)
                 acks = [lease for lease, (fate, _) in self._unsent().items() if fate == "done"]
                 self._sending.update(acks)
-                self._rides += bool(acks)
+                self._receives_with_acks += bool(acks)
             try:
                 # With acks it does not wait, so that they are confirmed at once.
                 items = self._broker.client.receive(
                     queues,
-                    max_items=room,
+                    max_items=capacity,
                     lease=self._broker.lease,
                     wait=0 if acks else 20,
                     acks=acks,
@@ -142,13 +142,13 @@ class Leases:
                 )
             except Error as error:
                 with self._lock:
-                    self._rides -= bool(acks)
+                    self._receives_with_acks -= bool(acks)
                     self._sending.difference_update(acks)
                     self._has_ended.notify()
                 self._failed(f"cannot receive from {', '.join(queues)}", error)
             else:
                 with self._lock:
-                    self._rides -= bool(acks)
+                    self._receives_with_acks -= bool(acks)
                     self._forget(acks)
                 self._deliver(self._hold(items))
 
@@ -194,7 +194,7 @@ class Leases:
                 # A Receive has taken those, and the newer ones have not waited yet.
                 if ended.keys().isdisjoint(waiting):
                     continue
-                if self._rides and all(fate == "done" for fate, _ in ended.values()):
+                if self._receives_with_acks and all(fate == "done" for fate, _ in ended.values()):
                     continue
                 self._sending.update(ended)
             try:
@@ -213,7 +213,7 @@ class Leases:
         for (fate, why), leases in alike.items():
             self._broker.settle(leases, fate, why)
 
-    def _room(self) -> int:
+    def _capacity(self) -> int:
         return self._prefetch - len(self._held)
 
     def _unsent(self) -> dict[int, tuple[Fate, str]]:

@@ -11,7 +11,7 @@ from .._plain.settings import ClientOptions, Settings
 
 _URL = re.compile(r"ftqueue://(?P<endpoints>[^/?#@]*)(?:/(?P<name>[^?#@]*))?")
 _EXAMPLE = "ftqueue://q0:7001,q1:7001,q2:7001"
-_SECURING = ("tls_ca", "tls_name", "tls_cert", "tls_key", "token", "token_file")
+_SECURITY_OPTIONS = ("tls_ca", "tls_name", "tls_cert", "tls_key", "token", "token_file")
 
 
 @dataclass(frozen=True)
@@ -46,9 +46,11 @@ class Options:
         for key in given.keys() - ClientOptions.__annotations__.keys():
             # If a misspelt tls_ca were ignored, the token would travel unencrypted.
             if str(key).lower().startswith(("tls", "ssl")) or get_close_matches(
-                str(key).lower(), _SECURING, cutoff=0.8
+                str(key).lower(), _SECURITY_OPTIONS, cutoff=0.8
             ):
-                raise ValueError(f"broker_transport_options has no {key!r}: expected one of {', '.join(_SECURING)}")
+                raise ValueError(
+                    f"broker_transport_options has no {key!r}: expected one of {', '.join(_SECURITY_OPTIONS)}"
+                )
         known: Any = {key: value for key, value in given.items() if key in ClientOptions.__annotations__}
         client = Settings.of(endpoints or None, known)
         if wants_tls and not client.tls_ca:

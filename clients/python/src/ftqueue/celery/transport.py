@@ -238,16 +238,16 @@ class Transport(virtual.Transport):
 
     def establish_connection(self) -> Any:
         """Only checks that some replica listens, which needs no gRPC. The first call makes the real connection."""
-        troubles = []
+        failures = []
         for endpoint in self.options.client.endpoints:
             host, _, port = endpoint.rpartition(":")
             try:
                 socket.create_connection((host.strip("[]"), int(port)), self.options.client.failover_after).close()
             except OSError as error:
-                troubles.append(f"{endpoint}: {error}")
+                failures.append(f"{endpoint}: {error}")
             else:
                 return super().establish_connection()
-        raise Unreachable(f"no replica listens: {'; '.join(troubles)}")
+        raise Unreachable(f"no replica listens: {'; '.join(failures)}")
 
     def register_with_event_loop(self, connection: object, loop: Any) -> None:
         self.hub = loop
