@@ -86,7 +86,7 @@ def test_a_job_that_ends_during_an_outage_is_acked_after_it(cluster, client, tmp
 
 def test_the_example_worker_renews(cluster, client):
     client.set_queue("mail", lease=2)
-    # It blocks while nobody reads this much.
+    # The worker prints the body, and blocks until the test reads the pipe.
     client.send("mail", "x" * 500_000)
     with running(ROOT / "examples/python/worker.py", "mail", *cluster.endpoints) as process:
         until(lambda: counts(client, "mail")[1])

@@ -12,7 +12,7 @@ from pathlib import Path
 from .client import Client
 from .errors import Error
 
-# Seconds between two looks at the leases. The shortest lease is renewed after a third of a second.
+# Seconds between two checks of the leases. The shortest lease is renewed after a third of a second.
 _STEP = 0.1
 _WARN_EVERY = 10
 
@@ -65,7 +65,7 @@ def _renew(client: Client, held: dict[int, _Lease], parent: int) -> None:
 
 
 def is_stopped(process: int) -> bool:
-    """Whether a signal has stopped the worker. Its items should then go to others. Only Linux tells."""
+    """Whether a signal has stopped the worker. Its items should then go to others. Works only on Linux."""
     try:
         return Path(f"/proc/{process}/stat").read_bytes().rpartition(b") ")[2].startswith(b"T")
     except OSError:

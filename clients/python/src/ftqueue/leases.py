@@ -34,7 +34,7 @@ class LeaseKeeper:
     The child ends with this process, and is started again if it dies. Threads can share a keeper.
 
     Args:
-        client: Says where to call, and as whom.
+        client: Supplies the endpoints and credentials.
         on_lost: Gets each held lease that no longer counts, on a thread of the keeper.
     """
 
@@ -99,7 +99,7 @@ class LeaseKeeper:
         # The token goes through the pipe, because anyone may list a process's arguments.
         self._write({"settings": dataclasses.asdict(self._settings), "parent": os.getpid()})
         self._write({"hold": list(self._held.items())})
-        # Start-up code of the installation may print before that.
+        # Start-up code of the installation may print before the ready message.
         if not any(line.endswith(b'{"ready": true}\n') for line in child.stdout):
             self._child = before
             child.communicate()
@@ -108,7 +108,7 @@ class LeaseKeeper:
 
     def _write(self, message: object) -> None:
         if self._child and self._child.stdin:
-            # If the child has died, the next one gets all that is held.
+            # If the child has died, its replacement gets all held leases.
             with contextlib.suppress(OSError, ValueError):
                 self._child.stdin.write(json.dumps(message).encode() + b"\n")
                 self._child.stdin.flush()
@@ -131,7 +131,7 @@ class LeaseKeeper:
             time.sleep(1)
 
     def _restart(self, dead: subprocess.Popen[bytes]) -> bool:
-        """Returns whether it must be tried again."""
+        """Replaces a dead child. Returns whether the caller must try again."""
         with self._lock:
             if self._child is not dead:
                 return False

@@ -100,7 +100,7 @@ def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
     given: dict[str, Any] = {key: value for key, value in settings.items() if value is not None}
     if "rate" in given:
         count, period = given.pop("rate")
-        # An answer does not repeat these two as a rate, so it could not show that an old replica has ignored them.
+        # Send these two as max_per_hour. Answers never show them as a rate, which would look like an old replica.
         if count == 0 or seconds(period) == 3_600:
             if given.setdefault("max_per_hour", count) != count:
                 raise ValueError("max_per_hour differs from rate: give only one of them")

@@ -12,7 +12,7 @@ from ..errors import Error, Outcome
 _CLASSES = {
     "UNAVAILABLE": errors.Unavailable,
     "DEADLINE_EXCEEDED": errors.Unavailable,
-    # Nobody here sees the status of a call that it cancelled. So a proxy or the replica's timer ended it.
+    # The client ignores the status of calls that it cancels, so this comes from a proxy or the replica's timer.
     "CANCELLED": errors.Unavailable,
     "RESOURCE_EXHAUSTED": errors.Full,
     "NOT_FOUND": errors.NotFound,
@@ -82,7 +82,7 @@ def of_status(status: grpc.RpcError, endpoint: str) -> Error:
     elif metadata.get("outcome") == "not_executed" or code in _NEVER_EXECUTED:
         outcome = "not_executed"
 
-    # These are one replica's troubles, unless the refusal names several replicas with full disks.
+    # These concern only one replica, unless the refusal names several replicas with full disks.
     if reason in ("OVERLOADED", "STORAGE_FULL") and "replicas" not in metadata:
         kind = errors.Unavailable
     return kind(message, code=code, reason=reason or code, outcome=outcome, metadata=metadata)

@@ -29,7 +29,7 @@ _calls = _Calls()
 
 
 def process() -> tuple[int, int]:
-    """Differs from that of every ancestor, even if its id is used again."""
+    """Identifies this process. The result differs from that of every ancestor, even if a process id is reused."""
     return os.getpid(), _calls.generation
 
 

@@ -41,7 +41,7 @@ def push(
     for part, batch in enumerate(convert.batches(convert.new_items(items))):
         try:
             if any(map(convert.has_options, batch)):
-                # A replica of release 0.2.0 would take a Push and ignore the options. It refuses a Commit.
+                # A replica of release 0.2.0 would accept a Push and ignore the options. It refuses a Commit.
                 request = pb.CommitRequest(pushes=[pb.Batch(queue=queue, items=batch)])
                 answer = yield from session.call_once("Commit", request, request_id, part)
             else:
@@ -133,7 +133,7 @@ def ack(session: Session, leases: Leases) -> Steps[list[int]]:
 
 
 def renew(session: Session, leases: Leases, *, lease: Seconds | None = None) -> Steps[list[int]]:
-    """Starts any number of leases again, by default for as long as at first. Returns those that no longer count."""
+    """Renews any number of leases, by default for their original length. Returns those that no longer count."""
     lost: list[int] = []
     for some in hundreds(_numbers(leases)):
         request = pb.RenewRequest(leases=some, lease_duration=convert.duration(lease))

@@ -1,7 +1,7 @@
 """Request names, by which the replicas execute a request once, however often it is tried.
 
-The replicas judge only the last 32 numbers of a client, and take only number 1 from an unknown one. Here each client
-name has one request in flight, which meets both rules. Concurrent requests use several names.
+The replicas remember only the last 32 numbers of a client, and accept only number 1 from an unknown client. Here each
+client name has one request in flight, which meets both rules. Concurrent requests use several names.
 """
 
 import hashlib
@@ -60,7 +60,7 @@ class Names:
         return turn.result()
 
     def give(self, name: Name) -> None:
-        """Takes the name for a next request, in place of one that was taken."""
+        """Adds a name to the pool, to replace one that `take` handed out."""
         with self._lock:
             while self._waiting:
                 turn = self._waiting.popleft()

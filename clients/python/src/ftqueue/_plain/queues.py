@@ -36,7 +36,7 @@ def set_queue(session: Session, queue: str, **settings: Unpack[QueueSettings]) -
 
 def get_queue(session: Session, queue: str) -> Steps[Queue]:
     """A queue's settings and counts. Raises `NotFound` if there is no such queue."""
-    # It is the first with this prefix, unless its name is an integer: those come last.
+    # The queue is listed first under this prefix, unless its name is an integer: those come last.
     limit = None if queue.lstrip("-").isdigit() else 1
     for found in (yield from list_queues(session, queue, limit=limit)):
         if found.name == queue:
@@ -105,7 +105,7 @@ def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = Non
     # RetryItems then says whether the queue or a right is missing.
     with contextlib.suppress(NotFound):
         dead = (yield from get_queue(session, queue)).dead
-    # A call without ids takes the lowest ones. A second one would take those of the first that have died again.
+    # A call without ids retries the lowest ids. A second call would repeat those that have died again meanwhile.
     if dead > _MAX_TOUCHED and (listed := (yield from _retry_listed(session, queue))) is not None:
         return listed
     total = 0

@@ -12,7 +12,7 @@ from .link import Link
 from .settings import Settings
 from .steps import Steps, Wait
 
-# Seconds between two questions for the cluster's present endpoints.
+# Seconds between two refreshes of the cluster's endpoints.
 _LEARN_EVERY = 10
 
 
@@ -92,6 +92,6 @@ class Replicas:
         if current is None:
             return
         with self._lock:
-            # The given ones always stay: the replicas' own endpoints may mean nothing outside their network.
+            # Configured endpoints always stay: advertised ones may be unreachable outside the replicas' network.
             kept = [known for known in self._endpoints if known in current or known in self._settings.endpoints]
             self._endpoints = list(dict.fromkeys(kept + current))

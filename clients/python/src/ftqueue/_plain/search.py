@@ -12,7 +12,7 @@ from . import failure, pb
 from .link import Link
 from .settings import Settings, is_endpoint
 
-# How many seconds an endpoint has before the next one is tried beside it, as in RFC 8305.
+# How many seconds an endpoint has before the next one is tried in parallel, as in RFC 8305.
 _HEAD_START = 0.25
 _HEALTH = "/grpc.health.v1.Health/Check"
 _SERVING = b"\x08\x01"
@@ -33,7 +33,7 @@ def connect(endpoints: list[str], settings: Settings) -> Link | Error:
         while waiting or running:
             if waiting:
                 link = Link(waiting.pop(0), settings)
-                # Looking a name up can take longer than a replica may be silent.
+                # A DNS lookup can take longer than `failover_after`.
                 timeout = max(settings.failover_after, settings.timeout / 2)
                 running[link] = link.start(_HEALTH, b"", timeout, functools.partial(report, link))
             try:
@@ -68,7 +68,7 @@ def current_endpoints(link: Link, known: list[str], settings: Settings) -> list[
 
 
 def _is_verified(place: dict[str, Any], settings: Settings) -> bool:
-    """Seen from here, an endpoint such as 127.0.0.1:7001 may belong to another cluster."""
+    """Whether the expected replica answers at its endpoint. From here, 127.0.0.1:7001 may lead to another cluster."""
     if (settings.token or settings.token_file) and not settings.tls_ca:
         # The given endpoints may be proxies that encrypt. Any other would get the token unencrypted.
         return False

@@ -13,11 +13,11 @@ from .replicas import Replicas
 from .settings import Settings
 from .steps import Steps, Try, Wait
 
-# In seconds. A shorter try would fail in most cases, and is a load.
+# In seconds. A shorter try would usually fail, and only add load.
 _SHORTEST_TRY = 0.25
 _FIRST_PAUSE = 0.05
 _LONGEST_PAUSE = 1.0
-# The replica's own word tells more than a failure to reach it.
+# The caller gets the least vague error of all tries. A replica's answer says more than a failure to reach it.
 _VAGUENESS = {"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
 
 
@@ -34,7 +34,7 @@ class Shared:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        # Those of parents stay: closing them here could disturb the parent's connections.
+        # Entries inherited through a fork stay: closing them here could disturb the parent's connections.
         self._by_process: dict[tuple[int, int], Connections] = {}
 
     def connections(self) -> Connections:
@@ -74,7 +74,7 @@ class Session:
                 is_executed = True
                 return answer
         finally:
-            # After anything else, the replicas may not know the name.
+            # Unless the request was executed, the replicas may not know the name.
             names.give(Name(name.client, name.number + 1) if is_executed else Name.random())
 
     def call(
@@ -87,12 +87,12 @@ class Session:
         repeatable: bool = True,
         lacks: Callable[[Any], str | None] = lambda _: None,
     ) -> Steps[Any]:
-        """Tries the replicas in turn until one answers, or a refusal stands, or the time is over.
+        """Tries the replicas in turn until one answers, an error is final, or the deadline passes.
 
         Args:
-            wait: How many seconds a Receive waits by its own wish.
-            repeatable: Whether another try does no harm if this one may have been executed.
-            lacks: Tells from an answer what an old replica has ignored.
+            wait: How many seconds a Receive asks the replica to wait for items.
+            repeatable: Whether it is safe to try again after a try of unknown outcome.
+            lacks: Given an answer, names the part of the request that an old replica has ignored, if any.
         """
         fork.check()
         replicas = self.shared.connections().replicas
@@ -107,11 +107,11 @@ class Session:
             link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
             if not isinstance(link, Error):
                 now = time.monotonic()
-                # After a failure a Receive does not wait, because its time is now the timeout.
+                # After a failure a Receive does not wait for items, because only the client's timeout is left.
                 rest = 0 if failures else max(wait_ends - now, 0)
                 if wait:
                     request.wait.FromNanoseconds(int(rest * 1e9))
-                # An equal share for each replica and for what comes after, so that one that stalls costs only its own.
+                # Split the time among the replicas, with one share spare, so that a stalled one cannot use it all.
                 share = max((deadline - now - rest) / (min(len(replicas), 3) + 1), _SHORTEST_TRY)
                 try_timeout = min(rest + share, deadline - now) if repeatable else deadline - now
                 result = yield Try(link, path, request.SerializeToString(), try_timeout)
@@ -125,7 +125,7 @@ class Session:
             assert isinstance(result, Error)
 
             if result.reason == "REQUEST_FORGOTTEN":
-                # This try was not executed. Whether an earlier one was is known here alone.
+                # This try was not executed. Only `maybe_executed` knows about the earlier ones.
                 result.outcome = "not_executed"
             maybe_executed |= result.outcome == "unknown"
             # Another replica may be newer, and a new link reads the token and the certificate again.
@@ -148,7 +148,7 @@ class Session:
                 yield Wait(max(min(random.uniform(0, pause), left), 0))
                 pause = min(2 * pause, _LONGEST_PAUSE)
 
-        # A request that breaks the rules breaks them at each try.
+        # An invalid request is invalid at every try, so none of them was executed.
         if maybe_executed and error.outcome == "not_executed" and error.code != "INVALID_ARGUMENT":
             error.outcome = "unknown"
         if "outcome" in error.metadata:

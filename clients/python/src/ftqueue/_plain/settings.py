@@ -1,4 +1,4 @@
-"""Where a client calls, and as whom."""
+"""A client's endpoints, timeouts and credentials."""
 
 import os
 import re
@@ -21,7 +21,7 @@ class ClientOptions(TypedDict, total=False):
     timeout: Seconds
     """How long a request may take, all its tries together; 10 s by default."""
     failover_after: Seconds
-    """How long a replica may be silent before the client leaves it; 1.5 s by default. Raise it on slow links."""
+    """How long a replica may be silent before the client fails over; 1.5 s by default. Raise it on slow links."""
     tls_ca: File | None
     """Speak TLS, and trust only the authorities in this PEM file. Default: FTQUEUE_TLS_CA."""
     tls_name: str | None

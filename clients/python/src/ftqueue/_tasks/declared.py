@@ -22,7 +22,7 @@ class Declared:
         self._schedules: dict[tuple[str, str], tuple[str, str, NewItem]] = {}
 
     def add_queue(self, name: str, settings: QueueSettings) -> None:
-        # A mistake then raises in the line that has it.
+        # Validate now, so that the traceback of a mistake points at the declaration.
         convert.set_queue(name, settings)
         self._queues[name] = self._queues.get(name, QueueSettings()) | settings
 
@@ -33,7 +33,7 @@ class Declared:
         self._schedules[queue, name] = (cron, time_zone, marked)
 
     def store(self, session: Session, prune: Iterable[str] = ()) -> Steps[None]:
-        """Sets all that is declared. In the queues of `prune`, deletes the schedules that no longer are."""
+        """Stores all declarations. In the queues of `prune`, deletes the schedules that are no longer declared."""
         keep_keys: dict[str, float] = {}
         for name, settings in self._queues.items():
             if policy := (yield from queues.set_queue(session, name, **settings)).policy:

@@ -7,7 +7,7 @@ import time
 
 from ..values import Item
 
-# So many different items must fail in a row. One that fails again says nothing new about the worker.
+# How many different items must fail in a row. An item that fails again says nothing new about the worker.
 _SUSPICIOUS = 3
 _FIRST_PAUSE = 0.5
 _REMEMBERED = _SUSPICIOUS + 18

@@ -17,7 +17,7 @@ from .task import HEADER, Task
 from .threads import Threads
 
 log = logging.getLogger("ftqueue")
-# Seconds for a stopped job to end, before its item is given back all the same.
+# Seconds for a stopped job to end, before its item is released anyway.
 GRACE = 5.0
 
 
@@ -26,7 +26,7 @@ class Runner:
 
     Attributes:
         running: The jobs that hold a lease.
-        changed: Set whenever a place becomes free.
+        changed: Set whenever a job ends.
     """
 
     def __init__(self, tasks: Mapping[str, Task[Any]], keeper: LeaseKeeper, settler: Settler, pace: Pace) -> None:
@@ -35,9 +35,9 @@ class Runner:
         self._settler = settler
         self._pace = pace
         self._threads = Threads()
-        # By lease: gets the reason why that job must stop.
+        # By lease: a future that is set to the reason when that job must stop.
         self._stops: dict[int, asyncio.Future[str]] = {}
-        # The functions that still run, although their items were given back.
+        # The functions that still run, although their items were released.
         self._stuck: set[asyncio.Task[BaseException | None]] = set()
         self.running: set[asyncio.Task[None]] = set()
         self.changed = asyncio.Event()
@@ -97,7 +97,7 @@ class Runner:
             return Reject("the body is not a JSON object")
 
         if task.time_limit:
-            # For a job that blocks this process, so that nothing below runs.
+            # If the job blocks this process, `_watch` cannot stop it. The keeper then lets its lease end.
             self._keeper.hold([job.item], limit=task.time_limit + GRACE)
         call = asyncio.create_task(self._call(task.function, job, arguments))
         error = await self._watch(job, call, task.time_limit)
@@ -127,7 +127,7 @@ class Runner:
         call = functools.partial(function, job, **arguments)
         try:
             result = call() if inspect.iscoroutinefunction(function) else await self._threads.run(call)
-            # Also from a plain function, such as a decorator's wrapper around an async one.
+            # A plain function can return an awaitable too, such as a decorator's wrapper around an async one.
             if inspect.isawaitable(result):
                 await result
         except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker

@@ -1,4 +1,4 @@
-"""Telling the cluster how jobs ended, however long it is down: what is done should not be done again."""
+"""Reports how jobs ended. It retries for as long as the cluster is down, so that a finished job does not run again."""
 
 import asyncio
 import logging
@@ -26,7 +26,7 @@ class Settler:
         self._warned = -math.inf
         self._acking = asyncio.Lock()
         self._next_acks: tuple[list[int], asyncio.Task[list[int]]] | None = None
-        # By lease, the jobs that wait for room: the item's queue, and the queues whose jobs can make room.
+        # By lease, the jobs that wait for space: the item's queue, and the queues whose jobs can free some.
         self.waiting: dict[int, tuple[str, list[str]]] = {}
 
     async def persist(self, call: Callable[[], Awaitable[T]]) -> T:
@@ -73,7 +73,7 @@ class Settler:
             try:
                 await self._client.commit([job.item], job.follow_ups)
             except Full as error:
-                # Without a queue, the cluster is full. The next stages can then make room.
+                # If the error names no queue, the cluster is full. Jobs of the next stages can then free space.
                 full = [error.metadata["queue"]] if "queue" in error.metadata else list(job.follow_ups)
                 self.waiting[job.item.lease] = (job.item.queue, full)
                 raise
@@ -91,7 +91,7 @@ class Settler:
             self._next_acks = (leases, asyncio.create_task(self._send_acks(leases)))
         leases, sending = self._next_acks
         leases.append(lease)
-        # Only the end of the worker cancels this, and then all who share the call.
+        # No shield is needed: only the worker's shutdown cancels this, and it cancels all jobs that share the call.
         return await sending
 
     async def _send_acks(self, leases: list[int]) -> list[int]:

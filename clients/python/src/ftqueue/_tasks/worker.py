@@ -86,7 +86,7 @@ class Worker:
         try:
             await _first(receiving, self._draining, stop or self._draining)
             self.drain()
-            # The items of an answer that is on its way would wait until their leases end.
+            # Let a Receive in flight finish. Otherwise its items would stay leased until their leases end.
             await asyncio.wait([receiving], timeout=max(self._asked + _LAST_CALL - time.monotonic(), 0))
             receiving.cancel()
             await asyncio.wait([receiving])
@@ -131,9 +131,9 @@ class Worker:
                 await self._changed(_POLL)
 
     async def _free_space(self) -> bool:
-        """If all jobs wait for room, starts one job of a full queue: this may be that queue's only worker."""
+        """If all jobs wait for space, starts one job of a full queue: this may be that queue's only worker."""
         waiting = self._settler.waiting.values()
-        # Not of a queue whose own job waits. So there is at most one extra job for each queue.
+        # Skip the queues that already have a waiting job, so that each queue gets at most one extra job.
         full = {target for _, targets in waiting for target in targets} - {source for source, _ in waiting}
         queues = [queue for queue in self._queues if queue in full][:_MAX_QUEUES]
         if not queues or len(waiting) < len(self._runner.running):

@@ -52,7 +52,7 @@ class Agent:
         self._calling = threading.Lock()
         (self.stream, stream), (self._calls, calls) = socket.socketpair(), socket.socketpair()
         for ours in (self.stream, self._calls):
-            # Whatever default timeout the program has set.
+            # Override any default socket timeout that the program has set.
             ours.setblocking(True)
             _sockets.add(ours)
         with stream, calls:
@@ -117,7 +117,7 @@ class Agent:
 
 
 def _close_in_child() -> None:
-    """Otherwise the agent would not notice the death of the consumer."""
+    """Closes inherited sockets after a fork. Otherwise the agent would not notice the death of the consumer."""
     for inherited in _sockets:
         inherited.close()
 
@@ -153,7 +153,7 @@ def main(stream_fd: int, calls_fd: int) -> None:
     else:
         leases.close("untried", "")
     warnings.submit(write, []).result()
-    # At once: a Receive may still wait.
+    # Exit without joining threads: a Receive may still be waiting.
     os._exit(0)
 
 
@@ -169,7 +169,7 @@ def _answer_calls(broker: Broker, calls: socket.socket) -> None:
 
 
 def _crash(failure: threading.ExceptHookArgs) -> None:
-    """Celery then connects again. Without one of its threads, the agent would only seem to work."""
+    """Exits if a thread fails, so that Celery reconnects. Without that thread, the agent would only seem to work."""
     traceback.print_exception(failure.exc_value)
     os._exit(1)
 

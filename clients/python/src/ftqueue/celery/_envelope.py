@@ -11,7 +11,7 @@ from kombu.utils import json
 
 from ..values import NewItem
 
-# A day less than the replicas take, in case clocks differ. A worker holds the task for the rest.
+# A day less than the replicas accept, in case clocks differ. A worker holds the task for the rest.
 _LONGEST_DELAY = timedelta(days=365)
 
 
@@ -24,7 +24,7 @@ def pack(message: dict[str, Any]) -> NewItem:
 
 
 def unpack(body: bytes, lease: int, attempts: int, channel: object) -> Any:
-    """Raises `ValueError` if the item is no message."""
+    """Raises `ValueError` if the item is not a message."""
     try:
         message = json.loads(body)
         properties = message["properties"]

@@ -15,12 +15,12 @@ from ..errors import Error
 from ..values import Item
 from ._broker import Broker, Fate, Unreachable
 
-# What one Receive takes.
+# The limits of one Receive.
 _MAX_QUEUES = 8
 _MAX_ITEMS = 100
 # For a consumer that sets no prefetch count.
 _DEFAULT_PREFETCH = 1000
-# Seconds that an ack waits for a Receive to ride on, or for other acks.
+# Seconds that an ack waits to be sent with a Receive, or with other acks.
 _LINGER = 0.005
 # Seconds that a Receive waits until half of the prefetch count is free. A call costs more than a short task.
 _GATHER = 0.003
@@ -57,10 +57,10 @@ class Leases:
         self._subscriptions: dict[str, int] = {}
         self._with_receiver: set[str] = set()
         self._temporary: set[str] = set()
-        # By lease: the items that the consumer has, and those of them that are renewed no longer.
+        # By lease: the items that the consumer has, and those of them whose lease is lost.
         self._held: dict[int, Item] = {}
         self._lost: set[int] = set()
-        # Leases whose fate the replicas have not confirmed yet.
+        # Leases whose ack or release the replicas have not confirmed yet.
         self._ended: dict[int, tuple[Fate, str]] = {}
         self._sending: set[int] = set()
         # The calls of Receive in flight that carry acks. They do not wait, and another Receive follows each.
@@ -191,7 +191,7 @@ class Leases:
             time.sleep(_LINGER)
             with self._lock:
                 ended = self._unsent()
-                # A Receive has taken those, and the newer ones have not waited yet.
+                # A Receive has carried the acks that waited, and the newer ones have not lingered yet.
                 if ended.keys().isdisjoint(waiting):
                     continue
                 if self._receives_with_acks and all(fate == "done" for fate, _ in ended.values()):
@@ -229,5 +229,5 @@ class Leases:
         if time.monotonic() > self._warned + _WARN_EVERY:
             self._warned = time.monotonic()
             self._warn(f"{what}, trying again: {error}")
-        # A refusal comes at once, and would come again at once.
+        # A refusal is immediate, so retrying without a pause would spin.
         time.sleep(0.5)

@@ -63,5 +63,5 @@ class Options:
 
     @property
     def key(self) -> tuple[str, str | None]:
-        """The same for connections that can share a client."""
+        """Equal for connections that can share a client."""
         return repr(self), self.client.token

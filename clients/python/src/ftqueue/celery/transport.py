@@ -62,7 +62,7 @@ class Channel(virtual.Channel):
             except Unreachable as error:
                 if not stored:
                     raise
-                # kombu would send it to all queues again.
+                # kombu must not retry: it would send the message to all queues again.
                 raise OperationalError(
                     f"the message is stored only in {', '.join(queues[:stored])}: {error}"
                 ) from error
@@ -114,7 +114,7 @@ class Channel(virtual.Channel):
             _agents[self._key] = self.agent
         number = next(self._numbers)
         self._subscriptions[number] = _Subscription(consumer_tag, self._name(queue), no_ack, callback)
-        # Later, so that all queues of a worker share one Receive.
+        # Announce it later, so that all queues of a worker share one Receive.
         self._unannounced.append(number)
         if self._hub:
             self._hub.call_soon(self.announce)
@@ -124,7 +124,7 @@ class Channel(virtual.Channel):
         numbers, self._unannounced = self._unannounced, []
         new = {number: self._subscriptions[number] for number in numbers if number in self._subscriptions}
         if new and self.agent:
-            # Those of the result backend rpc://. A queue of tasks may have other workers.
+            # Only queues of the result backend rpc:// are deleted. A queue of tasks may have other workers.
             temporary = {one.queue for one in new.values() if one.no_ack} & self._auto_delete
             self.agent.command("subscribe", {one.queue: number for number, one in new.items()}, temporary)
 
@@ -148,7 +148,7 @@ class Channel(virtual.Channel):
         return message is not None
 
     def basic_get(self, queue: str, no_ack: bool = False, **_: Any) -> Any:
-        """Its lease is not renewed."""
+        """Gets one message, whose lease is not renewed."""
         while item := self._call("get", self._name(queue)):
             self._fetched.add(item.lease)
             if message := self._open(item.queue, item.body, item.lease, item.attempts, no_ack):
