@@ -8,7 +8,7 @@ use ftqueue::testing::proto::{ListQueuesRequest, ReceiveRequest, RenewRequest};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::jobs::spread;
+use crate::jobs::{self, spread};
 use crate::load::Load;
 use crate::site::{Site, name_of, seconds};
 
@@ -112,7 +112,7 @@ pub(crate) async fn parked() {
 
 /// Prints how fast jobs are done on so many queues, and the memory of a replica.
 async fn report(site: &Site, what: &str, queues: usize) {
-    let figures = site.run_jobs(queues).await;
+    let figures = jobs::run(site, queues).await;
     println!("{what}: {} MB; {figures}", site.memory() / 1_000_000);
 }
 

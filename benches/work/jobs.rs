@@ -5,12 +5,10 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-use crate::site::Worker;
+use crate::site::{CLIENTS, Caller, Site};
 
-/// How many clients work at the same time.
-pub(crate) const CLIENTS: usize = 64;
 /// The length of an item's body, in bytes.
-pub(crate) const BODY: usize = 100;
+const BODY: usize = 100;
 
 const WARM_UP: Duration = Duration::from_secs(1);
 const MEASURED: Duration = Duration::from_secs(5);
@@ -21,11 +19,28 @@ pub(crate) struct Figures {
     rounds: Vec<Duration>,
 }
 
-/// Lets the clients work.
-pub(crate) async fn run(clients: Vec<Worker>) -> Figures {
+/// Works on each of the queues in turn.
+struct Worker {
+    caller: Caller,
+    queues: usize,
+    next: usize,
+}
+
+impl Worker {
+    async fn round(&mut self) {
+        self.next = (self.next + 1) % self.queues;
+        self.caller.push(self.next, 1, BODY).await;
+        let leases = self.caller.receive(self.next, 1).await;
+        self.caller.ack(leases).await;
+    }
+}
+
+/// Runs the load on the first `queues` queues.
+pub(crate) async fn run(site: &Site, queues: usize) -> Figures {
     let from = Instant::now() + WARM_UP;
     let mut running = JoinSet::new();
-    for mut client in clients {
+    for number in 0..CLIENTS {
+        let mut client = Worker { caller: site.caller(), queues, next: number * 1_567 };
         running.spawn(async move {
             let mut rounds = Vec::new();
             while Instant::now() < from + MEASURED {

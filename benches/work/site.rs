@@ -11,8 +11,9 @@ use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
 use crate::cluster::Cluster;
-use crate::jobs::{self, BODY, CLIENTS, Figures};
 
+/// How many clients work at the same time.
+pub(crate) const CLIENTS: usize = 64;
 /// How many connections the clients share: four to each replica, as in `ftqueue bench`.
 const CONNECTIONS: usize = 12;
 
@@ -38,12 +39,6 @@ impl Site {
         let number = self.callers.fetch_add(1, Ordering::Relaxed);
         let service = QueuesClient::new(self.connections[number % CONNECTIONS].clone());
         Caller { service, name: format!("bench-{number:026}"), requests: 0 }
-    }
-
-    /// Runs the load of [`jobs`] on the first so many queues.
-    pub(crate) async fn run_jobs(&self, queues: usize) -> Figures {
-        let worker = |number| Worker { caller: self.caller(), queues, next: number * 1_567 };
-        jobs::run((0..CLIENTS).map(worker).collect()).await
     }
 
     /// Lets all clients share the steps; gives what the steps gave.
@@ -118,25 +113,9 @@ impl Caller {
         received.iter().map(|item| item.lease).collect()
     }
 
-    async fn ack(&mut self, leases: Vec<u64>) {
+    pub(crate) async fn ack(&mut self, leases: Vec<u64>) {
         let ack = AckRequest { leases, request: self.next_name() };
         assert!(self.service.ack(ack).await.unwrap().into_inner().lost.is_empty());
-    }
-}
-
-/// Works on each of the queues in turn.
-pub(crate) struct Worker {
-    caller: Caller,
-    queues: usize,
-    next: usize,
-}
-
-impl Worker {
-    pub(crate) async fn round(&mut self) {
-        self.next = (self.next + 1) % self.queues;
-        self.caller.push(self.next, 1, BODY).await;
-        let leases = self.caller.receive(self.next, 1).await;
-        self.caller.ack(leases).await;
     }
 }
 
