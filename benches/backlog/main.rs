@@ -13,38 +13,18 @@ mod jobs;
 #[allow(dead_code, reason = "shared with the tests")]
 #[path = "../../tests/backlog/ledger.rs"]
 mod ledger;
+mod options;
 #[path = "../../tests/backlog/site.rs"]
 mod site;
 mod steps;
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::{LocalSet, spawn_local};
 
-/// Fill three replicas with jobs of 20 kB, kill them, replace a disk, back up, restore and drain; see benches/README.md
-#[derive(Parser)]
-struct Options {
-    /// The size of the backlog. TMPDIR needs room for three times as much
-    #[arg(long, default_value_t = 2.0, value_parser = gigabytes)]
-    gigabytes: f64,
-    /// How many bytes each replica and each command can allocate
-    #[arg(long, default_value_t = 512_000_000, value_parser = clap::value_parser!(u64).range(64 << 20..))]
-    memory: u64,
-    /// The program to measure
-    #[arg(long, env = "FTQ_NEW", default_value = env!("CARGO_BIN_EXE_ftqueue"))]
-    new: PathBuf,
-    /// Cargo passes this.
-    #[arg(long = "bench", hide = true)]
-    _bench: bool,
-}
-
-fn gigabytes(text: &str) -> Result<f64, &'static str> {
-    let gigabytes = text.parse().ok().filter(|it| (0.01..=10_000.0).contains(it));
-    gigabytes.ok_or("expected a number from 0.01 to 10000")
-}
+use crate::options::Options;
 
 /// Three copies exist at most. Each can have a log of 350 MB, and 3 % covers indexes, snapshots and merges.
 fn check_room(options: &Options) -> Result<(), String> {

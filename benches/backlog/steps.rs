@@ -3,8 +3,8 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use crate::Options;
 use crate::jobs::{Fails, Jobs, NONE_FAILS};
+use crate::options::Options;
 use crate::site::{Site, bytes_in, until};
 
 /// The length of a body.

@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime};
 use ftqueue::testing::proto::{NewItem, Policy, SetQueueRequest};
 use tokio::task::JoinSet;
 
-use crate::Options;
 use crate::compare::{Load, compare, percentiles};
+use crate::options::Options;
 use crate::site::{BATCH, Caller, QUEUE, Site, leases, plain_item, seconds};
 
 /// Jobs without options, at this tree's server and at another.

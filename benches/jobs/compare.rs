@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use ftqueue::testing::proto::NewItem;
 use tokio::task::JoinSet;
 
-use crate::Options;
+use crate::options::Options;
 use crate::site::{Caller, Site, leases, plain_item};
 
 /// Each client pushes a batch, receives one, acks it, and starts again.

@@ -5,49 +5,15 @@ mod cases;
 #[path = "../../tests/cluster/cluster.rs"]
 mod cluster;
 mod compare;
+mod options;
 mod site;
 
-use std::path::PathBuf;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use clap::{Parser, ValueEnum};
 
-/// Measures what options of items and riding acks cost or gain.
-#[derive(Parser)]
-struct Options {
-    /// What to measure; by default all, but `plain` only with --other
-    cases: Vec<Case>,
-
-    /// The server of an earlier commit, for the case `plain`
-    #[arg(long, value_name = "PROGRAM")]
-    other: Option<PathBuf>,
-
-    /// How many items, groups or keys a queue holds
-    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..))]
-    items: u32,
-
-    /// How often each side of a comparison is measured
-    #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..))]
-    rounds: u32,
-
-    /// How long one measurement takes
-    #[arg(long, default_value = "1s", value_parser = humantime::parse_duration)]
-    time: Duration,
-
-    /// `cargo bench` passes this
-    #[arg(long, hide = true)]
-    bench: bool,
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-enum Case {
-    Plain,
-    Riding,
-    Delayed,
-    Groups,
-    Keys,
-}
+use crate::options::{Case, Options};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {

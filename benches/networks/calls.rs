@@ -9,8 +9,8 @@ use ftqueue::testing::proto::{QCreateRequest, QPopRequest, QPushRequest};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::Result;
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::figures::Figures;
 use crate::load::CONNECTIONS;
 use crate::network::NODES;

@@ -10,10 +10,11 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use tonic::transport::{Channel, Endpoint};
 
+use crate::error::Result;
 use crate::network::{NODES, Network};
 use crate::options::Options;
 use crate::process::{Process, output, peak_memory};
-use crate::{Result, wait_for};
+use crate::wait::wait_for;
 
 pub(crate) struct Cluster<'a> {
     replicas: [Option<Process>; NODES],

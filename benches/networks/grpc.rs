@@ -13,8 +13,8 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 use tonic_types::StatusExt;
 
-use crate::Result;
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::ledger::Ledger;
 use crate::load::{BATCH, CONNECTIONS, Load, Mix, Queue, unique_name};
 use crate::network::NODES;

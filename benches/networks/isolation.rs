@@ -8,7 +8,8 @@ use std::process::ExitCode;
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::{Result, wait_for};
+use crate::error::Result;
+use crate::wait::wait_for;
 
 const INSIDE: &str = "FTQ_ISOLATED";
 

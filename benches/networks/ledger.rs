@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use ring::rand::{SecureRandom, SystemRandom};
 
-use crate::Result;
+use crate::error::Result;
 
 /// A body is its job's number, then a slice of these bytes. So checking all of it takes one comparison.
 static RANDOM: LazyLock<Vec<u8>> = LazyLock::new(|| {

@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use crate::error::Result;
 use crate::ledger::{Ledger, Outcome};
 use crate::options::{Options, Pushes};
-use crate::{Result, wait_for};
+use crate::wait::wait_for;
 
 /// The most jobs in a push, a receive or an ack.
 pub(crate) const BATCH: usize = 100;

@@ -2,8 +2,10 @@
 //!
 //! `benches/README.md` describes the scenarios and the method.
 
+mod bulk;
 mod calls;
 mod cluster;
+mod error;
 mod figures;
 mod grpc;
 mod isolation;
@@ -14,34 +16,17 @@ mod options;
 mod process;
 mod rabbitmq;
 mod scenarios;
+mod wait;
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
 use tokio::task::LocalSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
+use crate::error::Result;
 use crate::options::Options;
-
-/// An error ends its scenario, and the next scenario begins.
-type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
-
-/// Waits up to so many seconds for a condition. `what` completes "waited 10 s for".
-async fn wait_for(
-    what: &str,
-    seconds: u64,
-    mut holds: impl AsyncFnMut() -> Result<bool>,
-) -> Result {
-    let waiting = async {
-        while !holds().await? {
-            sleep(Duration::from_millis(10)).await;
-        }
-        Ok(())
-    };
-    let ended = timeout(Duration::from_secs(seconds), waiting).await;
-    ended.map_err(|_| format!("waited {seconds} s for {what}"))?
-}
 
 async fn run(options: &Options) -> Result<ExitCode> {
     if !isolation::is_inside() {
@@ -58,7 +43,7 @@ async fn run(options: &Options) -> Result<ExitCode> {
     for scenario in options.scenarios() {
         println!("## {scenario:?}\n");
         let (begun, tasks) = (Instant::now(), LocalSet::new());
-        let running = tasks.run_until(scenario.run(options, &zones));
+        let running = tasks.run_until(scenarios::run(scenario, options, &zones));
         let ended = timeout(Duration::from_secs(options.time_limit), running).await;
         if let Err(error) = ended.unwrap_or_else(|_| Err("--time-limit was reached".into())) {
             println!("\nFAILED: {error}");

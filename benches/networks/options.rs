@@ -6,9 +6,8 @@ use std::time::Duration;
 use clap::builder::RangedU64ValueParser;
 use clap::{Parser, ValueEnum};
 
-use crate::Result;
+use crate::error::Result;
 use crate::network::Network;
-use crate::scenarios::Scenario;
 
 /// Measure three replicas on emulated networks. Needs root; see benches/README.md
 #[derive(Parser)]
@@ -64,6 +63,32 @@ pub(crate) struct Options {
     /// Cargo passes this.
     #[arg(long = "bench", hide = true)]
     _bench: bool,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum Scenario {
+    /// Finished jobs a second, beside RabbitMQ
+    Table,
+    /// Jobs of 20 kB with 1 % loss, against loopback
+    Loss,
+    /// Small calls, old against new
+    Small,
+    /// The pause when a replica is killed or hangs, old against new
+    Pauses,
+    /// Small calls while one client pushes 1 MiB without a pause
+    Beside,
+    /// The copy to an emptied replica, old against new
+    Copy,
+    /// An emptied replica's return under full load
+    Rejoin,
+    /// Slow links, alone and shared with a TCP transfer
+    Links,
+    /// Thousands of large pushes at once
+    Overload,
+    /// A rolling upgrade from old to new under load
+    Upgrade,
+    /// FTQueue's part of the table, with the processor time of each process
+    Cell,
 }
 
 #[derive(Clone, Copy, ValueEnum)]

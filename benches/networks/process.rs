@@ -6,7 +6,8 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::{Result, wait_for};
+use crate::error::Result;
+use crate::wait::wait_for;
 
 /// A process that is killed when it is dropped.
 pub(crate) struct Process {

@@ -11,7 +11,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tun_rs::SyncDevice;
 
 use super::packet::{self, Packet};
-use crate::Result;
+use crate::error::Result;
 use crate::process::output;
 
 /// A link with a rate drops what would wait longer than this: its queue has 15 kB at 10 Mbit/s.

@@ -2,7 +2,6 @@
 //!
 //! Clients reach each node directly, without delay.
 
-pub(crate) mod bulk;
 mod line;
 mod packet;
 
@@ -18,8 +17,9 @@ use clap::ValueEnum;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use self::line::{Line, Shape};
+use crate::error::Result;
+use crate::isolation;
 use crate::process::output;
-use crate::{Result, isolation};
 
 pub(crate) const NODES: usize = 3;
 
@@ -132,7 +132,10 @@ fn namespace(node: usize) -> String {
 }
 
 /// Opens a socket or device in a node's namespace, where it then stays.
-fn in_zone<T: Send>(node: usize, open: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+pub(crate) fn in_zone<T: Send>(
+    node: usize,
+    open: impl FnOnce() -> io::Result<T> + Send,
+) -> io::Result<T> {
     let inside = || {
         let namespace = File::open(namespace(node))?;
         move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;

@@ -11,11 +11,12 @@ use amqprs::connection::{Connection, OpenConnectionArguments};
 use tempfile::TempDir;
 
 use self::queue::QuorumQueue;
+use crate::error::Result;
 use crate::load::{CONNECTIONS, Load, Mix};
 use crate::network::{NODES, Network};
 use crate::options::{Options, Pushes};
 use crate::process::{Process, output};
-use crate::{Result, wait_for};
+use crate::wait::wait_for;
 
 const FIRST_PORT: u16 = 5_672;
 

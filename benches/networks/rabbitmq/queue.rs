@@ -15,7 +15,7 @@ use amqprs::{Ack, BasicProperties, Cancel, CloseChannel, FieldTable, Nack, Retur
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::time::{Instant, timeout_at};
 
-use crate::Result;
+use crate::error::Result;
 use crate::ledger::Ledger;
 use crate::load::{BATCH, CONNECTIONS, Queue, unique_name};
 

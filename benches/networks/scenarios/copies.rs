@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use crate::Result;
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::figures::{heading, number, row};
 use crate::grpc::FtQueue;
 use crate::load::{Load, Mix};

@@ -7,8 +7,8 @@ use ftqueue::testing::proto::queues_client::QueuesClient;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::Result;
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::figures::{Figures, heading, row};
 use crate::grpc::{FtQueue, is_overloaded};
 use crate::ledger::Outcome;

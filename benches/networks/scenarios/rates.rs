@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::Result;
+use crate::bulk;
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::figures::{Figures, heading, number, row, size};
 use crate::grpc::FtQueue;
 use crate::load::Mix;
-use crate::network::{NODES, Network, Zones, bulk};
+use crate::network::{NODES, Network, Zones};
 use crate::options::{Options, Pushes};
 use crate::process::Usage;
 

@@ -6,12 +6,13 @@ use rustix::process::Signal;
 
 use crate::calls::Calls;
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::figures::{Figures, heading, row};
 use crate::grpc::FtQueue;
 use crate::load::Mix;
 use crate::network::{NODES, Network, Zones};
 use crate::options::{Options, Pushes};
-use crate::{Result, wait_for};
+use crate::wait::wait_for;
 
 /// One client at each replica, and full load.
 const CLIENTS: [usize; 2] = [NODES, 64];

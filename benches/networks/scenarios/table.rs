@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::Result;
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::figures::{Figures, heading, row, size};
 use crate::grpc::FtQueue;
 use crate::load::Mix;

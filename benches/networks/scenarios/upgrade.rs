@@ -5,13 +5,14 @@ use std::time::Instant;
 use rustix::process::Signal;
 
 use crate::cluster::Cluster;
+use crate::error::Result;
 use crate::figures::{heading, number, row};
 use crate::grpc::FtQueue;
 use crate::load::{Load, Mix};
 use crate::network::{NODES, Network};
 use crate::options::{Options, Pushes};
 use crate::process::{Process, output};
-use crate::{Result, wait_for};
+use crate::wait::wait_for;
 
 pub(super) async fn measure(options: &Options) -> Result {
     let ([old, new], network) = (options.old_and_new()?, Network::Loopback);

@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 
-use super::{Network, in_zone};
-use crate::Result;
+use crate::error::Result;
+use crate::network::{Network, in_zone};
 
 /// Sends from node 0 to node 1 for a time. Returns the MB a second that arrived.
 pub(crate) async fn transfer(time: Duration) -> Result<f64> {
