@@ -15,6 +15,7 @@
 //! ```
 
 mod askers;
+pub(crate) mod diagnosis;
 mod events;
 mod history;
 mod overview;

@@ -3,8 +3,9 @@
 use super::Stopped;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::ConnectionArguments;
-use crate::cli::status::{ask_all, latest};
+use crate::cli::status::ask_all;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause};
+use crate::monitor::diagnosis::list::latest;
 use crate::proto::{Configuration, Place, StatusResponse};
 
 /// What the replicas say of their list.

@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::{Answer, room};
+use crate::monitor::diagnosis::{Answer, room};
 use crate::proto::{Configuration, Place, Usage};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
 pub(super) fn object((endpoint, answer): &Answer) -> Value {
     let status = match answer {
-        Err(why) => return json!({ "endpoint": endpoint.to_string(), "error": why }),
+        Err(why) => return json!({ "endpoint": endpoint, "error": why }),
         Ok(status) => status,
     };
     let view = status.view.as_ref().map(|view| {
@@ -43,7 +43,7 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
         })
     });
     json!({
-        "endpoint": endpoint.to_string(),
+        "endpoint": endpoint,
         "replica": status.replica,
         "incarnation": status.incarnation,
         "status": status.status,

@@ -1,14 +1,8 @@
 //! `ftqueue status`: how a cluster is, by what all its replicas say.
 
-mod clocks;
-mod diagnosis;
 pub(super) mod json;
-mod list;
-mod paths;
-mod room;
 mod security;
 pub(super) mod table;
-mod trouble;
 
 use std::io::{self, Write as _};
 use std::time::Duration;
@@ -18,12 +12,12 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tonic::Code;
 
-use self::diagnosis::diagnose;
-pub(super) use self::list::latest;
 use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
+use crate::monitor::diagnosis::cluster::diagnose;
+use crate::monitor::diagnosis::{Answer, clocks, list, paths, room};
 use crate::proto::StatusResponse;
 
 /// How long a replica has to answer.
@@ -75,9 +69,6 @@ pub(crate) struct StatusArguments {
     credentials: CredentialArguments,
 }
 
-/// What came of asking a replica.
-type Answer = (Endpoint, Result<StatusResponse, String>);
-
 /// Runs the command.
 ///
 /// # Errors
@@ -87,7 +78,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let mut failures = asked.iter().filter_map(|(_, answer)| answer.as_ref().err());
     let is_refused = failures.any(|failure| failure.code == Code::Unauthenticated);
     let answers: Vec<Answer> =
-        asked.into_iter().map(|(at, answer)| (at, answer.map_err(why))).collect();
+        asked.into_iter().map(|(at, answer)| (at.to_string(), answer.map_err(why))).collect();
     let serving = answers.iter().filter(|(_, answer)| serves(answer)).count();
     let majority = serving > list::counted(&answers) / 2;
     let mut out = io::stdout().lock();

@@ -1,7 +1,7 @@
 //! How the replicas are protected, and where they differ.
 
-use super::Answer;
 use crate::cli::output::utc::utc;
+use crate::monitor::diagnosis::Answer;
 use crate::proto::Security;
 use crate::text::shown;
 use crate::types::{ReplicaId, in_words};

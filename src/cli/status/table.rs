@@ -2,8 +2,9 @@
 
 use comfy_table::{ContentArrangement, Table, presets};
 
-use super::{Answer, latest, room};
 use crate::cli::output::screen::WIDTH;
+use crate::monitor::diagnosis::list::latest;
+use crate::monitor::diagnosis::{Answer, room};
 use crate::proto::StatusResponse;
 
 /// What an operator needs first, in a width that every terminal has.
@@ -28,7 +29,7 @@ pub(super) fn narrow(answers: &[Answer]) -> String {
             }
             Err(_) => ("no answer".to_owned(), "?".to_owned()),
         };
-        let mut row = vec![id(answers, place), endpoint.to_string(), serves, behind];
+        let mut row = vec![id(answers, place), endpoint.clone(), serves, behind];
         if let Ok(StatusResponse { usage: Some(usage), .. }) = answer {
             let percents = [room::memory_percent(usage), room::disk_percent(usage)];
             row.extend(percents.map(|it| it.map_or_else(|| "?".to_owned(), |it| format!("{it}%"))));
@@ -55,7 +56,7 @@ pub(super) fn wide(answers: &[Answer]) -> String {
         "durability",
     ]);
     for (place, (endpoint, answer)) in answers.iter().enumerate() {
-        let (id, endpoint) = (id(answers, place), endpoint.to_string());
+        let (id, endpoint) = (id(answers, place), endpoint.clone());
         table.add_row(match answer {
             Ok(status) => vec![
                 id,
@@ -105,10 +106,7 @@ fn id(answers: &[Answer], place: usize) -> String {
     let known = replicas == Some(answers.len()) && answers.iter().enumerate().all(in_order);
     let listed = || {
         let places = &latest(told(answers))?.places;
-        places
-            .iter()
-            .find(|it| it.endpoint == answers[place].0.as_str())
-            .map(|it| it.replica.to_string())
+        places.iter().find(|it| it.endpoint == answers[place].0).map(|it| it.replica.to_string())
     };
     let is_first_list = latest(told(answers)).is_none_or(|list| list.number == 1);
     if known && is_first_list {

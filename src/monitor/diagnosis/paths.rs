@@ -7,7 +7,7 @@ use crate::proto::Peer;
 use crate::types::{ReplicaId, in_words};
 
 /// A paragraph for each cause, with what to do.
-pub(super) fn diagnose(answers: &[Answer]) -> Vec<String> {
+pub(crate) fn diagnose(answers: &[Answer]) -> Vec<String> {
     let peers = answers.iter().flat_map(|(_, answer)| answer).flat_map(|status| &status.peers);
     let mut paragraphs = Vec::new();
     if let Some(bytes) = peers.filter_map(|peer| peer.datagram_limit_bytes).min() {

@@ -11,12 +11,12 @@ use crate::types::{ReplicaId, in_words};
 const NEARLY_FULL: u64 = 80;
 
 /// How much the items take of the memory that they may take, in percent. Pushes are refused at 100.
-pub(super) fn memory_percent(usage: &Usage) -> Option<u64> {
+pub(crate) fn memory_percent(usage: &Usage) -> Option<u64> {
     percent(usage.items_memory_bytes, usage.items_memory_limit_bytes)
 }
 
 /// How much is taken of the disk without its reserve, in percent. The disk is short at 100.
-pub(super) fn disk_percent(usage: &Usage) -> Option<u64> {
+pub(crate) fn disk_percent(usage: &Usage) -> Option<u64> {
     if usage.disk_is_short {
         return Some(100);
     }
@@ -35,7 +35,7 @@ fn told(answers: &[Answer]) -> impl Iterator<Item = (&StatusResponse, &Usage)> {
 }
 
 /// Paragraphs about what is full, nearly full or lost, with what to do. None if all is well.
-pub(super) fn diagnose(answers: &[Answer]) -> Vec<String> {
+pub(crate) fn diagnose(answers: &[Answer]) -> Vec<String> {
     [memory, short_disks, unseen_limits, filling_disks, damaged_bodies, lost_bodies]
         .into_iter()
         .filter_map(|paragraph| paragraph(answers))
@@ -138,7 +138,7 @@ fn disks_are(ids: &[ReplicaId]) -> String {
 }
 
 /// A line for each long task and for missing bodies; if `verbose`, also one with each replica's sizes.
-pub(super) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {
+pub(crate) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {
     let mut remarks = Vec::new();
     for (status, usage) in told(answers) {
         let mut say = |what: String| remarks.push(format!("replica {} {what}", status.replica));

@@ -11,7 +11,7 @@ use crate::types::{ReplicaId, in_words};
 const SILENCE_MS: u64 = 300;
 
 /// Says how a cluster is, by what came of asking its replicas.
-pub(super) fn diagnose(answers: &[Answer]) -> String {
+pub(crate) fn diagnose(answers: &[Answer]) -> String {
     if let Some(conflict) = same_id(answers) {
         return conflict;
     }

@@ -6,7 +6,7 @@ use super::Answer;
 use crate::proto::{Configuration, StatusResponse};
 
 /// The latest list that one of these replicas knows.
-pub(in crate::cli) fn latest<'a>(
+pub(crate) fn latest<'a>(
     told: impl IntoIterator<Item = &'a StatusResponse>,
 ) -> Option<&'a Configuration> {
     let lists = told.into_iter().filter_map(|it| Some((it.configuration.as_ref()?, it.serving)));
@@ -18,7 +18,7 @@ fn told(answers: &[Answer]) -> impl Iterator<Item = &StatusResponse> {
 }
 
 /// The ids of the replicas that vote. Those that leave do so for as long as others only join.
-pub(super) fn voters(answers: &[Answer]) -> BTreeSet<u32> {
+pub(crate) fn voters(answers: &[Answer]) -> BTreeSet<u32> {
     let Some(list) = latest(told(answers)) else {
         let replicas =
             told(answers).filter(|it| it.reason != "JOINING").map(|it| it.peers.len() + 1);
@@ -30,13 +30,13 @@ pub(super) fn voters(answers: &[Answer]) -> BTreeSet<u32> {
 }
 
 /// Whether the process that answered is no voter, but waits to be one or was one.
-pub(super) fn is_apart(status: &StatusResponse, voters: &BTreeSet<u32>) -> bool {
+pub(crate) fn is_apart(status: &StatusResponse, voters: &BTreeSet<u32>) -> bool {
     ["JOINING", "REMOVED"].contains(&status.reason.as_str())
         || !status.serving && !voters.contains(&status.replica)
 }
 
 /// How many of the endpoints count for a majority.
-pub(super) fn counted(answers: &[Answer]) -> usize {
+pub(crate) fn counted(answers: &[Answer]) -> usize {
     let voters = voters(answers);
     let counted = answers.len() - told(answers).filter(|it| is_apart(it, &voters)).count();
     // Endpoints that are silent may be those of removed machines.
@@ -47,7 +47,7 @@ pub(super) fn counted(answers: &[Answer]) -> usize {
 }
 
 /// That the list is being changed, if it is.
-pub(super) fn diagnose(answers: &[Answer]) -> Option<String> {
+pub(crate) fn diagnose(answers: &[Answer]) -> Option<String> {
     let number = latest(told(answers)).filter(|list| !list.in_force)?.number;
     Some(format!(
         "The list of replicas is being changed: configuration {number} is not in force yet. `ftqueue replicas list` shows \

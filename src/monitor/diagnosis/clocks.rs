@@ -9,7 +9,7 @@ use crate::proto::StatusResponse;
 const DIFFERENT: u64 = 1_000;
 
 /// A paragraph about clocks that differ, with what to do. None if they agree.
-pub(super) fn diagnose(answers: &[Answer]) -> Option<String> {
+pub(crate) fn diagnose(answers: &[Answer]) -> Option<String> {
     let told = answers.iter().flat_map(|(_, answer)| answer).map(clocks);
     let clocks = told.max_by_key(Vec::len)?;
     let (middle, reference) = *clocks.get((clocks.len() - 1) / 2)?;
