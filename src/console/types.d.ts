@@ -31,6 +31,14 @@ interface Status {
   queues: QueueRow[];
   more_queues: boolean;
   events: Happening[];
+  findings: [ClusterFinding, ...ClusterFinding[]];
+}
+
+interface ClusterFinding {
+  severity: "critical" | "warning" | "note" | "ok";
+  kind: string;
+  headline: string;
+  advice: string;
 }
 
 interface Replica {

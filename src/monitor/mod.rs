@@ -8,6 +8,8 @@
 //! history    half an hour of values
 //! tracks     the queues that have a history
 //! replicas   the states of the replicas
+//! own_status a replica's report as `Status` answers it
+//! diagnosis  what is wrong with the cluster, for the page and `ftqueue status`
 //! events     what happened lately
 //! status     a queue's status, and why it does not move
 //! viewer     what a caller may see
@@ -19,6 +21,7 @@ pub(crate) mod diagnosis;
 mod events;
 mod history;
 mod overview;
+mod own_status;
 mod replicas;
 mod report;
 mod status;
@@ -35,6 +38,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::history::Slowest;
+pub(crate) use self::own_status::own_status;
 pub(crate) use self::viewer::Viewer;
 pub(crate) use self::watch::Watch;
 use crate::runtime::{Handle, Refusal};

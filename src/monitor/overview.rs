@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use super::diagnosis::diagnose;
 use super::history::{milliseconds, wall_clock};
+use super::own_status::own_status;
 use super::traffic::Flow;
 use super::viewer::Viewer;
 use super::watch::Watch;
@@ -46,6 +48,10 @@ impl Watch {
             self.history.with_sums(tracks.map(|(_, track)| &track.history)).message(self.step())
         };
         let voters = report.configuration.places.iter().filter(|place| place.votes).count();
+        let fullness = self.replicas.fullness(&report);
+        // Every caller that gets an overview may also call `Status`, so the findings reveal nothing new.
+        let answer = (String::new(), Ok(own_status(&report)));
+        let findings = diagnose(&[answer], fullness.seconds_until_full);
         Ok(GetOverviewResponse {
             time_ms: wall_clock(),
             cluster: self.cluster.clone(),
@@ -58,13 +64,14 @@ impl Watch {
             majority: voters as u32 / 2 + 1,
             caller: Some(viewer.info()),
             warnings: Vec::new(),
-            fullness: Some(self.replicas.fullness(&report)),
+            fullness: Some(fullness),
             replicas: self.replicas.statuses(&report),
             totals: Some(totals),
             history: Some(history),
             queues,
             more_queues,
             events: self.events.with_cluster(sees),
+            findings: findings.into_iter().map(Into::into).collect(),
         })
     }
 

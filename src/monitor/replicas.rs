@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
+use super::diagnosis::is_memory_full;
 use super::events::Events;
 use super::history::milliseconds;
 use crate::proto::{Fullness, ReplicaStatus};
@@ -124,7 +125,7 @@ impl Replicas {
 }
 
 fn full(report: &Report) -> &'static str {
-    match report.usage.items_memory >= report.usage.items_memory_limit / 100 * 99 {
+    match is_memory_full(report.usage.items_memory, report.usage.items_memory_limit) {
         _ if report.disks_refuse_pushes => "disk",
         true => "memory",
         false => "",

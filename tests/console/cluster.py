@@ -50,6 +50,8 @@ class Cluster:
     def __init__(self, binary, folder, replicas=3, flags=(), token=None, ca=None, history_step="1s"):
         self.binary, self.folder, self.flags, self.token = binary, folder, flags, token
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("FTQUEUE_")}
+        # Otherwise the page would warn of this machine's disk if that is nearly full.
+        self.environment["FTQUEUE_DISK_QUOTA"] = "4GiB"
         if history_step:
             self.environment["FTQUEUE_HISTORY_STEP"] = history_step
         ports = free_ports(3 * replicas)

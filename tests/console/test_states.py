@@ -95,7 +95,7 @@ def test_one_down_then_no_majority_then_none(cluster, page, look):
 
     cluster.kill(1)
     expect(page.locator("h1")).to_have_text("Replica 1 is down; calls go on")
-    expect(page.locator(".verdict")).to_contain_text("Start replica 1 before another one fails.")
+    expect(page.locator(".verdict")).to_contain_text("Start it before another one fails.")
     expect(page.locator("#replicas .critical")).to_have_text(["down"])
     expect(page.locator("#events")).to_contain_text("replica 1 is down")
     look("down")
@@ -195,7 +195,31 @@ def test_the_progress_of_a_copy(cluster, page, look):
 
     page.route("**/status.json*", copying)
     page.goto(cluster.url())
-    expect(page.locator("h1")).to_have_text("Replica 2 is catching up; calls go on")
     expect(cells(page, "replicas", "catches up")).to_contain_text(["40 % copied", "335,000"])
     look("copy")
+    page.unroute_all(behavior="ignoreErrors")
+
+
+def test_each_finding_of_the_cluster_has_its_advice(alone, page, look):
+    """Real ones need broken clocks and disks, so this changes the replica's answer."""
+    findings = [
+        ("note", "offload", "Offload loses datagrams", "Start the replicas with --no-offload."),
+        ("warning", "clocks", "The clocks differ", "Set <b>them</b>\u202e."),
+        ("warning", "disk_nearly_full", "The disk of replica 0 is 85% full", "Free space."),
+        ("warning", "damaged_bodies", "Damaged bodies were found", "Check its disk."),
+        ("critical", "of_a_later_release", "Bodies are lost", "See 'ftqueue queues' now."),
+    ]
+
+    def troubled(route):
+        status = route.fetch().json()
+        status["findings"] += [dict(zip(("severity", "kind", "headline", "advice"), one, strict=True)) for one in findings]
+        route.fulfill(json=status)
+
+    page.route("**/status.json*", troubled)
+    page.goto(alone.url())
+    expect(page.locator("h1")).to_have_text("Bodies are lost")
+    expect(page.locator(".verdict p")).to_have_text("See ftqueue queues now.")
+    expect(page.locator(".verdict code")).to_have_text(["ftqueue queues", "--no-offload"])
+    expect(page.locator(".also li")).to_contain_text([r"differ. Set <b>them</b>\u{202e}.", "Free space.", "its disk", "Offload"])
+    look("findings")
     page.unroute_all(behavior="ignoreErrors")

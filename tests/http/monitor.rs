@@ -165,12 +165,25 @@ async fn a_replica_without_a_majority_says_what_it_knows() {
         has_event(it, "replica_down") && it["serving"] == true
     });
     assert_eq!(states(&status), ["serving", "down", "serving"]);
+    let finding = json!({
+        "severity": "warning",
+        "kind": "replicas",
+        "headline": "Replica 1 is down; calls go on",
+        "advice": "Start it before another one fails.",
+    });
+    assert_eq!(status["findings"][0], finding);
     cluster.replicas[2].kill().await;
     let status = until(&ports[0], "/status.json", |it| {
         it["reason"] == "NO_MAJORITY" && states(it) == ["waiting", "down", "down"]
     });
     assert_eq!((&status["majority"], &status["queues"][0]["ready"]), (&json!(2), &json!(2)));
     assert_eq!(status["queues"][0]["hindrance"], "", "no worker can ask");
+    // The command says the same as the page if it asks the same replica.
+    let headline = "Replicas 1 and 2 are down; no call is answered here";
+    let first = &status["findings"][0];
+    assert_eq!((&first["severity"], &first["headline"]), (&json!("critical"), &json!(headline)));
+    let ran = run(&["status", "--endpoints", &cluster.replicas[0].grpc.to_string()]);
+    assert!(ran.exit == 1 && ran.out.starts_with(headline), "{ran:?}");
     let ran = run(&["workers", "--endpoints", &endpoints(&cluster)]);
     assert!(ran.exit == 0 && ran.err.contains("can be outdated"), "{ran:?}");
 }

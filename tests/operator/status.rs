@@ -209,12 +209,12 @@ async fn a_person_is_warned_before_pushes_are_refused() {
         }
     }
     let (warned, percent) = (told(), percent().unwrap());
-    assert!(warned.contains(&format!("\nThe queues are {percent}% full: ")), "{warned}");
+    assert!(warned.contains(&format!("\nThe queues are {percent}% full. ")), "{warned}");
     assert_eq!(cell(&warned, &endpoint, "memory full"), format!("{percent}%"));
     assert!(cell(&warned, &endpoint, "disk full").ends_with('%'), "{warned}");
 
     while client.push(push.clone()).await.is_ok() {}
-    assert!(told().contains("\nThe queues are full: "), "{}", told());
+    assert!(told().contains("\nThe queues are full; pushes are refused. "), "{}", told());
     assert_eq!(run(&["purge", "mail", "--yes", "--endpoints", &endpoint]).exit, 0);
     until_status(&cluster, "room", |all| all[0]["usage"]["memory_full_percent"] == 0);
 }

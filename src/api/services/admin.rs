@@ -12,14 +12,13 @@ use crate::api::access::gate::Pass;
 use crate::api::access::security::Security;
 use crate::api::deadline::patience_of;
 use crate::api::errors::Failure;
-use crate::proto;
+use crate::monitor::own_status;
 use crate::proto::ft_queue_admin_server::FtQueueAdmin;
 use crate::proto::{
     BackupRequest, CheckBodiesRequest, CheckBodiesResponse, SetReplicasRequest,
     SetReplicasResponse, StatusRequest, StatusResponse,
 };
-use crate::runtime::{Backups, Durability, Handle, PeerReport, Readiness, Report, Usage, View};
-use crate::types::{ReplicaId, ViewNumber};
+use crate::runtime::{Backups, Durability, Handle};
 
 /// The service beside the calls.
 pub(in crate::api) struct Admin {
@@ -48,7 +47,8 @@ impl FtQueueAdmin for Admin {
         _request: Request<StatusRequest>,
     ) -> Result<Response<StatusResponse>, Status> {
         let report = self.replica.report().await.map_err(Failure::Refused)?;
-        Ok(Response::new(response(&report, self.durability, &self.security)))
+        let (durability, security) = (self.durability.to_string(), Some(self.security.report()));
+        Ok(Response::new(StatusResponse { durability, security, ..own_status(&report) }))
     }
 
     type BackupStream = BackupStream;
@@ -81,97 +81,4 @@ impl FtQueueAdmin for Admin {
         audit::listed(caller, address, answer.number, &list);
         Ok(Response::new(answer))
     }
-}
-
-fn response(report: &Report, durability: Durability, security: &Security) -> StatusResponse {
-    let (reason, why_not) = match &report.readiness {
-        Readiness::Ready => ("", String::new()),
-        Readiness::NotReady(reason, why) => (reason.name(), why.clone()),
-    };
-    StatusResponse {
-        replica: report.id.0.into(),
-        incarnation: report.incarnation.0,
-        status: report.status.to_owned(),
-        status_ms: milliseconds(report.status_for),
-        view: report.view.as_ref().map(view),
-        promised: number(report.promised),
-        serving: report.readiness == Readiness::Ready,
-        why_not,
-        serving_ms: milliseconds(report.readiness_for),
-        delivered: report.marks.delivered.0,
-        committed: report.marks.committed.0,
-        durable: report.marks.durable.0,
-        ordered: report.marks.ordered.0,
-        sequence: report.sequence,
-        open_calls: report.open_calls as u64,
-        durability: durability.to_string(),
-        peers: report.peers.iter().map(peer).collect(),
-        reason: reason.to_owned(),
-        security: Some(security.report()),
-        rejects: report.rejects.unwrap_or_default().to_owned(),
-        usage: Some(usage(&report.usage)),
-        configuration: replicas::configuration(report),
-    }
-}
-
-fn usage(usage: &Usage) -> proto::Usage {
-    proto::Usage {
-        memory_bytes: usage.memory,
-        items_memory_bytes: usage.items_memory,
-        items_memory_limit_bytes: usage.items_memory_limit,
-        disk_size_bytes: usage.disk_size,
-        disk_free_bytes: usage.disk_free,
-        disk_reserve_bytes: usage.disk_reserve,
-        disk_is_short: usage.disk_is_short,
-        body_bytes: usage.body_bytes,
-        loose_bytes: usage.loose_bytes,
-        missing_bodies: usage.missing_bodies,
-        missing_bytes: usage.missing_bytes,
-        lost_bodies: usage.lost_bodies,
-        copy_percent: usage.copy_percent.map(u32::from),
-        snapshot_percent: usage.snapshot_percent.map(u32::from),
-        backup_percent: usage.backup_percent.map(u32::from),
-        check_percent: usage.check_percent.map(u32::from),
-        damaged_bodies: usage.damaged_bodies,
-    }
-}
-
-fn view(view: &View) -> proto::View {
-    let members = view.members.iter();
-    let member = |member: &crate::types::Member| proto::Member {
-        replica: member.id.0.into(),
-        incarnation: member.incarnation.0,
-    };
-    proto::View {
-        number: number(view.number),
-        members: members.map(member).collect(),
-        start: view.start.0,
-    }
-}
-
-fn peer(peer: &PeerReport) -> proto::Peer {
-    proto::Peer {
-        replica: peer.id.0.into(),
-        incarnation: peer.incarnation.map_or(0, |incarnation| incarnation.0),
-        unheard_ms: peer.unheard_for.map(milliseconds),
-        hears: peer.hears.iter().map(|ReplicaId(id)| u32::from(*id)).collect(),
-        suspected: peer.suspected.clone().unwrap_or_default(),
-        delivered: peer.delivered.0,
-        round_trip_us: u64::try_from(peer.round_trip.as_micros()).unwrap_or(u64::MAX),
-        clock_offset_ms: peer.clock_offset,
-        datagram_limit_bytes: peer.datagram_limit.and_then(|bytes| bytes.try_into().ok()),
-        offload_fails: peer.offload_fails,
-    }
-}
-
-fn number(view: ViewNumber) -> String {
-    if view == ViewNumber::NONE {
-        String::new()
-    } else {
-        format!("{}.{}", view.round, view.proposer.0)
-    }
-}
-
-fn milliseconds(time: std::time::Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

@@ -5,7 +5,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::ConnectionArguments;
 use crate::cli::status::ask_all;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause};
-use crate::monitor::diagnosis::list::latest;
+use crate::monitor::diagnosis::latest;
 use crate::proto::{Configuration, Place, StatusResponse};
 
 /// What the replicas say of their list.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::monitor::diagnosis::{Answer, room};
+use crate::monitor::diagnosis::{Answer, disk_percent, memory_percent};
 use crate::proto::{Configuration, Place, Usage};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
@@ -30,6 +30,7 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
             "clock_offset_ms": peer.clock_offset_ms,
             "datagram_limit_bytes": peer.datagram_limit_bytes,
             "offload_fails": peer.offload_fails,
+            "disk_is_short": peer.disk_is_short,
         })
     };
     let security = status.security.as_ref().map(|security| {
@@ -88,8 +89,8 @@ pub(in crate::cli) fn configuration(configuration: &Configuration) -> Value {
 
 fn usage(usage: &Usage) -> Value {
     json!({
-        "memory_full_percent": room::memory_percent(usage),
-        "disk_full_percent": room::disk_percent(usage),
+        "memory_full_percent": memory_percent(usage),
+        "disk_full_percent": disk_percent(usage),
         "memory_bytes": usage.memory_bytes,
         "items_memory_bytes": usage.items_memory_bytes,
         "items_memory_limit_bytes": usage.items_memory_limit_bytes,
@@ -97,6 +98,7 @@ fn usage(usage: &Usage) -> Value {
         "disk_free_bytes": usage.disk_free_bytes,
         "disk_reserve_bytes": usage.disk_reserve_bytes,
         "disk_is_short": usage.disk_is_short,
+        "disks_refuse_pushes": usage.disks_refuse_pushes,
         "body_bytes": usage.body_bytes,
         "loose_bytes": usage.loose_bytes,
         "missing_bodies": usage.missing_bodies,

@@ -1,6 +1,7 @@
 //! `ftqueue status`: how a cluster is, by what all its replicas say.
 
 pub(super) mod json;
+mod room;
 mod security;
 pub(super) mod table;
 
@@ -16,14 +17,13 @@ use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
-use crate::monitor::diagnosis::cluster::diagnose;
-use crate::monitor::diagnosis::{Answer, clocks, list, paths, room};
+use crate::monitor::diagnosis::{Answer, counted, diagnose};
 use crate::proto::StatusResponse;
 
 /// How long a replica has to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Instead of a diagnosis, which would take a replica that refuses for one that is down.
+/// Instead of the first finding, which would take a replica that refuses for one that is down.
 const REFUSED: &str =
     "A replica runs, but refuses to tell this caller its status. Check --tls-ca and --token-file.";
 
@@ -80,18 +80,18 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let answers: Vec<Answer> =
         asked.into_iter().map(|(at, answer)| (at.to_string(), answer.map_err(why))).collect();
     let serving = answers.iter().filter(|(_, answer)| serves(answer)).count();
-    let majority = serving > list::counted(&answers) / 2;
+    let majority = serving > counted(&answers) / 2;
     let mut out = io::stdout().lock();
     if arguments.json {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
         writeln!(out, "{}", json!({ "majority_serves": majority, "replicas": replicas }))?;
     } else {
-        let diagnosis = if is_refused { REFUSED.to_owned() } else { diagnose(&answers) };
-        writeln!(out, "{}\n", wrapped(&diagnosis))?;
-        list::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
-        room::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
-        clocks::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
-        paths::diagnose(&answers).iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
+        let mut paragraphs: Vec<_> =
+            diagnose(&answers, None).iter().map(ToString::to_string).collect();
+        if is_refused {
+            REFUSED.clone_into(&mut paragraphs[0]);
+        }
+        paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         writeln!(out, "{table}")?;
         let mut remarks = table::remarks(&answers, arguments.verbose);

@@ -3,8 +3,7 @@
 use comfy_table::{ContentArrangement, Table, presets};
 
 use crate::cli::output::screen::WIDTH;
-use crate::monitor::diagnosis::list::latest;
-use crate::monitor::diagnosis::{Answer, room};
+use crate::monitor::diagnosis::{Answer, disk_percent, latest, memory_percent, time, told};
 use crate::proto::StatusResponse;
 
 /// What an operator needs first, in a width that every terminal has.
@@ -31,7 +30,7 @@ pub(super) fn narrow(answers: &[Answer]) -> String {
         };
         let mut row = vec![id(answers, place), endpoint.clone(), serves, behind];
         if let Ok(StatusResponse { usage: Some(usage), .. }) = answer {
-            let percents = [room::memory_percent(usage), room::disk_percent(usage)];
+            let percents = [memory_percent(usage), disk_percent(usage)];
             row.extend(percents.map(|it| it.map_or_else(|| "?".to_owned(), |it| format!("{it}%"))));
         }
         table.add_row(row);
@@ -87,10 +86,6 @@ pub(in crate::cli) fn table(header: &[&str]) -> Table {
         column.set_padding((0, 2));
     }
     table
-}
-
-fn told(answers: &[Answer]) -> impl Iterator<Item = &StatusResponse> {
-    answers.iter().filter_map(|(_, answer)| answer.as_ref().ok())
 }
 
 /// The id of a replica. One that did not answer has the id that is left, or that of its place among the endpoints where
@@ -150,16 +145,4 @@ pub(super) fn remarks(answers: &[Answer], suspicions: bool) -> Vec<String> {
         }
     }
     remarks
-}
-
-/// A duration in its largest unit.
-fn time(milliseconds: u64) -> String {
-    let seconds = milliseconds / 1_000;
-    match seconds {
-        0..10 => format!("{seconds}.{} s", milliseconds % 1_000 / 100),
-        10..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        7_200..172_800 => format!("{} h", seconds / 3_600),
-        _ => format!("{} days", seconds / 86_400),
-    }
 }

@@ -1,6 +1,6 @@
 //! What `status` shows of each replica.
 
-use super::table;
+use super::{room, table};
 use crate::monitor::diagnosis::tests::cluster;
 use crate::proto::Usage;
 
@@ -8,9 +8,7 @@ use crate::proto::Usage;
 fn the_table_fits_every_terminal() {
     let mut answers = cluster("ok down ok full ok");
     for (id, (endpoint, answer)) in answers.iter_mut().enumerate() {
-        *endpoint = format!("replica-{id}.ftqueue-headless.messaging.svc.cluster.local:7001")
-            .parse()
-            .unwrap();
+        *endpoint = format!("replica-{id}.ftqueue-headless.messaging.svc.cluster.local:7001");
         if let Ok(status) = answer {
             (status.serving_ms, status.sequence) = (123 * 60_000, u64::MAX - id as u64);
             status.usage = Some(Usage { disk_is_short: true, ..Usage::default() });
@@ -34,4 +32,21 @@ fn only_replicas_that_say_how_full_they_are_have_percentages() {
     let last_words = |line: &str| line.split_whitespace().skip(5).collect::<Vec<_>>().join(" ");
     let ends: Vec<_> = text.lines().map(last_words).collect();
     assert_eq!(ends, ["memory full disk full", "0", "0 25% ?", "0"], "{text}");
+}
+
+#[test]
+fn long_tasks_are_shown() {
+    let mut answers = cluster("ok ok ok");
+    assert_eq!(room::remarks(&answers, true), [""; 0]);
+    let usage = answers[1].1.as_mut().unwrap().usage.insert(Usage::default());
+    (usage.copy_percent, usage.snapshot_percent) = (Some(0), Some(7));
+    usage.backup_percent = Some(99);
+    assert_eq!(
+        room::remarks(&answers, false),
+        [
+            "replica 1 is copying from the others: 0%",
+            "replica 1 is writing a snapshot: 7%",
+            "replica 1 is sending a backup: 99%",
+        ]
+    );
 }

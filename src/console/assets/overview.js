@@ -2,7 +2,7 @@
 
 import { hasReason, read } from "./api.js";
 import { historyChart } from "./chart.js";
-import { clusterFindings, replicasInBrief } from "./cluster-findings.js";
+import { clusterFindings } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { counted, span } from "./format.js";
 import { also, command, eventList, section, verdict } from "./parts.js";
@@ -57,12 +57,13 @@ function factsOf(name) {
 function findings(status) {
   // A replica that does not serve has outdated figures of the queues.
   const ofQueues = status.serving ? status.queues.flatMap((queue) => queueFindings(queue).slice(0, 1)) : [];
-  return gravestFirst([...clusterFindings(status), ...ofQueues]);
+  return gravestFirst([...clusterFindings(status).filter(({ level }) => level !== "ok"), ...ofQueues]);
 }
 
 /** @param {Status} status @returns {Finding} */
 function allWell(status) {
-  const replicas = replicasInBrief(status);
+  const [serving] = clusterFindings(status);
+  const replicas = [serving.headline, ". ", serving.advice];
   if (status.totals.queues > 0) return { level: "ok", headline: "All is well", advice: [flow(status.totals), " ", replicas] };
   const send = status.caller.push && [" Send a first item below, or with ", command("send", "mail", "hello"), "."];
   const headline = status.caller.name && !status.caller.admin ? "There is no queue that you may see" : "Ready for the first item";
@@ -75,17 +76,19 @@ function allWell(status) {
  * @param {Finding[]} further
  */
 function top(status, first, further) {
-  /** @param {Finding} finding */
-  const linked = ({ headline, queue }) => (queue ? h("a", { href: link("queues", queue) }, headline) : headline);
+  // A queue's view has the advice for it. That for the cluster has no other place.
+  const ofCluster = further.filter(({ queue }) => !queue).map(({ headline, advice }) => [headline, ". ", advice]);
+  const ofQueues = further.flatMap(({ headline, queue }) => (queue ? [h("a", { href: link("queues", queue) }, headline)] : []));
   const left = status.fullness.seconds_until_full;
   const room =
     first.queue && first.chart === "ready" && left !== undefined && ` At this rate, the memory lasts for about ${span(left)}.`;
-  const replicas = first.queue && clusterFindings(status).length === 0 && " The replicas are well.";
-  const unnamed = further.length - FURTHER_FINDINGS;
+  const replicas = first.queue && status.findings.every(({ severity }) => severity === "ok") && " The replicas are well.";
+  const unnamed = ofQueues.length - FURTHER_FINDINGS;
   return verdict(
     { ...first, advice: [first.advice, room, replicas] },
     also([
-      ...further.slice(0, FURTHER_FINDINGS).map(linked),
+      ...ofCluster,
+      ...ofQueues.slice(0, FURTHER_FINDINGS),
       ...(unnamed > 0 ? [`${status.more_queues ? "at least " : ""}${counted(unnamed, "more finding")} in the table below`] : []),
       ...status.warnings.map((warning) => line(warning, 500)),
     ]),

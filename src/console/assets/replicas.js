@@ -1,7 +1,6 @@
 // The replicas of the overview, and how full they are.
 
 import { gauge } from "./chart.js";
-import { NEARLY_FULL } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { bytes, span } from "./format.js";
 import { facts, figure, section, table } from "./parts.js";
@@ -45,26 +44,27 @@ export function replicaSection(status) {
 /**
  * @param {number} used bytes
  * @param {number} limit the same
- * @param {boolean} full
+ * @param {string} tone
  */
-function usage(used, limit, full) {
+function usage(used, limit, tone) {
   const share = used / limit;
-  const tone = full ? "critical" : share >= NEARLY_FULL ? "warning" : "accent";
   return (
-    limit > 0 && [`${bytes(used)} of ${bytes(limit)} `, h("span.soft", {}, `(${Math.floor(100 * share)} %)`), gauge(share, tone)]
+    limit > 0 && [`${bytes(used)} of ${bytes(limit)} `, h("span.soft", {}, `(${Math.round(100 * share)} %)`), gauge(share, tone)]
   );
 }
 
 /** @param {Status} status */
-export function roomSection({ fullness, replica }) {
+export function roomSection({ fullness, replica, findings }) {
   const { disk_size_bytes: size, disk_free_bytes: free, disk_reserve_bytes: reserve } = fullness;
+  const tone = (/** @type {string} */ kind) => findings.find((finding) => finding.kind === kind)?.severity ?? "accent";
+  const memory = fullness.full === "memory" ? "critical" : tone("memory");
   return section(
     "room",
     "How full",
     undefined,
     facts([
-      ["Memory of the queues", usage(fullness.memory_bytes, fullness.memory_limit_bytes, fullness.full === "memory")],
-      [`Disk of replica ${replica}`, usage(size - free, size - reserve, free < reserve)],
+      ["Memory of the queues", usage(fullness.memory_bytes, fullness.memory_limit_bytes, memory)],
+      [`Disk of replica ${replica}`, usage(size - free, size - reserve, free < reserve ? "critical" : tone("disk_nearly_full"))],
     ]),
   );
 }

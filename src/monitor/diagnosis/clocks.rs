@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use super::Answer;
+use super::answers::{Answer, told};
+use super::finding::{Finding, Severity};
 use crate::proto::StatusResponse;
 
 /// From this difference on, in milliseconds, a person is warned.
 const DIFFERENT: u64 = 1_000;
 
-/// A paragraph about clocks that differ, with what to do. None if they agree.
-pub(crate) fn diagnose(answers: &[Answer]) -> Option<String> {
-    let told = answers.iter().flat_map(|(_, answer)| answer).map(clocks);
-    let clocks = told.max_by_key(Vec::len)?;
+/// None if the clocks agree.
+pub(super) fn diagnose(answers: &[Answer]) -> Option<Finding> {
+    let clocks = told(answers).map(clocks).max_by_key(Vec::len)?;
     let (middle, reference) = *clocks.get((clocks.len() - 1) / 2)?;
     let differing = clocks.iter().filter(|(offset, _)| offset.abs_diff(middle) >= DIFFERENT);
     let differing = differing.map(|(offset, id)| {
@@ -21,10 +21,12 @@ pub(crate) fn diagnose(answers: &[Answer]) -> Option<String> {
     });
     let differing: Vec<_> = differing.collect();
     (!differing.is_empty()).then(|| {
-        format!(
-            "The clocks differ: compared with replica {reference}, {}. Delays, times to live and schedules go by the majority, \
-             and are refused if no majority agrees within 5 s. Set the clocks, for example with NTP.",
-            differing.join(" and ")
+        Finding::new(
+            Severity::Warning,
+            "clocks",
+            format!("The clocks differ: compared with replica {reference}, {}", differing.join(" and ")),
+            "Delays, times to live and schedules go by the majority, and are refused if no majority agrees within 5 s. Set \
+             the clocks, for example with NTP.",
         )
     })
 }
@@ -48,7 +50,7 @@ mod tests {
             |(replica, clock_offset_ms)| Peer { replica, clock_offset_ms, ..Peer::default() };
         let peers = (1..).zip(offsets).map(peer).collect();
         let status = StatusResponse { peers, ..StatusResponse::default() };
-        diagnose(&[("127.0.0.1:7001".parse().unwrap(), Ok(status))]).unwrap_or_default()
+        diagnose(&[(String::new(), Ok(status))]).map(|it| it.to_string()).unwrap_or_default()
     }
 
     #[test]

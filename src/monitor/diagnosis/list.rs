@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::Answer;
+use super::answers::{Answer, told};
+use super::finding::{Finding, Severity};
+use super::trouble::{Trouble, Troubles};
+use super::words::sentence;
 use crate::proto::{Configuration, StatusResponse};
 
 /// The latest list that one of these replicas knows.
@@ -13,12 +16,8 @@ pub(crate) fn latest<'a>(
     Some(lists.max_by_key(|(list, serving)| (list.number, list.in_force, *serving))?.0)
 }
 
-fn told(answers: &[Answer]) -> impl Iterator<Item = &StatusResponse> {
-    answers.iter().filter_map(|(_, answer)| answer.as_ref().ok())
-}
-
 /// The ids of the replicas that vote. Those that leave do so for as long as others only join.
-pub(crate) fn voters(answers: &[Answer]) -> BTreeSet<u32> {
+pub(super) fn voters(answers: &[Answer]) -> BTreeSet<u32> {
     let Some(list) = latest(told(answers)) else {
         let replicas =
             told(answers).filter(|it| it.reason != "JOINING").map(|it| it.peers.len() + 1);
@@ -30,7 +29,7 @@ pub(crate) fn voters(answers: &[Answer]) -> BTreeSet<u32> {
 }
 
 /// Whether the process that answered is no voter, but waits to be one or was one.
-pub(crate) fn is_apart(status: &StatusResponse, voters: &BTreeSet<u32>) -> bool {
+pub(super) fn is_apart(status: &StatusResponse, voters: &BTreeSet<u32>) -> bool {
     ["JOINING", "REMOVED"].contains(&status.reason.as_str())
         || !status.serving && !voters.contains(&status.replica)
 }
@@ -46,11 +45,28 @@ pub(crate) fn counted(answers: &[Answer]) -> usize {
     }
 }
 
-/// That the list is being changed, if it is.
-pub(crate) fn diagnose(answers: &[Answer]) -> Option<String> {
-    let number = latest(told(answers)).filter(|list| !list.in_force)?.number;
-    Some(format!(
-        "The list of replicas is being changed: configuration {number} is not in force yet. `ftqueue replicas list` shows \
-         how far it is."
-    ))
+/// Whether a place in this state copies what it missed.
+pub(super) fn is_catching_up(state: &str) -> bool {
+    ["recovering", "catching_up", "fetching_bodies"].contains(&state)
+}
+
+/// That the list is being changed, if it is, and which new replicas the change waits for.
+pub(super) fn diagnose(answers: &[Answer]) -> Option<Finding> {
+    let list = latest(told(answers)).filter(|list| !list.in_force)?;
+    let mut troubles = Troubles::default();
+    for place in list.places.iter().filter(|place| place.role == "joining") {
+        match place.state.as_str() {
+            "unheard" => troubles.add(Trouble::Down, place.replica),
+            "unable" => troubles.add(Trouble::Unable, place.replica),
+            state if is_catching_up(state) => troubles.add(Trouble::Behind, place.replica),
+            _ => {}
+        }
+    }
+    let remedy = troubles.remedy().map(|(remedy, _)| format!("{remedy}."));
+    let severity = if remedy.is_some() { Severity::Warning } else { Severity::Note };
+    let advice = format!("Configuration {} is not in force yet.", list.number);
+    let finding =
+        Finding::new(severity, "configuration", "The list of replicas is being changed", advice)
+            .and((!troubles.is_empty()).then(|| format!("{}.", sentence(&troubles.matter()))));
+    Some(finding.and(remedy).and(["'ftqueue replicas list' shows how far the change is."]))
 }

@@ -1,15 +1,53 @@
-//! What is wrong with a cluster and what to do, by what its replicas report.
+//! What is wrong with a cluster and what to do, by what its replicas report. It reads no clock and asks nobody.
+//!
+//! `ftqueue status` passes the answers of all endpoints, and the page's replica only its own. So any replica can be
+//! missing, and one of an older release leaves fields out.
+//!
+//! ```text
+//! answers    what the replicas report
+//! finding    what comes out
+//! list       which replicas vote, and a change of that
+//! cluster    which trouble each voter has
+//! trouble    those troubles in words, with their remedies
+//! verdict    whether calls are answered
+//! memory, disks, bodies, clocks, paths   the other findings
+//! share, words   percentages, and pieces of sentences
+//! ```
 
-pub(crate) mod clocks;
-pub(crate) mod cluster;
-pub(crate) mod list;
-pub(crate) mod paths;
-pub(crate) mod room;
+mod answers;
+mod bodies;
+mod clocks;
+mod cluster;
+mod disks;
+mod finding;
+mod list;
+mod memory;
+mod paths;
+mod share;
 #[cfg(test)]
 pub(crate) mod tests;
 mod trouble;
+mod verdict;
+mod words;
 
-use crate::proto::StatusResponse;
+pub(crate) use self::answers::{Answer, told, usages};
+pub(crate) use self::disks::disk_percent;
+use self::finding::Finding;
+pub(crate) use self::list::{counted, latest};
+pub(super) use self::memory::is_memory_full;
+pub(crate) use self::memory::memory_percent;
+pub(crate) use self::words::time;
 
-/// An endpoint, and the status of its replica or why there is none.
-pub(crate) type Answer = (String, Result<StatusResponse, String>);
+/// The findings. The first says which replicas serve, also if all is well.
+///
+/// Only a caller that has watched the memory grow knows `seconds_until_full`.
+pub(crate) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> Vec<Finding> {
+    let mut findings = vec![verdict::diagnose(answers)];
+    findings.extend(list::diagnose(answers));
+    findings.extend(memory::diagnose(answers, seconds_until_full));
+    findings.extend(disks::diagnose(answers));
+    findings.extend(bodies::diagnose(answers));
+    findings.extend(clocks::diagnose(answers));
+    findings.extend(paths::diagnose(answers));
+    findings
+}

@@ -2,47 +2,54 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Answer;
+use super::answers::{Answer, told};
+use super::finding::{Finding, Severity};
+use super::words::named;
 use crate::proto::Peer;
-use crate::types::{ReplicaId, in_words};
 
-/// A paragraph for each cause, with what to do.
-pub(crate) fn diagnose(answers: &[Answer]) -> Vec<String> {
-    let peers = answers.iter().flat_map(|(_, answer)| answer).flat_map(|status| &status.peers);
-    let mut paragraphs = Vec::new();
+/// A finding for each cause.
+pub(super) fn diagnose(answers: &[Answer]) -> Vec<Finding> {
+    let peers = told(answers).flat_map(|status| &status.peers);
+    let mut findings = Vec::new();
     if let Some(bytes) = peers.filter_map(|peer| peer.datagram_limit_bytes).min() {
-        paragraphs.push(format!(
-            "The network drops long datagrams {}. The replicas send shorter ones there, down to {bytes} bytes. This is a little \
-             slower: check the MTU of tunnels and overlays on the way.",
-            paths(answers, |peer| peer.datagram_limit_bytes.is_some())
+        let narrow = paths(answers, |peer| peer.datagram_limit_bytes.is_some());
+        findings.push(Finding::new(
+            Severity::Note,
+            "long_datagrams",
+            format!("The network drops long datagrams {narrow}"),
+            format!(
+                "The replicas send shorter ones there, down to {bytes} bytes. This is a little slower: check the MTU of \
+                 tunnels and overlays on the way."
+            ),
         ));
     }
     let without_offload = paths(answers, |peer| peer.offload_fails);
     if !without_offload.is_empty() {
-        paragraphs.push(format!(
-            "UDP segmentation offload loses datagrams {without_offload}. The replicas send them one by one there, which takes more \
-             processor time. Update the kernel or the network driver, or start the replicas with --no-offload."
+        findings.push(Finding::new(
+            Severity::Note,
+            "offload",
+            format!("UDP segmentation offload loses datagrams {without_offload}"),
+            "The replicas send them one by one there, which takes more processor time. Update the kernel or the network \
+             driver, or start the replicas with --no-offload.",
         ));
     }
-    paragraphs
+    findings
 }
 
 /// The paths that are affected, in words. Empty if there are none.
 fn paths(answers: &[Answer], is_affected: impl Fn(&Peer) -> bool) -> String {
-    let id = |id: u32| ReplicaId(u8::try_from(id).unwrap_or(u8::MAX));
     let mut receivers: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for status in answers.iter().flat_map(|(_, answer)| answer) {
+    for status in told(answers) {
         for peer in status.peers.iter().filter(|peer| is_affected(peer)) {
-            receivers.entry(id(status.replica)).or_default().insert(id(peer.replica));
+            receivers.entry(status.replica).or_default().insert(peer.replica);
         }
     }
-    let words = |ids: &BTreeSet<ReplicaId>| in_words(&Vec::from_iter(ids.iter().copied()));
+    let words = |ids: &BTreeSet<u32>| named(&Vec::from_iter(ids.iter().copied()));
     let all: BTreeSet<_> = receivers.keys().chain(receivers.values().flatten()).copied().collect();
     if !all.is_empty() && receivers.values().flatten().count() == all.len() * (all.len() - 1) {
         return format!("between {}", words(&all));
     }
-    let each =
-        receivers.iter().map(|(from, to)| format!("from replica {} to {}", from.0, words(to)));
+    let each = receivers.iter().map(|(from, to)| format!("from replica {from} to {}", words(to)));
     each.collect::<Vec<_>>().join(", and ")
 }
 
@@ -62,9 +69,9 @@ mod tests {
             };
             let peers = (0..3).filter(|to| *to != from).map(peer).collect();
             let status = StatusResponse { replica: from, peers, ..StatusResponse::default() };
-            ("127.0.0.1:7001".parse().unwrap(), Ok(status))
+            (String::new(), Ok(status))
         };
-        diagnose(&[0, 1, 2].map(answer)).join("\n")
+        diagnose(&[0, 1, 2].map(answer)).iter().map(Finding::to_string).collect()
     }
 
     #[test]

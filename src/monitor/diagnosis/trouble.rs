@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{ReplicaId, in_words};
+use super::words::{named, sentence};
 
 /// What keeps a replica from serving, in the order in which a person is told.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -37,8 +37,8 @@ pub(super) enum Trouble {
 
 impl Trouble {
     /// Says of some replicas that this is the matter with them: lower case, no full stop.
-    fn of(self, ids: &[ReplicaId]) -> String {
-        let (who, one) = (in_words(ids), ids.len() == 1);
+    fn of(self, ids: &[u32]) -> String {
+        let (who, one) = (named(ids), ids.len() == 1);
         let [is, has, does] = if one { ["is", "has", "does"] } else { ["are", "have", "do"] };
         match self {
             Self::Settings(what) => format!("{who} {has} another {what} than the others"),
@@ -62,16 +62,16 @@ impl Trouble {
 
     /// What brings such replicas back, if anybody must do something: lower case, no full stop. They are named unless
     /// it is clear who they are.
-    fn remedy(self, ids: &[ReplicaId], clear: bool) -> Option<String> {
+    fn remedy(self, ids: &[u32], clear: bool) -> Option<String> {
         let who = match ids {
-            _ if !clear => in_words(ids),
+            _ if !clear => named(ids),
             [_] => "it".to_owned(),
             _ => "them".to_owned(),
         };
         match self {
             Self::Settings(what) => Some(format!("start {who} with the {what} of the others")),
             Self::CutOff => {
-                Some(format!("check the network between {} and the others (UDP)", in_words(ids)))
+                Some(format!("check the network between {} and the others (UDP)", named(ids)))
             }
             Self::IdInUse => Some("start each replica with an --id of its own".to_owned()),
             Self::Down | Self::Stopping => Some(format!("start {who}")),
@@ -85,7 +85,9 @@ impl Trouble {
             Self::DiskHangs if clear => Some(format!("check {who}")),
             Self::DiskHangs => Some(format!("check the disk of {who}")),
             Self::Diverged => Some("see 'ftqueue recover --help'".to_owned()),
-            Self::Unable => Some(format!("ask {who} for the reason, by --endpoints")),
+            Self::Unable => {
+                Some(format!("ask {who} for the reason (with 'ftqueue status --endpoints')"))
+            }
             Self::DiskLost | Self::New | Self::Behind => None,
         }
     }
@@ -93,10 +95,10 @@ impl Trouble {
 
 /// The replicas that something is the matter with.
 #[derive(Clone, Default)]
-pub(super) struct Troubles(BTreeMap<Trouble, Vec<ReplicaId>>);
+pub(super) struct Troubles(BTreeMap<Trouble, Vec<u32>>);
 
 impl Troubles {
-    pub(super) fn add(&mut self, trouble: Trouble, id: ReplicaId) {
+    pub(super) fn add(&mut self, trouble: Trouble, id: u32) {
         self.0.entry(trouble).or_default().push(id);
     }
 
@@ -136,10 +138,4 @@ impl Troubles {
         let (remedies, helps): (Vec<_>, Vec<_>) = each.unzip();
         (!remedies.is_empty()).then(|| (sentence(&remedies.join(", and ")), helps.iter().sum()))
     }
-}
-
-/// The same with a capital.
-pub(super) fn sentence(text: &str) -> String {
-    let mut rest = text.chars();
-    rest.next().map_or_else(String::new, |first| first.to_uppercase().chain(rest).collect())
 }

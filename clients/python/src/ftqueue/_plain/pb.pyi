@@ -234,7 +234,7 @@ class SetReplicasResponse(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class Usage(_message.Message):
-    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies")
+    __slots__ = ("memory_bytes", "items_memory_bytes", "items_memory_limit_bytes", "disk_size_bytes", "disk_free_bytes", "disk_reserve_bytes", "disk_is_short", "body_bytes", "loose_bytes", "missing_bodies", "missing_bytes", "lost_bodies", "copy_percent", "snapshot_percent", "backup_percent", "check_percent", "damaged_bodies", "disks_refuse_pushes")
     MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     ITEMS_MEMORY_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -252,6 +252,7 @@ class Usage(_message.Message):
     BACKUP_PERCENT_FIELD_NUMBER: _ClassVar[int]
     CHECK_PERCENT_FIELD_NUMBER: _ClassVar[int]
     DAMAGED_BODIES_FIELD_NUMBER: _ClassVar[int]
+    DISKS_REFUSE_PUSHES_FIELD_NUMBER: _ClassVar[int]
     memory_bytes: int
     items_memory_bytes: int
     items_memory_limit_bytes: int
@@ -269,7 +270,8 @@ class Usage(_message.Message):
     backup_percent: int
     check_percent: int
     damaged_bodies: int
-    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ...) -> None: ...
+    disks_refuse_pushes: bool
+    def __init__(self, memory_bytes: _Optional[int] = ..., items_memory_bytes: _Optional[int] = ..., items_memory_limit_bytes: _Optional[int] = ..., disk_size_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_reserve_bytes: _Optional[int] = ..., disk_is_short: _Optional[bool] = ..., body_bytes: _Optional[int] = ..., loose_bytes: _Optional[int] = ..., missing_bodies: _Optional[int] = ..., missing_bytes: _Optional[int] = ..., lost_bodies: _Optional[int] = ..., copy_percent: _Optional[int] = ..., snapshot_percent: _Optional[int] = ..., backup_percent: _Optional[int] = ..., check_percent: _Optional[int] = ..., damaged_bodies: _Optional[int] = ..., disks_refuse_pushes: _Optional[bool] = ...) -> None: ...
 
 class Security(_message.Message):
     __slots__ = ("tls", "certificate_expires", "callers_hash", "cluster_keys", "warnings", "file_errors")
@@ -306,7 +308,7 @@ class Member(_message.Message):
     def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ...) -> None: ...
 
 class Peer(_message.Message):
-    __slots__ = ("replica", "incarnation", "unheard_ms", "hears", "suspected", "delivered", "round_trip_us", "clock_offset_ms", "datagram_limit_bytes", "offload_fails")
+    __slots__ = ("replica", "incarnation", "unheard_ms", "hears", "suspected", "delivered", "round_trip_us", "clock_offset_ms", "datagram_limit_bytes", "offload_fails", "disk_is_short")
     REPLICA_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     UNHEARD_MS_FIELD_NUMBER: _ClassVar[int]
@@ -317,6 +319,7 @@ class Peer(_message.Message):
     CLOCK_OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
     DATAGRAM_LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     OFFLOAD_FAILS_FIELD_NUMBER: _ClassVar[int]
+    DISK_IS_SHORT_FIELD_NUMBER: _ClassVar[int]
     replica: int
     incarnation: int
     unheard_ms: int
@@ -327,7 +330,8 @@ class Peer(_message.Message):
     clock_offset_ms: int
     datagram_limit_bytes: int
     offload_fails: bool
-    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., unheard_ms: _Optional[int] = ..., hears: _Optional[_Iterable[int]] = ..., suspected: _Optional[str] = ..., delivered: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., clock_offset_ms: _Optional[int] = ..., datagram_limit_bytes: _Optional[int] = ..., offload_fails: _Optional[bool] = ...) -> None: ...
+    disk_is_short: bool
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., unheard_ms: _Optional[int] = ..., hears: _Optional[_Iterable[int]] = ..., suspected: _Optional[str] = ..., delivered: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., clock_offset_ms: _Optional[int] = ..., datagram_limit_bytes: _Optional[int] = ..., offload_fails: _Optional[bool] = ..., disk_is_short: _Optional[bool] = ...) -> None: ...
 
 class CheckBodiesRequest(_message.Message):
     __slots__ = ()

@@ -1,8 +1,16 @@
-//! The situations that an operator meets, and what `status` says of them.
+//! The situations that an operator meets, and what the diagnosis says of them.
 
-use super::cluster::diagnose;
+mod one_replica;
+mod room;
+
+use super::finding::Severity;
 use super::{Answer, list};
 use crate::proto::{Configuration, Member, Peer, Place, StatusResponse, View};
+
+/// The first finding, as a paragraph.
+fn verdict(answers: &[Answer]) -> String {
+    super::diagnose(answers, None)[0].to_string()
+}
 
 /// What the replicas of a cluster answer, by a word for each:
 ///
@@ -67,7 +75,7 @@ pub(crate) fn cluster(words: &str) -> Vec<Answer> {
             ..StatusResponse::default()
         }
     };
-    let endpoint = |id: usize| format!("127.0.0.1:{}", 7001 + id).parse().unwrap();
+    let endpoint = |id: usize| format!("127.0.0.1:{}", 7001 + id);
     let asked = (0..words.len()).filter(|id| words[*id] != "unasked");
     asked
         .map(|id| match words[id] {
@@ -193,7 +201,7 @@ fn each_situation_is_told_with_what_works_and_what_to_do() {
              network.",
         ),
     ] {
-        assert_eq!(diagnose(&cluster(words)), expected, "{words}");
+        assert_eq!(verdict(&cluster(words)), expected, "{words}");
     }
 }
 
@@ -205,7 +213,7 @@ fn a_majority_that_agrees_on_a_view_is_left_alone() {
         let status = answer.as_mut().unwrap();
         (status.serving, status.view, status.reason) = (false, None, "CHANGING_VIEW".to_owned());
     }
-    let said = diagnose(&answers);
+    let said = verdict(&answers);
     assert!(said.starts_with("No call is answered for the moment"), "{said}");
 }
 
@@ -214,7 +222,7 @@ fn two_replicas_with_one_id_are_noticed() {
     let mut answers = cluster("ok ok ok");
     let status = answers[2].1.as_mut().unwrap();
     (status.replica, status.incarnation) = (0, 2);
-    let said = diagnose(&answers);
+    let said = verdict(&answers);
     assert!(
         said.starts_with(
             "Two replicas with the id 0 answer, at 127.0.0.1:7001 and at 127.0.0.1:7003."
@@ -224,7 +232,7 @@ fn two_replicas_with_one_id_are_noticed() {
     // One that is asked twice is one.
     let mut answers = cluster("ok ok ok");
     answers.push(answers[0].clone());
-    assert!(diagnose(&answers).starts_with("All 3 replicas serve."));
+    assert!(verdict(&answers).starts_with("All 3 replicas serve."));
 }
 
 /// Replicas of the release before this one give no reason.
@@ -239,7 +247,7 @@ fn earlier_versions_are_understood() {
         for status in answers.iter_mut().flat_map(|(_, answer)| answer) {
             status.reason.clear();
         }
-        let said = diagnose(&answers);
+        let said = verdict(&answers);
         assert!(said.starts_with(expected), "{said}");
     }
 }
@@ -252,11 +260,11 @@ fn one_that_has_just_gone_is_down() {
         let gone = status.peers.iter_mut().find(|peer| peer.replica == 1).unwrap();
         gone.suspected = "nothing listens at its address".to_owned();
     }
-    let said = diagnose(&answers);
+    let said = verdict(&answers);
     assert_eq!(said, "Replica 1 is down; calls go on. Start it before another one fails.");
     // One that nobody asked may be there.
     let asked = [0, 2].map(|id| answers[id].clone());
-    assert!(diagnose(&asked).starts_with("Replica 1 does not take part; calls go on."));
+    assert!(verdict(&asked).starts_with("Replica 1 does not take part; calls go on."));
 }
 
 /// Three voters with the ids 0, 4 and 11, and replica 7 in this role and for this reason.
@@ -282,9 +290,34 @@ fn changing(role: &str, reason: &str) -> Vec<Answer> {
 fn only_voters_count_whatever_their_ids_are() {
     for (role, reason) in [("joining", "CATCHING_UP"), ("leaving", "REMOVED")] {
         let answers = changing(role, reason);
-        assert_eq!(diagnose(&answers), "All 3 replicas serve. Calls go on if one of them fails.");
+        assert_eq!(verdict(&answers), "All 3 replicas serve. Calls go on if one of them fails.");
         assert_eq!(list::counted(&answers), 3);
-        assert!(list::diagnose(&answers).unwrap().contains("configuration 2 is not in force"));
-        assert!(diagnose(&answers[3..]).starts_with("Only replicas answer that wait"));
+        assert!(
+            list::diagnose(&answers)
+                .unwrap()
+                .to_string()
+                .contains("Configuration 2 is not in force")
+        );
+        assert!(verdict(&answers[3..]).starts_with("Replica 7 does not serve. The reason: "));
+        let apart = [answers[3].clone(), answers[3].clone()];
+        assert!(verdict(&apart).starts_with("Only replicas answer that wait"));
+    }
+}
+
+#[test]
+fn a_change_names_the_new_replica_that_it_waits_for() {
+    for (state, severity, expected) in [
+        ("unheard", Severity::Warning, "yet. Replica 7 is down. Start it. 'ftqueue"),
+        ("catching_up", Severity::Note, "yet. Replica 7 is catching up. 'ftqueue"),
+        ("ready", Severity::Note, "yet. 'ftqueue"),
+    ] {
+        let mut answers = changing("joining", "CATCHING_UP");
+        let list = answers[0].1.as_mut().unwrap().configuration.as_mut().unwrap();
+        state.clone_into(&mut list.places[3].state);
+        let finding = list::diagnose(&answers[..1]).unwrap();
+        assert!(
+            finding.severity == severity && finding.to_string().contains(expected),
+            "{finding:?}"
+        );
     }
 }

@@ -1,0 +1,48 @@
+//! Whether the queues fill their memory.
+
+use bytesize::ByteSize;
+
+use super::answers::{Answer, usages};
+use super::finding::{Finding, Severity};
+use super::share::{NEARLY_FULL, percent};
+use super::words::time;
+use crate::proto::Usage;
+
+/// How much the items take of the memory that they may take, in percent. Pushes are refused at 100.
+pub(crate) fn memory_percent(usage: &Usage) -> Option<u64> {
+    percent(usage.items_memory_bytes, usage.items_memory_limit_bytes)
+}
+
+/// True from 99 % on, because a large push is refused before the limit is reached.
+pub(in crate::monitor) fn is_memory_full(bytes: u64, limit: u64) -> bool {
+    bytes >= limit / 100 * 99
+}
+
+pub(super) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> Option<Finding> {
+    // A replica that does not serve can have outdated queues.
+    let serving = usages(answers).filter(|(status, _)| status.serving);
+    let percents = serving.filter_map(|(_, usage)| Some((memory_percent(usage)?, usage)));
+    let (percent, usage) = percents.max_by_key(|(percent, _)| *percent)?;
+    let limit = ByteSize(usage.items_memory_limit_bytes);
+    let finding = if is_memory_full(usage.items_memory_bytes, usage.items_memory_limit_bytes) {
+        let advice = format!(
+            "Their items take the {limit} of memory that they may. Workers go on, and make room."
+        );
+        Finding::new(
+            Severity::Critical,
+            "memory",
+            "The queues are full; pushes are refused",
+            advice,
+        )
+    } else if percent >= NEARLY_FULL {
+        let advice = format!("Pushes are refused once their items take {limit} of memory.");
+        let left = seconds_until_full.map(|seconds| time(seconds.saturating_mul(1_000)));
+        Finding::new(Severity::Warning, "memory", format!("The queues are {percent}% full"), advice)
+            .and(left.map(|left| format!("At this rate, that is in about {left}.")))
+    } else {
+        return None;
+    };
+    Some(finding.and([
+        "Start more workers, purge items (see 'ftqueue queues'), or restart the replicas one by one with more --memory.",
+    ]))
+}

@@ -1,0 +1,9 @@
+//! How full something is.
+
+/// From this percentage on, a person is warned.
+pub(super) const NEARLY_FULL: u64 = 80;
+
+/// Rounded, since pushes stop up to one push below the limit.
+pub(super) fn percent(part: u64, whole: u64) -> Option<u64> {
+    (whole > 0).then(|| (part as f64 * 100.0 / whole as f64).round() as u64)
+}
