@@ -88,7 +88,7 @@ impl<'a> Cluster<'a> {
             false => state == "member",
         };
         match state {
-            // To a new replica, the others of a first start look as if they had lost their disks.
+            // A new replica cannot tell yet whether the others are new, too, or in trouble.
             _ if self.hub.status == "new" => None,
             _ if is_member => suspected.then_some(Trouble::Unable),
             _ if seen().any(|peer| peer.disk_is_short) => Some(Trouble::DiskFull),
