@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
+use super::diagnosis::is_memory_full;
 use super::events::Events;
 use super::history::milliseconds;
 use crate::proto::{Fullness, ReplicaStatus};
@@ -125,7 +126,8 @@ impl Replicas {
 }
 
 fn full(report: &Report) -> &'static str {
-    match report.service.usage.items_memory >= report.service.usage.items_memory_limit / 100 * 99 {
+    match is_memory_full(report.service.usage.items_memory, report.service.usage.items_memory_limit)
+    {
         _ if report.service.disks_refuse_pushes => "disk",
         true => "memory",
         false => "",

@@ -2,8 +2,8 @@
 
 use comfy_table::{ContentArrangement, Table, presets};
 
-use super::{Answer, latest, room};
 use crate::cli::output::screen::WIDTH;
+use crate::monitor::diagnosis::{Answer, disk_percent, latest, memory_percent, time, told};
 use crate::proto::StatusResponse;
 
 /// What an operator needs first, in a width that every terminal has.
@@ -28,9 +28,9 @@ pub(super) fn narrow(answers: &[Answer]) -> String {
             }
             Err(_) => ("no answer".to_owned(), "?".to_owned()),
         };
-        let mut row = vec![id(answers, place), endpoint.to_string(), serves, behind];
+        let mut row = vec![id(answers, place), endpoint.clone(), serves, behind];
         if let Ok(StatusResponse { usage: Some(usage), .. }) = answer {
-            let percents = [room::memory_percent(usage), room::disk_percent(usage)];
+            let percents = [memory_percent(usage), disk_percent(usage)];
             row.extend(percents.map(|it| it.map_or_else(|| "?".to_owned(), |it| format!("{it}%"))));
         }
         table.add_row(row);
@@ -55,7 +55,7 @@ pub(super) fn wide(answers: &[Answer]) -> String {
         "durability",
     ]);
     for (place, (endpoint, answer)) in answers.iter().enumerate() {
-        let (id, endpoint) = (id(answers, place), endpoint.to_string());
+        let (id, endpoint) = (id(answers, place), endpoint.clone());
         table.add_row(match answer {
             Ok(status) => vec![
                 id,
@@ -88,10 +88,6 @@ pub(in crate::cli) fn table(header: &[&str]) -> Table {
     table
 }
 
-fn told(answers: &[Answer]) -> impl Iterator<Item = &StatusResponse> {
-    answers.iter().filter_map(|(_, answer)| answer.as_ref().ok())
-}
-
 /// The id of a replica. One that did not answer has the id that is left, or that of its place among the endpoints where
 /// all others have theirs.
 fn id(answers: &[Answer], place: usize) -> String {
@@ -105,10 +101,7 @@ fn id(answers: &[Answer], place: usize) -> String {
     let known = replicas == Some(answers.len()) && answers.iter().enumerate().all(in_order);
     let listed = || {
         let places = &latest(told(answers))?.places;
-        places
-            .iter()
-            .find(|it| it.endpoint == answers[place].0.as_str())
-            .map(|it| it.replica.to_string())
+        places.iter().find(|it| it.endpoint == answers[place].0).map(|it| it.replica.to_string())
     };
     let is_first_list = latest(told(answers)).is_none_or(|list| list.number == 1);
     if known && is_first_list {
@@ -152,16 +145,4 @@ pub(super) fn remarks(answers: &[Answer], suspicions: bool) -> Vec<String> {
         }
     }
     remarks
-}
-
-/// A duration in its largest unit.
-fn time(milliseconds: u64) -> String {
-    let seconds = milliseconds / 1_000;
-    match seconds {
-        0..10 => format!("{seconds}.{} s", milliseconds % 1_000 / 100),
-        10..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        7_200..172_800 => format!("{} h", seconds / 3_600),
-        _ => format!("{} days", seconds / 86_400),
-    }
 }
