@@ -7,10 +7,10 @@
 //! again. `calm` is none of these: the most that callers wait under full load, and whether the view changes.
 
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/lossy/behind.rs"]
+#[path = "../tests/support/behind.rs"]
 mod behind;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/cluster/cluster.rs"]
+#[path = "../tests/support/cluster/mod.rs"]
 mod cluster;
 #[allow(dead_code, reason = "shared with other benchmarks")]
 #[path = "support/load.rs"]
@@ -19,7 +19,7 @@ mod load;
 #[path = "../tests/sim/random.rs"]
 mod random;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/lossy/relay.rs"]
+#[path = "../tests/support/relay.rs"]
 mod relay;
 
 use std::time::{Duration, Instant};

@@ -12,7 +12,7 @@
 //!   99th percentile of the others' calls before and meanwhile.
 
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/cluster/cluster.rs"]
+#[path = "../tests/support/cluster/mod.rs"]
 mod cluster;
 #[path = "support/disk_watch.rs"]
 mod disk_watch;

@@ -6,21 +6,21 @@
 //!   six times as much disk.
 
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/survive/calls.rs"]
+#[path = "../tests/support/calls.rs"]
 mod calls;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/cluster/cluster.rs"]
+#[path = "../tests/support/cluster/mod.rs"]
 mod cluster;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/survive/load.rs"]
+#[path = "../tests/support/load.rs"]
 mod load;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/replicas/pool.rs"]
+#[path = "../tests/support/pool.rs"]
 mod pool;
-#[path = "../tests/replicas/scenarios.rs"]
+#[path = "../tests/support/scenarios.rs"]
 mod scenarios;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/operator/tool.rs"]
+#[path = "../tests/support/tool.rs"]
 mod tool;
 
 use std::time::Duration;

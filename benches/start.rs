@@ -5,7 +5,7 @@
 //! and replaying the log and forming a view.
 
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../tests/cluster/cluster.rs"]
+#[path = "../tests/support/cluster/mod.rs"]
 mod cluster;
 #[allow(dead_code, reason = "shared with other benchmarks")]
 #[path = "support/long_log.rs"]

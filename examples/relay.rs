@@ -3,7 +3,7 @@
 #[allow(dead_code, reason = "shared with the tests")]
 #[path = "../tests/sim/random.rs"]
 mod random;
-#[path = "../tests/lossy/relay.rs"]
+#[path = "../tests/support/relay.rs"]
 #[allow(dead_code, reason = "shared with the tests")]
 mod relay;
 

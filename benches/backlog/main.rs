@@ -3,17 +3,17 @@
 //! `benches/README.md` describes the steps and the method.
 
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/backlog/calls.rs"]
+#[path = "../../tests/support/backlog/calls.rs"]
 mod calls;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/cluster/cluster.rs"]
+#[path = "../../tests/support/cluster/mod.rs"]
 mod cluster;
-#[path = "../../tests/backlog/jobs.rs"]
+#[path = "../../tests/support/backlog/jobs.rs"]
 mod jobs;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/backlog/ledger.rs"]
+#[path = "../../tests/support/backlog/ledger.rs"]
 mod ledger;
-#[path = "../../tests/backlog/site.rs"]
+#[path = "../../tests/support/backlog/site.rs"]
 mod site;
 mod steps;
 

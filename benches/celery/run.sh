@@ -7,6 +7,6 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 venv=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/clients/venv")
 
-"$root/tests/clients/venv.sh" "$venv"
-PYTHONPATH=$root/tests/clients:$root/tests/outside PYTHONDONTWRITEBYTECODE=1 \
+"$root/tests/scripted/clients/venv.sh" "$venv"
+PYTHONPATH=$root/tests/scripted/clients:$root/tests/scripted/outside PYTHONDONTWRITEBYTECODE=1 \
     exec "$venv/bin/python" "$root/benches/celery/main.py" "$@"

@@ -2,7 +2,7 @@
 
 mod cases;
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/cluster/cluster.rs"]
+#[path = "../../tests/support/cluster/mod.rs"]
 mod cluster;
 mod compare;
 mod site;

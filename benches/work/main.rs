@@ -10,7 +10,7 @@
 //! | `parked` | what 10,000 waiting workers cost |
 
 #[allow(dead_code, reason = "shared with the tests")]
-#[path = "../../tests/cluster/cluster.rs"]
+#[path = "../../tests/support/cluster/mod.rs"]
 mod cluster;
 mod growth;
 mod jobs;

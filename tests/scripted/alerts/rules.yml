@@ -1,0 +1,270 @@
+# promtool test rules tests/scripted/alerts/rules.yml
+#
+# Each case lists all alerts that fire, so it also shows that the others are silent. Samples are a minute apart.
+rule_files:
+  - ../../../deploy/alerts.yml
+
+tests:
+  - name: all is well
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'up{job="ftqueue", instance="q1"}', values: 1+0x10}
+      - {series: 'ftqueue_peer_suspected{instance="q0", peer="1"}', values: 0+0x10}
+      - {series: 'ftqueue_peer_suspected{instance="q0", peer="2"}', values: 0+0x10}
+      - {series: 'up{job="ftqueue", instance="q2"}', values: 1+0x10}
+      - {series: 'ftqueue_serving{instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_view_members{instance="q0"}', values: 3+0x10}
+      - {series: 'ftqueue_items{instance="q0", state="dead"}', values: 0+0x10}
+      - {series: 'ftqueue_queue_items{instance="q0", queue="mail", state="dead"}', values: 0+0x10}
+      - {series: 'ftqueue_oldest_item_age_seconds{instance="q0"}', values: 600+0x10}
+      - {series: 'ftqueue_queue_oldest_item_age_seconds{instance="q0", queue="mail"}', values: 600+0x10}
+      - {series: 'ftqueue_item_bytes{instance="q0"}', values: 80+0x10}
+      - {series: 'ftqueue_item_bytes_limit{instance="q0"}', values: 100+0x10}
+      - {series: 'ftqueue_calls_total{instance="q0", code="NOT_FOUND"}', values: 0+60x10}
+      - {series: 'ftqueue_certificate_expiry_timestamp_seconds{instance="q0"}', values: 1296000+0x10}
+      - {series: 'ftqueue_client_ca_expiry_timestamp_seconds{instance="q0"}', values: 1296000+0x10}
+      - {series: 'ftqueue_file_errors{instance="q0"}', values: 0+0x9 1}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+
+  - name: a replica is down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'up{job="ftqueue", instance="q1"}', values: 1+0x10}
+      - {series: 'ftqueue_peer_suspected{instance="q0", peer="1"}', values: 0+0x10}
+      - {series: 'ftqueue_peer_suspected{instance="q0", peer="2"}', values: 0+0x10}
+      - {series: 'up{job="ftqueue", instance="q2"}', values: 0+0x10}
+      - {series: 'ftqueue_view_members{instance="q0"}', values: 2+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueReplicaAway"}', value: 1}
+          - {labels: '{alertname="FTQueueReplicaLeftOut"}', value: 1}
+
+  - name: a replica does not serve
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_serving{instance="q0"}', values: 0+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueReplicaAway"}', value: 1}
+
+  - name: a replica vanishes from service discovery
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'up{job="ftqueue", instance="q1"}', values: 1+0x10}
+      - {series: 'ftqueue_peer_suspected{instance="q0", peer="1"}', values: 0+0x10}
+      - {series: 'ftqueue_peer_suspected{instance="q0", peer="2"}', values: 0+0x10}
+      - {series: 'up{job="ftqueue", instance="q2"}', values: 1 1 stale}
+      - {series: 'ftqueue_view_members{instance="q0"}', values: 3 3 2+0x8}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueReplicaNotScraped"}', value: 1}
+          - {labels: '{alertname="FTQueueReplicaLeftOut"}', value: 1}
+
+  - name: all replicas vanish
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1 1 stale}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueAbsent"}', value: 1}
+
+  - name: a named queue has dead and old items
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_items{instance="q0", state="dead"}', values: 2+0x10}
+      - {series: 'ftqueue_queue_items{instance="q0", queue="mail", state="dead"}', values: 2+0x10}
+      - {series: 'ftqueue_oldest_item_age_seconds{instance="q0"}', values: 700+0x10}
+      - {series: 'ftqueue_queue_oldest_item_age_seconds{instance="q0", queue="mail"}', values: 700+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueDeadItems", queue="mail"}', value: 1}
+          - {labels: '{alertname="FTQueueItemsWait", queue="mail"}', value: 1}
+
+  - name: a queue without metrics of its own has them
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_items{instance="q0", state="dead"}', values: 1+0x10}
+      - {series: 'ftqueue_queue_items{instance="q0", queue="mail", state="dead"}', values: 0+0x10}
+      - {series: 'ftqueue_oldest_item_age_seconds{instance="q0"}', values: 700+0x10}
+      - {series: 'ftqueue_queue_oldest_item_age_seconds{instance="q0", queue="mail"}', values: 5+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueDeadItems"}', value: 1}
+          - {labels: '{alertname="FTQueueItemsWait"}', value: 1}
+
+  - name: a named queue does not hide the others
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_items{instance="q0", state="dead"}', values: 5+0x10}
+      - {series: 'ftqueue_queue_items{instance="q0", queue="mail", state="dead"}', values: 2+0x10}
+      - {series: 'ftqueue_oldest_item_age_seconds{instance="q0"}', values: 900+0x10}
+      - {series: 'ftqueue_queue_oldest_item_age_seconds{instance="q0", queue="mail"}', values: 700+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueDeadItems"}', value: 1}
+          - {labels: '{alertname="FTQueueDeadItems", queue="mail"}', value: 1}
+          - {labels: '{alertname="FTQueueItemsWait"}', value: 1}
+          - {labels: '{alertname="FTQueueItemsWait", queue="mail"}', value: 1}
+    alert_rule_test:
+      - alertname: FTQueueDeadItems
+        eval_time: 10m
+        exp_alerts:
+          - exp_annotations: {summary: 3 items of further queues have failed for good}
+          - exp_annotations: {summary: 2 items of queue mail have failed for good}
+            exp_labels: {queue: mail}
+
+  - name: the cluster is overloaded
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_leases_ended_total{instance="q0"}', values: 0+2x10}
+      - {series: 'ftqueue_item_bytes{instance="q0"}', values: 81+0x10}
+      - {series: 'ftqueue_item_bytes_limit{instance="q0"}', values: 100+0x10}
+      - {series: 'ftqueue_calls_total{instance="q0", code="UNAVAILABLE"}', values: 0+60x10}
+      - {series: 'ftqueue_call_duration_seconds_bucket{instance="q0", le="0.5"}', values: 0+90x10}
+      - {series: 'ftqueue_call_duration_seconds_bucket{instance="q0", le="1.0"}', values: 0+100x10}
+      - {series: 'ftqueue_call_duration_seconds_bucket{instance="q0", le="+Inf"}', values: 0+100x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueLeasesEnd"}', value: 1}
+          - {labels: '{alertname="FTQueueNearlyFull"}', value: 1}
+          - {labels: '{alertname="FTQueueCallsFail"}', value: 1}
+          - {labels: '{alertname="FTQueueSlow"}', value: 1}
+
+  - name: a certificate has 13 days left, and a CA has expired
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_certificate_expiry_timestamp_seconds{instance="q0"}', values: 1123800+0x10}
+      - {series: 'ftqueue_client_ca_expiry_timestamp_seconds{instance="q0"}', values: 1+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueCertificateExpires"}', value: 1}
+          - {labels: '{alertname="FTQueueClientCaExpires"}', value: 1}
+
+  - name: a file cannot be read
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_file_errors{instance="q0"}', values: 1+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueFileUnreadable"}', value: 1}
+
+  - name: a job hangs, and one replica has restarted since it began
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_queue_longest_held_item_seconds{instance="q0", queue="mail"}', values: 3060+60x10}
+      - {series: 'ftqueue_queue_longest_held_item_seconds{instance="q1", queue="mail"}', values: 0+60x10}
+      - {series: 'ftqueue_queue_longest_held_item_seconds{instance="q0", queue="films"}', values: 3000+60x10}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueItemHeld", queue="mail"}', value: 1}
+
+  - name: disks are 80 % full, 81 % full, short, and not measured yet
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q0"}', values: 125+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q0"}', values: 45+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q0"}', values: 25+0x30}
+      - {series: 'ftqueue_disk_short{instance="q0"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q1"}', values: 125+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q1"}', values: 44+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q1"}', values: 25+0x30}
+      - {series: 'ftqueue_disk_short{instance="q1"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q2"}', values: 125+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q2"}', values: 20+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q2"}', values: 25+0x30}
+      - {series: 'ftqueue_disk_short{instance="q2"}', values: 1+0x30}
+      - {series: 'ftqueue_disk_size_bytes{instance="q3"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_free_bytes{instance="q3"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_reserve_bytes{instance="q3"}', values: 0+0x30}
+      - {series: 'ftqueue_disk_short{instance="q3"}', values: 0+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueDiskNearlyFull", instance="q1"}', value: 1}
+          - {labels: '{alertname="FTQueueDiskFull", instance="q2"}', value: 1}
+    alert_rule_test:
+      - alertname: FTQueueDiskNearlyFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_annotations: {summary: the disk of q1 is 81% full}
+            exp_labels: {instance: q1}
+
+  - name: missing bodies arrive at one replica, and not at another
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_missing_bodies{instance="q0"}', values: 0 0 0 9000-100x27}
+      - {series: 'ftqueue_lost_bodies{instance="q0"}', values: 0+0x30}
+      - {series: 'ftqueue_missing_bodies{instance="q1"}', values: 7+0x30}
+      - {series: 'ftqueue_lost_bodies{instance="q1"}', values: 0+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="FTQueueBodiesMissing", instance="q1"}', value: 1}
+
+  - name: bodies are lost
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_missing_bodies{instance="q0"}', values: 2+0x30}
+      - {series: 'ftqueue_lost_bodies{instance="q0"}', values: 2+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="FTQueueBodiesLost"}', value: 1}
+
+  - name: one clock is a minute behind, and another one second ahead
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q0", peer="1"}', values: 1+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q0", peer="2"}', values: -60+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q1", peer="0"}', values: -1+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q1", peer="2"}', values: -61+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q2", peer="0"}', values: 60+0x30}
+      - {series: 'ftqueue_peer_clock_offset_seconds{instance="q2", peer="1"}', values: 61+0x30}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueClockOff", instance="q2"}', value: 1}

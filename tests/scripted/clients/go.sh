@@ -1,0 +1,40 @@
+#!/usr/bin/env bash
+# Checks the Go examples with gofmt, go vet and go test, and builds them into FOLDER/bin as secure, producer and worker.
+#
+#   tests/scripted/clients/go.sh FOLDER
+#
+# Go and its libraries are Debian's packages, which are installed if they are missing. No module is downloaded.
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+work=$(realpath -m "$1")
+
+# Debian's default for golang/protobuf is version 1.3, which cannot read what protoc-gen-go makes.
+packages=(golang-go golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev
+    protobuf-compiler libprotobuf-dev protoc-gen-go protoc-gen-go-grpc)
+if [ "$(dpkg-query --show --showformat '${Status}\n' "${packages[@]}" 2>/dev/null | grep -c 'ok installed')" != "${#packages[@]}" ]; then
+    apt-get update -qq
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${packages[@]}"
+fi
+
+generate() {
+    protoc -I "$root/proto" --go_out="$1" --go-grpc_out="$1" ftqueue/v1/ftqueue.proto ftqueue/v1/queues.proto
+}
+
+rm -rf "${work:?}/src" "$work/released"
+mkdir -p "$work/src/example" "$work/released"
+
+# Release 0.2.0 told users to generate like this. go_package must not rename their package.
+cd "$work/released"
+generate module=example,Mftqueue/v1/ftqueue.proto=example/pb,Mftqueue/v1/queues.proto=example/pb:.
+diff <(echo 'package pb') <(grep --no-filename '^package ' pb/*.go | sort -u)
+
+cd "$work/src/example"
+cp -r "$root"/examples/go/{secure.go,client,producer,worker} .
+diff /dev/null <(gofmt -d .)
+generate .
+export GO111MODULE=off GOPATH=$work:/usr/share/gocode CGO_ENABLED=0
+go vet ./...
+go test -vet=off ./client
+go build -o "$work/bin/" ./producer ./worker
+go build -o "$work/bin/secure" .

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Checks the Go examples, runs real Celery, and puts the Python, Celery and Go programs through one trial.
+#
+#   tests/scripted/clients/run.sh BINARY [ARGUMENTS OF PYTEST]
+#
+# Installs what it needs into target/clients, and Go by apt-get. Ends with `N passed, N failed`.
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+work=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/clients")
+FTQUEUE_BINARY=$(realpath "${1:?usage: run.sh BINARY}")
+shift
+export FTQUEUE_BINARY GO_PROGRAMS=$work/go/bin PYTHONPATH=$root/tests/scripted/outside PYTHONDONTWRITEBYTECODE=1
+
+cd "$root/tests/scripted/clients"
+./go.sh "$work/go"
+./venv.sh "$work/venv"
+
+# Side by side, because the tests mostly wait. The trials take longest, so they come first.
+code=0
+"$work/venv/bin/pytest" -p no:cacheprovider --quiet --tb=short -rfEp --numprocesses 5 --dist loadgroup \
+    test_trial.py test_celery.py "$@" | tee "$work/output" || code=$?
+echo "$(grep -c '^PASSED ' "$work/output") passed, $(grep -cE '^(FAILED|ERROR) ' "$work/output") failed"
+exit "$code"

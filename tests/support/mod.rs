@@ -1,0 +1,16 @@
+//! The harness of the system tests. Benchmarks and examples include the parts that they need with `#[path]`.
+
+pub(crate) mod backlog;
+pub(crate) mod behind;
+pub(crate) mod calls;
+pub(crate) mod cluster;
+pub(crate) mod load;
+pub(crate) mod pool;
+#[allow(dead_code, reason = "shared with the simulator, which uses more of it")]
+#[path = "../sim/random.rs"]
+pub(crate) mod random;
+#[allow(dead_code, reason = "shared with examples/relay.rs, which uses more of it")]
+pub(crate) mod relay;
+pub(crate) mod scenarios;
+pub(crate) mod tmpfs;
+pub(crate) mod tool;

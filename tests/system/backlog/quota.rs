@@ -1,0 +1,52 @@
+//! Limits of a disk that its file system does not report.
+
+use std::process::Command;
+
+use super::{LONG, MIB, SHORT, Site, until};
+use crate::support::backlog::jobs::{Jobs, NONE_FAILS};
+use crate::support::backlog::site::bytes_in;
+use crate::tool::{endpoints, run};
+
+/// Few kernels for tests have quotas, so a preloaded library imitates one.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[tokio::test]
+async fn status_shows_a_disk_as_full_whose_quota_is_used_up() {
+    let folder = tempfile::tempdir().unwrap();
+    let library = folder.path().join("quota.so");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/system/backlog/quota.c");
+    let flags = ["-shared", "-fPIC", "-DQUOTA=100000", source, "-o"];
+    assert!(Command::new("cc").args(flags).arg(&library).status().unwrap().success());
+    let mut site = Site::small(1);
+    site.settings.push(("LD_PRELOAD", library.to_str().unwrap().to_owned().leak()));
+    site.start_all().await;
+
+    let jobs = Jobs::new(site.calls(), "backlog", SHORT);
+    // The push that meets the quota waits for room.
+    let pushes = tokio::spawn(async move { jobs.push(10_000).await });
+    site.until_steps_aside(0).await;
+    pushes.abort();
+    until("status says 100 %", async || {
+        let percent = site.usage(0)["disk_full_percent"].take();
+        if percent == 100 { Ok(()) } else { Err(percent) }
+    })
+    .await;
+    let status = run(&["status", "--endpoints", &endpoints(&site.cluster)]).out;
+    assert!(status.contains("--disk-quota"), "{status}");
+}
+
+#[tokio::test]
+async fn pushes_are_refused_before_a_given_quota_and_workers_go_on() {
+    const QUOTA: u64 = 48 * MIB;
+    let mut site = Site::small(3);
+    site.settings.push(("FTQUEUE_DISK_QUOTA", "48MiB"));
+    site.start_all().await;
+    let jobs = Jobs::new(site.calls(), "backlog", LONG);
+    let held = jobs.fill("STORAGE_FULL", QUOTA as usize / LONG).await;
+    assert!(held * LONG > QUOTA as usize / 3, "only {held} jobs fit");
+    for id in site.cluster.all() {
+        assert_eq!(site.usage(id)["disk_size_bytes"], QUOTA);
+        assert!(bytes_in(site.data(id)) <= QUOTA, "r{id} exceeds its quota");
+    }
+    jobs.drain(NONE_FAILS).await;
+    jobs.pushes_return().await;
+}

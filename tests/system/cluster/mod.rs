@@ -1,0 +1,28 @@
+//! Real `ftqueue serve` processes on the loopback, called over gRPC.
+
+mod answer_sizes;
+mod attacks;
+mod calls;
+mod deadlines;
+mod fields;
+mod flags;
+mod floods;
+mod health;
+mod hostile;
+mod keys;
+mod large;
+mod names;
+mod once;
+mod queues;
+mod raw;
+mod reflection;
+mod rivals;
+mod stopping;
+mod victim;
+mod work;
+
+// The harness is `crate::cluster` here, as it is in the benchmarks.
+pub(crate) use crate::support::cluster::*;
+
+/// The sizes of cluster for which what holds for any size is tested.
+const SIZES: [usize; 2] = [1, 3];

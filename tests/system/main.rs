@@ -1,0 +1,26 @@
+//! The tests that run the real program. They are one binary, so that the gRPC clients and the helpers are compiled once.
+//!
+//! `cargo test --all-features --test system secure::` runs one module.
+
+mod backlog;
+mod cluster;
+mod commands;
+mod docs;
+mod http;
+mod image;
+mod lossy;
+mod network;
+mod operator;
+mod power;
+mod programs;
+mod replicas;
+mod secure;
+mod survive;
+
+#[allow(dead_code, reason = "shared with the benchmarks, which use more of it")]
+#[path = "../../benches/support/long_log.rs"]
+mod long_log;
+#[path = "../support/mod.rs"]
+mod support;
+
+use support::{behind, calls, load, pool, random, relay, scenarios, tmpfs, tool};

@@ -1,0 +1,14 @@
+//! What an operator has at hand, on real processes: `ftqueue status`, `ftqueue inspect`, `ftqueue backup`, `ftqueue
+//! restore`, `--durability async`, metrics, and what becomes of a replica whose disk is full.
+
+mod backups;
+mod disk_full;
+mod durability;
+mod format_4;
+mod inspect;
+mod logs;
+mod metrics;
+mod recover;
+mod released;
+mod replica_count;
+mod status;

@@ -1,0 +1,290 @@
+//! What released versions stored opens whole in this one (`tests/released`).
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{
+    AckRequest, DeleteQueueRequest, Item, ListItemsRequest, ListQueuesRequest, NewItem,
+    PushRequest, RequestName,
+};
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::pool::Pool;
+use crate::support::backlog::jobs::NONE_FAILS;
+use crate::support::backlog::site::Site;
+use crate::tool::{call, run, wait_for};
+
+/// The key of the cluster that left the directories, and its name.
+const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
+pub(super) const SETTINGS: [(&str, &str); 2] =
+    [("FTQUEUE_CLUSTER_KEY", KEY), ("FTQUEUE_CLUSTER_NAME", "released")];
+
+pub(super) fn released(what: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(what)
+}
+
+pub(super) fn copy(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap() {
+        let entry = entry.unwrap();
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() { copy(&from, &to) } else { fs::copy(from, to).map(drop).unwrap() }
+    }
+}
+
+/// The result of a call at a replica.
+fn answer(cluster: &Cluster, id: usize, arguments: &[&str]) -> Value {
+    let (exit, object) = call(cluster, id, arguments);
+    assert_eq!(exit, 0, "{arguments:?}: {object}");
+    object["result"].clone()
+}
+
+/// What the released cluster held: queue 1 of label 7 with 2 to 3000, queue 2 of label -1 with three extremes, queue 3 with
+/// nothing; queue 4 was destroyed.
+fn holds_all(cluster: &Cluster) {
+    assert_eq!(answer(cluster, 0, &["id", "7"]), json!({ "queue_id": 1 }));
+    assert_eq!(answer(cluster, 1, &["size", "1"]), json!({ "size": 2_999 }));
+    assert_eq!(answer(cluster, 2, &["pop", "1"]), json!({ "item": 2 }));
+    for item in [0, i64::MAX, i64::MIN] {
+        assert_eq!(answer(cluster, 1, &["pop", "2"]), json!({ "item": item }));
+    }
+    assert_eq!(answer(cluster, 0, &["size", "3"]), json!({ "size": 0 }));
+    // A request that was executed then is not executed again.
+    let named = ["pop", "2", "--client", "fixture-a", "--number", "5"];
+    let (exit, object) = call(cluster, 0, &named);
+    assert_eq!(
+        (exit, &object["result"]["item"], &object["duplicate"]),
+        (0, &json!(-5), &json!(true))
+    );
+    assert_eq!(answer(cluster, 0, &["create", "0"]), json!({ "queue_id": 5 }));
+}
+
+/// An item as `contents.json` has it.
+fn describe(item: &Item) -> Value {
+    let hash = u64::from_be_bytes(*digest(&SHA256, &item.body).as_ref().first_chunk().unwrap());
+    json!({
+        "id": item.id, "state": item.state().as_str_name(), "attempts": item.attempts, "last_error": item.last_error,
+        "headers": item.headers, "pushed": item.push_time.map_or(0, |time| time.seconds), "length": item.body.len(),
+        "sha256": format!("{hash:016x}"),
+    })
+}
+
+/// Each replica has every queue and item of format 3, the leases count, and the named push is not executed again.
+async fn holds_all_jobs(cluster: &Cluster) {
+    let held: Value =
+        serde_json::from_slice(&fs::read(released("format-3/contents.json")).unwrap()).unwrap();
+    for replica in &cluster.replicas {
+        let mut client = QueuesClient::new(replica.channel().await);
+        let mut queues = Vec::new();
+        for queue in
+            client.list_queues(ListQueuesRequest::default()).await.unwrap().into_inner().queues
+        {
+            let all = ListItemsRequest { queue: queue.name.clone(), ..Default::default() };
+            let items = client.list_items(all).await.unwrap().into_inner().items;
+            queues.push(json!({
+                "name": queue.name, "id": queue.queue_id, "paused": queue.paused, "max_attempts": queue.max_attempts,
+                "lease": queue.lease_duration.unwrap().seconds, "items": Vec::from_iter(items.iter().map(describe)),
+            }));
+        }
+        assert_eq!(json!(queues), held["queues"]);
+    }
+    let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
+    let headers = [("a".into(), "1".into()), ("b".into(), "2".into())].into();
+    let request = Some(RequestName { client: "fixture-b".into(), number: 1 });
+    let push = PushRequest {
+        queue: "mail".into(),
+        items: vec![NewItem { body: "once".into(), headers, ..Default::default() }],
+        request,
+    };
+    let again = client.push(push).await.unwrap().into_inner();
+    assert_eq!((&json!(again.ids), again.duplicate), (&held["named"], true));
+    let leases = serde_json::from_value(held["leases"].clone()).unwrap();
+    assert!(
+        client
+            .ack(AckRequest { leases, request: None })
+            .await
+            .unwrap()
+            .into_inner()
+            .lost
+            .is_empty()
+    );
+}
+
+async fn restart(cluster: &mut Cluster) {
+    cluster.kill_all().await;
+    cluster.start_all_with(&SETTINGS);
+    assert!(cluster.all_serve().await, "a port is in use");
+}
+
+/// A cluster that serves from the directories of a format.
+async fn opened(format: &str) -> Cluster {
+    let mut cluster = Cluster::start_some(3, &[]);
+    for (id, replica) in cluster.replicas.iter().enumerate() {
+        copy(&released(&format!("{format}/r{id}")), &replica.data);
+    }
+    // The first start ends in the middle, wherever each replica is then: what it leaves opens, too.
+    cluster.start_all_with(&SETTINGS);
+    restart(&mut cluster).await;
+    cluster
+}
+
+/// The same from its backup.
+pub(super) async fn restored(format: &str, replicas: usize) -> Cluster {
+    let mut cluster = Cluster::start_some(replicas, &[]);
+    for (id, replica) in cluster.replicas.iter().enumerate() {
+        let (backup, id) = (released(&format!("{format}/all.backup")), id.to_string());
+        let (backup, data) = (backup.to_str().unwrap(), replica.data.to_str().unwrap());
+        let words = ["restore", backup, "--id", &id, "--data", data, "--cluster-name", "next"];
+        let ran = run(&words);
+        assert_eq!(ran.exit, 0, "{ran:?}");
+    }
+    cluster.start_all_with(&[("FTQUEUE_CLUSTER_NAME", "next")]);
+    assert!(cluster.all_serve().await, "a port is in use");
+    cluster
+}
+
+#[tokio::test]
+async fn directories_of_format_2_open_whole() {
+    let mut cluster = opened("format-2").await;
+    holds_all(&cluster);
+    restart(&mut cluster).await;
+    assert_eq!(answer(&cluster, 2, &["pop", "1"]), json!({ "item": 3 }));
+}
+
+#[tokio::test]
+async fn directories_of_format_3_open_whole() {
+    let mut cluster = opened("format-3").await;
+    // Now with segments of both formats.
+    answer(&cluster, 0, &["id", "7"]);
+    restart(&mut cluster).await;
+    holds_all_jobs(&cluster).await;
+}
+
+/// The cluster of a format, after it has grown to five and lost its first three replicas.
+async fn grown(format: &str) -> Cluster {
+    let mut pool = Pool::of(6);
+    pool.settings.extend(SETTINGS);
+    (0..3).for_each(|id| {
+        copy(&released(&format!("{format}/r{id}")), &pool.cluster.replicas[id].data)
+    });
+    let mut pool = pool.begin(3).await;
+    pool.start(&[3, 4], &[0, 1, 2, 3, 4], true);
+    pool.set(&[0], &[0, 1, 2, 3, 4]).await;
+    pool.start(&[5], &[3, 4, 5], true);
+    pool.set(&[3], &[3, 4, 5]).await;
+    pool.cluster.replicas.drain(..3);
+    pool.until_serving(&[0, 1, 2]).await;
+    pool.cluster
+}
+
+#[tokio::test]
+async fn released_clusters_grow() {
+    holds_all(&grown("format-2").await);
+    holds_all_jobs(&grown("format-3").await).await;
+}
+
+/// The released items go through snapshots beside bodies in files, with the least memory.
+#[tokio::test]
+async fn released_items_outlast_a_backlog() {
+    let mut site = Site::small(3);
+    site.settings.extend(SETTINGS);
+    (0..3).for_each(|id| copy(&released(&format!("format-3/r{id}")), site.data(id)));
+    site.start_all().await;
+    let jobs = site.backlog(500).await;
+    site.restart().await;
+    jobs.drain(NONE_FAILS).await;
+    let mut client = QueuesClient::new(site.cluster.replicas[0].channel().await);
+    client.delete_queue(DeleteQueueRequest { queue: jobs.queue.to_owned() }).await.unwrap();
+    site.until_bodies_take(0, 6 << 20).await;
+    site.restart().await;
+    holds_all_jobs(&site.cluster).await;
+}
+
+#[tokio::test]
+async fn released_backups_are_restored_whole() {
+    holds_all(&restored("format-2", 3).await);
+    holds_all_jobs(&restored("format-3", 3).await).await;
+    holds_all_options(&restored("format-4-rates", 3).await);
+}
+
+/// What a command prints at a replica: its standard output and its standard error.
+fn printed(cluster: &Cluster, id: usize, line: &str) -> (String, String) {
+    let line = format!("{line} --timeout 60s --endpoints {}", cluster.replicas[id].grpc);
+    let ran = run(&Vec::from_iter(line.split(' ')));
+    assert_eq!(ran.exit, 0, "{ran:?}");
+    (ran.out, ran.err)
+}
+
+fn objects(cluster: &Cluster, id: usize, line: &str) -> Vec<Value> {
+    let (out, _) = printed(cluster, id, &format!("{line} --json"));
+    out.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// Whether they are equal, apart from further keys.
+fn has_all(value: &Value, held: &Value) -> bool {
+    match (value, held) {
+        (_, Value::Object(held)) => held.iter().all(|(key, held)| has_all(&value[key], held)),
+        (Value::Array(all), Value::Array(held)) => {
+            all.len() == held.len() && all.iter().zip(held).all(|(it, held)| has_all(it, held))
+        }
+        _ => value == held,
+    }
+}
+
+/// Each replica has every queue and item of format 4. The kept key and the rate's debt still count.
+fn holds_all_options(cluster: &Cluster) {
+    let held: Value =
+        serde_json::from_slice(&fs::read(released("format-4-rates/contents.json")).unwrap())
+            .unwrap();
+    for id in 0..cluster.replicas.len() {
+        let queues = ["mail", "slow", "sync"].map(|name| {
+            let items = objects(cluster, id, &format!("peek {name}"));
+            json!({ "queue": objects(cluster, id, &format!("set {name}"))[0], "items": items })
+        });
+        assert!(has_all(&json!(queues), &held), "{queues:?}");
+    }
+    assert_eq!(objects(cluster, 0, "send mail x --key once")[0]["ids"], json!([0]));
+    assert!(objects(cluster, 0, "receive slow").is_empty());
+}
+
+#[tokio::test]
+async fn directories_of_format_4_open_whole_and_change_to_format_5() {
+    let mut cluster = opened("format-4-rates").await;
+    holds_all_options(&cluster);
+    for replica in &cluster.replicas {
+        wait_for("a segment of format 5", || {
+            let files = fs::read_dir(&replica.data).unwrap().flatten();
+            let mut contents = files.filter_map(|file| fs::read(file.path()).ok());
+            if contents.any(|it| it.starts_with(b"FTQLOG\0\x05")) {
+                Ok(())
+            } else {
+                Err(Value::Null)
+            }
+        });
+    }
+    restart(&mut cluster).await;
+    holds_all_options(&cluster);
+}
+
+/// The backup's schedule is overdue, so this need not wait for a minute. A single replica raises the level before it fires.
+#[tokio::test]
+async fn a_firing_that_its_key_blocks_is_shown_as_skipped() {
+    let cluster = restored("format-4-rates", 1).await;
+    let schedule = wait_for("a firing", || {
+        let schedule = objects(&cluster, 0, "schedule list sync").remove(0);
+        let has_fired = ["last_time_ms", "skipped"].iter().any(|key| !schedule[key].is_null());
+        if has_fired { Ok(schedule) } else { Err(schedule) }
+    });
+    assert!(
+        schedule["last_time_ms"].is_null() && schedule["last_skipped_time_ms"].is_u64(),
+        "{schedule}"
+    );
+    let (table, note) = printed(&cluster, 0, "schedule list sync");
+    assert!(
+        table.contains("never") && note.starts_with("often of sync was skipped "),
+        "{table}{note}"
+    );
+}

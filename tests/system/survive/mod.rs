@@ -1,0 +1,40 @@
+//! Real `ftqueue serve` processes that are killed, paused, stopped, restarted and cut off from each other under a load.
+//! Nothing that was answered may be lost, doubled, reordered or stale, the majority goes on, and all come back by
+//! themselves.
+//!
+//! `FTQ_ROUNDS` says how often each test does what it does; 20 before a release.
+
+mod client;
+mod copies;
+mod disks;
+mod kills;
+mod partitions;
+mod pauses;
+mod pipeline;
+mod starts;
+mod stops;
+mod workers;
+
+use std::time::{Duration, Instant};
+
+use crate::cluster::LIMIT;
+
+/// How often a test does what it does.
+fn rounds() -> usize {
+    let set = std::env::var("FTQ_ROUNDS").ok();
+    set.map_or(2, |rounds| rounds.parse().expect("FTQ_ROUNDS is a number"))
+}
+
+/// The replicas of a cluster but for one.
+fn others(size: usize, but: usize) -> Vec<usize> {
+    (0..size).filter(|id| *id != but).collect()
+}
+
+/// Waits until something is so of a replica's files or log.
+async fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
+    let began = Instant::now();
+    while !is_so() {
+        assert!(began.elapsed() < LIMIT, "not within {LIMIT:?}: {what}");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
