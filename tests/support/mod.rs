@@ -4,8 +4,10 @@ pub(crate) mod backlog;
 pub(crate) mod behind;
 pub(crate) mod calls;
 pub(crate) mod cluster;
+pub(crate) mod dev_cluster;
 pub(crate) mod load;
 pub(crate) mod pool;
+pub(crate) mod process;
 #[allow(dead_code, reason = "shared with the simulator, which uses more of it")]
 #[path = "../sim/random.rs"]
 pub(crate) mod random;

@@ -96,6 +96,15 @@ pub(crate) fn wait_for<T, E: std::fmt::Debug>(
     }
 }
 
+/// Waits until a condition holds, while other tasks run. It polls often, because some tests must act before a transfer ends.
+pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    let started = Instant::now();
+    while !holds() {
+        assert!(started.elapsed() < LIMIT, "not within {LIMIT:?}: {what}");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 /// The replicas of a status that serve.
 pub(crate) fn serving(replicas: &Value) -> usize {
     replicas.as_array().unwrap().iter().filter(|one| one["serving"] == true).count()

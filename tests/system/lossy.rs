@@ -13,6 +13,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use crate::behind::start;
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::relay::Faults;
+use crate::tool::endpoints;
 
 /// Enough datagrams for the rarest fault to happen dozens of times.
 const DATAGRAMS: u64 = 5_000;
@@ -39,9 +40,8 @@ fn hostile() -> Faults {
 fn load(cluster: &Cluster, clients: &str, duration: &str) -> f64 {
     let directory = tempfile::tempdir().unwrap();
     let history = directory.path().join("history.jsonl");
-    let endpoints: Vec<_> = cluster.replicas.iter().map(|one| one.grpc.to_string()).collect();
     let mut bench = ftqueue();
-    bench.args(["bench", "--endpoints", &endpoints.join(","), "--clients", clients]);
+    bench.args(["bench", "--endpoints", &endpoints(cluster), "--clients", clients]);
     bench.args(["--duration", duration, "--warmup", "500ms", "--timeout", "30s", "--json"]);
     bench.args(["--mix", "push=40,pop=40,top=10,size=10", "--history"]).arg(&history);
     let output = bench.stdout(Stdio::piped()).stderr(Stdio::inherit()).output().unwrap();

@@ -1,7 +1,7 @@
 //! Replicas whose memory the system caps, and what an operator does to them.
 
 use std::fmt::Debug;
-use std::fs::{self, File};
+use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -62,8 +62,7 @@ impl Site {
         serve.args(["serve", "--id", &id.to_string(), "--cluster", &replica.members]);
         serve.args(["--listen", &replica.grpc.to_string(), "--data"]).arg(&replica.data);
         serve.envs(self.settings.iter().copied());
-        serve.stderr(File::options().create(true).append(true).open(&replica.log_file).unwrap());
-        replica.run(serve);
+        replica.spawn(serve);
     }
 
     /// Starts all replicas, and waits until they serve.

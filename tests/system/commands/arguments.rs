@@ -6,7 +6,7 @@ use std::process::Command;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::{Cluster, ftqueue, outcome, run};
+use super::{DevCluster, ftqueue, outcome, run};
 
 #[test]
 fn the_version_of_a_release_build_names_the_commit() {
@@ -97,7 +97,7 @@ fn a_misspelt_variable_is_told_by_every_command() {
 fn a_cluster_tells_of_a_misspelt_variable_once() {
     // An empty variable is not set: the replicas start without it.
     let variables = [("FTQUEUE_DURABILTY", "async"), ("FTQUEUE_DURABILITY", "")];
-    let cluster = Cluster::start_with(3, &[], &variables);
+    let cluster = DevCluster::start_with(3, &[], &variables);
     let logs: String = (0..3)
         .map(|id| cluster.directory().join(format!("replica-{id}.log")))
         .map(|log| std::fs::read_to_string(log).unwrap())

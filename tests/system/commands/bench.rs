@@ -6,9 +6,9 @@ use std::process::{Command, Output, Stdio};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::{Cluster, ftqueue, outcome, signal, wait_for};
+use super::{DevCluster, ftqueue, outcome, signal, wait_for};
 
-fn bench(cluster: &Cluster, history: &Path, further: &[&str]) -> Command {
+fn bench(cluster: &DevCluster, history: &Path, further: &[&str]) -> Command {
     let mut command = ftqueue(&["bench", "--endpoints", &cluster.endpoints(3)]);
     command.args(["--clients", "6", "--json", "--history"]).arg(history).args(further);
     command
@@ -23,7 +23,7 @@ fn bench_result(output: &Output, history: &Path) -> (Value, usize) {
 
 /// The result of the first run that did enough. Each run is twice as long as the one before.
 fn bench_until(
-    cluster: &Cluster,
+    cluster: &DevCluster,
     history: &Path,
     further: &[&str],
     enough: impl Fn(&Value, usize) -> bool,
@@ -38,7 +38,7 @@ fn bench_until(
 
 #[test]
 fn bench_prints_one_object_and_its_ratio_to_a_bare_echo() {
-    let cluster = Cluster::start(3, &[]);
+    let cluster = DevCluster::start(3, &[]);
     let directory = tempfile::tempdir().unwrap();
     let history = directory.path().join("history.jsonl");
     let further = ["--echo", "--warmup", "100ms", "--mix", "push=2,top=1"];
@@ -60,7 +60,7 @@ fn bench_prints_one_object_and_its_ratio_to_a_bare_echo() {
 
 #[test]
 fn a_history_is_right_until_it_is_changed() {
-    let cluster = Cluster::start(3, &[]);
+    let cluster = DevCluster::start(3, &[]);
     let directory = tempfile::tempdir().unwrap();
     let history = directory.path().join("history.jsonl");
     let (report, lines) = bench_until(&cluster, &history, &[], |_, lines| lines > 500);
@@ -115,7 +115,7 @@ fn a_history_is_right_until_it_is_changed() {
 
 #[test]
 fn a_history_can_go_through_a_pipe() {
-    let cluster = Cluster::start(1, &[]);
+    let cluster = DevCluster::start(1, &[]);
     let words = ["--endpoints", &cluster.endpoint(0), "--duration", "200ms", "--history", "-"];
     let mut bench = ftqueue(&[&["bench", "--json"], &words[..]].concat());
     let mut bench = bench.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -134,7 +134,7 @@ fn a_history_can_go_through_a_pipe() {
 
 #[test]
 fn bench_that_is_interrupted_still_reports_and_its_history_is_complete() {
-    let cluster = Cluster::start(3, &[]);
+    let cluster = DevCluster::start(3, &[]);
     let directory = tempfile::tempdir().unwrap();
     let history = directory.path().join("history.jsonl");
     let mut command = bench(&cluster, &history, &["--duration", "1h", "--echo"]);

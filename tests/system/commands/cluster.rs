@@ -6,11 +6,11 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Signal, kill_process};
 
-use super::{Cluster, ftqueue, outcome, run, runs, signal, under, wait_for};
+use super::{DevCluster, ftqueue, outcome, run, runs, signal, under, wait_for};
 
 #[test]
 fn a_cluster_serves_what_it_says_and_stops_when_told() {
-    let cluster = Cluster::start(3, &[]);
+    let cluster = DevCluster::start(3, &[]);
     for id in 0..3 {
         let (exit, out, err) = run(&["health", "--endpoint", &cluster.endpoint(id)]);
         assert_eq!((exit, out.as_str(), err.as_str()), (0, "SERVING\n", ""));
@@ -54,7 +54,7 @@ fn a_replica_that_ends_is_reported_and_started_again_and_the_rest_goes_on() {
 }
 
 fn ends_and_is_started_again(signal: Signal, what: &str, code: i32) {
-    let mut cluster = Cluster::start(3, &[]);
+    let mut cluster = DevCluster::start(3, &[]);
     let (directory, replicas) = (cluster.directory(), cluster.replicas());
     let line = cluster.introduction.lines().find(|line| line.contains("replica 1,")).unwrap();
     let (_, pid) = line.split_once("kill -9 ").unwrap();
@@ -81,7 +81,7 @@ fn ends_and_is_started_again(signal: Signal, what: &str, code: i32) {
 #[test]
 fn warnings_of_the_replicas_are_shown_and_all_they_log_on_demand() {
     for (further, served) in [(&[][..], false), (&["--log", "info"], true)] {
-        let mut cluster = Cluster::start(3, further);
+        let mut cluster = DevCluster::start(3, further);
         let replicas = cluster.replicas();
         replicas[1..].iter().for_each(|pid| kill_process(*pid, Signal::KILL).unwrap());
         let warning = cluster.until_told("no longer serving calls");
@@ -99,7 +99,7 @@ fn each_replica_serves_metrics_on_a_port_of_its_own() {
     let ports = || 27_000 + u16::try_from(std::process::id() % 900).unwrap()..28_000;
     let free = |port: &u16| (0..3).all(|id| TcpListener::bind(("127.0.0.1", port + id)).is_ok());
     let first = ports().find(free).unwrap();
-    let cluster = Cluster::start(3, &["--metrics", &format!("127.0.0.1:{first}")]);
+    let cluster = DevCluster::start(3, &["--metrics", &format!("127.0.0.1:{first}")]);
     let told = format!("http://127.0.0.1:{first}/metrics, and so on up to port {}\n", first + 2);
     assert!(cluster.introduction.contains(&told), "{}", cluster.introduction);
     for id in 0..3 {
@@ -125,7 +125,7 @@ fn a_cluster_that_cannot_have_its_directory_says_so() {
 #[test]
 fn no_replica_outlives_its_cluster() {
     let data = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start(1, &["--data", data.path().to_str().unwrap()]);
+    let mut cluster = DevCluster::start(1, &["--data", data.path().to_str().unwrap()]);
     let replicas = cluster.replicas();
     cluster.process.kill().unwrap();
     cluster.process.wait().unwrap();
@@ -149,12 +149,12 @@ fn a_port_that_is_taken_is_named() {
 fn data_that_was_secured_is_not_served_to_everybody_by_mistake() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().to_str().unwrap();
-    let base_port = Cluster::start(1, &["--data", data, "--secure"]).base_port.to_string();
+    let base_port = DevCluster::start(1, &["--data", data, "--secure"]).base_port.to_string();
     let words = ["cluster", "--replicas", "1", "--base-port", &base_port, "--data", data];
     let mut open = under(&["timeout", "30"], &ftqueue(&words));
     let (exit, out, err) = outcome(&open.output().unwrap());
     assert!(exit == 3 && out.contains("`ftqueue cluster`: with --secure"), "{out}{err}");
 
-    let cluster = Cluster::start(1, &["--data", data, "--without-callers"]);
+    let cluster = DevCluster::start(1, &["--data", data, "--without-callers"]);
     assert_eq!(run(&["send", "q", "job", "--endpoints", &cluster.endpoint(0)]).0, 0);
 }

@@ -5,11 +5,11 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Signal, kill_process};
 
-use super::{Cluster, PROGRAM, ftqueue, outcome, run, under};
+use super::{DevCluster, PROGRAM, ftqueue, outcome, run, under};
 
 #[test]
 fn the_shell_reads_a_pipe() {
-    let cluster = Cluster::start(1, &[]);
+    let cluster = DevCluster::start(1, &[]);
     let script = "create -7\npush 1 5\nsize 1\n";
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), script).unwrap();
@@ -30,7 +30,7 @@ fn the_shell_reads_a_pipe() {
 
 #[test]
 fn examples_use_the_queue_that_they_make() {
-    let cluster = Cluster::start(1, &[]);
+    let cluster = DevCluster::start(1, &[]);
     // So that the example's queue is not number 1.
     assert_eq!(run(&["create", "6", "--endpoints", &cluster.endpoint(0)]).1, "1\n");
     for help in [&["--help"][..], &["shell", "--help"]] {
@@ -54,7 +54,7 @@ fn examples_use_the_queue_that_they_make() {
 
 #[test]
 fn a_push_of_unknown_outcome_is_repeated_by_the_line_that_is_printed() {
-    let cluster = Cluster::start(1, &[]);
+    let cluster = DevCluster::start(1, &[]);
     let (endpoint, replica) = (cluster.endpoint(0), cluster.replicas()[0]);
     assert_eq!(run(&["create", "7", "--endpoints", &endpoint]).0, 0);
     kill_process(replica, Signal::STOP).unwrap();

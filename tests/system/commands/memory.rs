@@ -9,8 +9,8 @@ use serde_json::Value;
 use tokio::task::JoinSet;
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use super::{Cluster, run, under};
-use crate::cluster::Cluster as Replicas;
+use super::{DevCluster, run, under};
+use crate::cluster::Cluster;
 use crate::tool::{status, wait_for};
 
 const MIB: u64 = 1 << 20;
@@ -27,7 +27,7 @@ async fn a_replica_finds_its_limit_and_warns_of_a_value_above_it() {
         ("1GiB", 1_024 * MIB, "but the limit on data (ulimit -d) is 300.0 MiB"),
         ("64MiB", 64 * MIB, "give it at least 256 MiB"),
     ] {
-        let mut cluster = Replicas::start_some(1, &[]);
+        let mut cluster = Cluster::start_some(1, &[]);
         let replica = &mut cluster.replicas[0];
         let directory = tempfile::tempdir().unwrap();
         let log = directory.path().join("log");
@@ -64,7 +64,7 @@ async fn serve_executes_itself_at_most_once() {
     let words = ["-shared", "-fPIC", "-o", &path("loader.so"), &path("loader.c")];
     assert!(std::process::Command::new("cc").args(words).status().unwrap().success());
     for variable in ["REMOVE", "KEEP"] {
-        let (mut cluster, runs) = (Replicas::start_some(1, &[]), path(variable));
+        let (mut cluster, runs) = (Cluster::start_some(1, &[]), path(variable));
         let library = path("loader.so");
         let loader = [("LD_PRELOAD", &*library), ("RUNS", &runs), (variable, "1")];
         cluster.start_all_with(&[&loader[..], &[("FTQUEUE_MEMORY", "512MiB")]].concat());
@@ -86,7 +86,7 @@ fn too_little_memory_is_refused() {
 #[test]
 fn a_cluster_divides_the_default_but_not_what_it_is_told() {
     let memory = |replicas, further| {
-        let cluster = Cluster::start(replicas, further);
+        let cluster = DevCluster::start(replicas, further);
         let (_, out, _) = run(&["status", "--json", "--endpoints", &cluster.endpoint(0)]);
         memory_of(&serde_json::from_str::<Value>(&out).unwrap()["replicas"][0])
     };
@@ -97,7 +97,7 @@ fn a_cluster_divides_the_default_but_not_what_it_is_told() {
 /// Each producer and worker has a connection of its own. No call may be refused.
 async fn all_jobs_pass(memory: &str, (producers, workers): (usize, usize), bytes: usize) {
     const JOBS: usize = 8;
-    let cluster = Replicas::start_with(1, &[("FTQUEUE_MEMORY", memory)]).await;
+    let cluster = Cluster::start_with(1, &[("FTQUEUE_MEMORY", memory)]).await;
     let mut tasks = JoinSet::new();
     let mut clients = Vec::new();
     for _ in 0..producers + workers {

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use super::{Cluster, PROGRAM, outcome, run};
+use super::{DevCluster, PROGRAM, outcome, run};
 
 /// What a terminal shows of a command that succeeds.
 fn on_a_terminal(words: &str) -> String {
@@ -16,7 +16,7 @@ fn on_a_terminal(words: &str) -> String {
 
 #[test]
 fn backups_and_restores_show_bars_only_to_people() {
-    let cluster = Cluster::start(1, &[]);
+    let cluster = DevCluster::start(1, &[]);
     let endpoint = cluster.endpoint(0);
     assert_eq!(run(&["send", "mail", &"x".repeat(20_000), "--endpoints", &endpoint]).0, 0);
     let directory = tempfile::tempdir().unwrap();

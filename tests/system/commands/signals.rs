@@ -9,7 +9,7 @@ use std::time::Duration;
 use rustix::process::{Signal, kill_process};
 use serde_json::Value;
 
-use super::{Cluster, children, ftqueue, outcome, run, signal, under, wait_for};
+use super::{DevCluster, children, ftqueue, outcome, run, signal, under, wait_for};
 
 #[test]
 fn a_cluster_stops_in_order_when_its_terminal_is_closed() {
@@ -17,7 +17,11 @@ fn a_cluster_stops_in_order_when_its_terminal_is_closed() {
     for also in [Signal::HUP, Signal::TERM] {
         // Under `nohup`, the tests would pass on an ignored SIGHUP.
         let heeding = ["env", "--default-signal=HUP"];
-        let mut cluster = Cluster::start_by(&heeding, 3, &[], &[("FTQUEUE_DURABILITY", "async")]);
+        let mut cluster = DevCluster::start_by(
+            &heeding,
+            &["--replicas", "3"],
+            &[("FTQUEUE_DURABILITY", "async")],
+        );
         let logs = (0..3).map(|id| cluster.directory().join(format!("replica-{id}.log")));
         // They outlive the directory.
         let logs: Vec<_> = logs.map(|log| std::fs::File::open(log).unwrap()).collect();
@@ -39,7 +43,7 @@ fn a_cluster_stops_in_order_when_its_terminal_is_closed() {
 
 #[test]
 fn a_cluster_that_nohup_started_outlives_its_terminal() {
-    let mut cluster = Cluster::start_by(&["nohup"], 1, &[], &[]);
+    let mut cluster = DevCluster::start_by(&["nohup"], &["--replicas", "1"], &[]);
     signal(&cluster.process, Signal::HUP);
     // Signals are heard in any order: this one alone would prove nothing.
     std::thread::sleep(Duration::from_millis(300));

@@ -1,11 +1,11 @@
 //! The shell blocks of the pages.
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use super::cluster::{Cluster, PROGRAM, without_settings};
 use super::page::{Block, Page};
+use super::shell::Shell;
+use crate::support::process::PROGRAM;
 
 /// Stands in a page for output that is not shown, of any length.
 const LEFT_OUT: &str = "…";
@@ -33,13 +33,12 @@ pub(crate) fn run(page: &Page) -> (usize, Vec<String>) {
     if examples.is_empty() {
         return (0, wrong);
     }
-    let folder = tempfile::tempdir().unwrap();
-    let cluster = Cluster::start(folder.path());
+    let shell = Shell::start();
     let mut ran = 0;
     for (block, numbers_differ) in examples {
         for (command, expected) in commands(&block) {
             ran += 1;
-            let (succeeded, seen) = execute(&command, &cluster, folder.path());
+            let (succeeded, seen) = shell.execute(&command);
             let masked = |text: &str| if numbers_differ { mask(text) } else { text.to_owned() };
             if !succeeded || !matches(&masked(&expected), &masked(&seen)) {
                 let place = page.at(block.line);
@@ -66,21 +65,6 @@ fn commands(block: &Block) -> Vec<(String, String)> {
         }
     }
     commands
-}
-
-/// Runs a command by a shell. Gives whether it succeeded, and its output as pages would show it.
-fn execute(command: &str, cluster: &Cluster, folder: &Path) -> (bool, String) {
-    let programs = Path::new(PROGRAM).parent().unwrap().display();
-    let path = std::env::var("PATH").unwrap();
-    let output = without_settings(&mut Command::new("sh"))
-        .args(["-c", &format!("exec 2>&1\n{}", cluster.to_real(command))])
-        .env("PATH", format!("{programs}:{path}"))
-        .env("FTQUEUE_ENDPOINTS", cluster.all_endpoints())
-        .current_dir(folder)
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
-    (output.status.success(), cluster.to_documented(&String::from_utf8_lossy(&output.stdout)))
 }
 
 /// Whether some output is what a page shows of it.

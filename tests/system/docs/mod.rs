@@ -3,11 +3,11 @@
 //! CONTRIBUTING.md lists the markers that say what is done with a shell block. What needs grpcurl or Python is run by
 //! `tests/scripted/outside`.
 
-mod cluster;
 mod examples;
 mod page;
 mod paths;
 mod settings;
+mod shell;
 
 use self::page::pages;
 

@@ -10,8 +10,9 @@ use rustls::version::TLS13;
 
 use super::line::{Line, STATUS, scrape, tls, tls_with};
 use super::pki::{Authority, ca_named, named, openssl};
-use super::site::{IN_FORCE, Site, change, until};
+use super::site::{IN_FORCE, Site, change};
 use crate::cluster::{Cluster, free_ports};
+use crate::tool::until;
 
 const GOOD: &str = "it is let in";
 

@@ -9,8 +9,9 @@ use serde_json::json;
 
 use super::line::{Line, scrape, tls};
 use super::load::Load;
-use super::site::{IN_FORCE, Site, change, client, until};
+use super::site::{IN_FORCE, Site, change, client};
 use crate::cluster::{Cluster, free_ports};
+use crate::tool::until;
 
 #[tokio::test]
 async fn a_file_that_is_broken_empty_or_gone_changes_nothing() {

@@ -6,9 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use rustls::pki_types::UnixTime;
 
 use super::pki::{Authority, named};
-use super::site::{Site, until};
+use super::site::Site;
 use crate::cluster::{Cluster, ftqueue};
-use crate::tool::{endpoints, run};
+use crate::tool::{endpoints, run, until};
 
 #[test]
 fn certs_keeps_what_is_there_and_renews_with_the_same_names() {

@@ -7,9 +7,9 @@ use tokio::net::TcpStream;
 
 use super::line::{Line, STATUS, tls};
 use super::load::Load;
-use super::site::{Site, client, until};
+use super::site::{Site, client};
 use crate::cluster::Cluster;
-use crate::tool::{endpoints, run};
+use crate::tool::{endpoints, run, until};
 
 #[tokio::test]
 async fn a_caller_is_told_what_is_wrong_with_its_tls() {

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use super::site::{Site, until};
+use super::site::Site;
 use crate::cluster::Cluster;
-use crate::tool::{endpoints, run};
+use crate::tool::{endpoints, run, until};
 
 const MEANT: (&str, &str) = ("FTQUEUE_WITHOUT_CALLERS", "true");
 

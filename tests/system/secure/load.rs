@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use ftqueue::Client;
 use tokio::task::JoinHandle;
 
-use super::site::until;
+use crate::tool::until;
 
 pub(crate) struct Load {
     pushed: Arc<AtomicU64>,

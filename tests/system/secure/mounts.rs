@@ -4,8 +4,9 @@ use std::fs;
 use std::io::{Write as _, stderr};
 use std::process::Command;
 
-use super::site::{Site, until};
+use super::site::Site;
 use crate::cluster::Cluster;
+use crate::tool::until;
 
 #[tokio::test]
 async fn a_single_mounted_file_is_warned_of_and_its_replacement_is_an_error() {

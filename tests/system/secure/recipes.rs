@@ -7,8 +7,8 @@ use rustls::version::{TLS12, TLS13};
 
 use super::line::{Line, STATUS, tls_with};
 use super::pki::{Pair, named, openssl};
-use super::site::{IN_FORCE, Site, change, until};
-use crate::tool::run;
+use super::site::{IN_FORCE, Site, change};
+use crate::tool::{run, until};
 
 #[tokio::test]
 async fn the_cure_for_a_plain_self_signed_certificate_works() {

@@ -6,8 +6,9 @@ use ftqueue::{Client, Receive, RequestName};
 use rustix::process::Signal;
 
 use super::line::{Line, STATUS, scrape, tls};
-use super::site::{IN_FORCE, Site, change, client, until};
+use super::site::{IN_FORCE, Site, change, client};
 use crate::cluster::{LIMIT, free_ports};
+use crate::tool::until;
 
 #[tokio::test]
 async fn a_bad_token_is_never_taken_for_none() {

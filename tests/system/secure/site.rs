@@ -1,7 +1,6 @@
 //! The files of a secured cluster, made and changed as an operator does it.
 
 use std::fs;
-use std::time::{Duration, Instant};
 
 use ftqueue::{Client, ClientOptions};
 use rustix::process::Signal;
@@ -9,7 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::cluster::{Cluster, LIMIT};
-use crate::tool::{Ran, endpoints, run};
+use crate::tool::{Ran, endpoints, run, until};
 
 /// The directory that `ftqueue certs` wrote.
 pub(crate) struct Site(TempDir);
@@ -107,13 +106,4 @@ pub(crate) async fn change(cluster: &Cluster, logged: &str, change: impl FnOnce(
     change();
     cluster.replicas.iter().for_each(|replica| replica.signal(Signal::HUP));
     until(logged, || counts().zip(&before).all(|(now, before)| now > *before)).await;
-}
-
-/// Waits for something, while other tasks run.
-pub(crate) async fn until(what: &str, mut happened: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !happened() {
-        assert!(begun.elapsed() < LIMIT, "this did not happen: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
 }

@@ -3,9 +3,9 @@
 use ftqueue::{Receive, Release};
 
 use super::line::{scrape, tls};
-use super::site::{Site, client, until};
+use super::site::{Site, client};
 use crate::cluster::free_ports;
-use crate::tool::run;
+use crate::tool::{run, until};
 
 /// It clears the screen in two ways, reverses and hides text, ends a quote and begins a line.
 const HOSTILE: &str = "MARK\x1b[2J\u{9b}2J\u{202e}\u{200f}\u{e0041}\x7f\"\r\nFORGED";

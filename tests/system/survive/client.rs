@@ -8,6 +8,7 @@ use ftqueue::{Client, ClientOptions, Endpoint, QueueId};
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::cluster::{Cluster, LIMIT};
+use crate::tool::until;
 
 /// Pushers, which push at the same time; each one's items rise.
 const PUSHERS: i64 = 4;
@@ -69,7 +70,7 @@ async fn push_on(client: Client, queue: QueueId, first: i64, pushed: Arc<AtomicU
 async fn more(pushed: &AtomicU64) {
     let before = pushed.load(Ordering::Relaxed);
     for count in before..before + 100 {
-        super::wait_for("a push is answered", || pushed.load(Ordering::Relaxed) > count).await;
+        until("a push is answered", || pushed.load(Ordering::Relaxed) > count).await;
     }
 }
 

@@ -5,10 +5,11 @@ use ftqueue::testing::Action;
 use ftqueue::testing::proto::{QCreateRequest, QSizeRequest};
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use super::{rounds, wait_for};
+use super::rounds;
 use crate::cluster::Cluster;
 use crate::load::{Load, now};
 use crate::long_log::{LongLog, payload, stop};
+use crate::tool::until;
 
 const SIZE: usize = 3;
 /// The shortest that there are, so that snapshots come soon.
@@ -86,7 +87,7 @@ async fn who_copies_is_killed_and_then_who_is_copied_of() {
     present.iter().for_each(|id| cluster.replicas[*id].start_with(&SETTINGS));
     for id in present {
         cluster.replicas[id].until(ServingStatus::Serving).await;
-        wait_for("a snapshot", || log_of(&cluster, id).1 > 0).await;
+        until("a snapshot", || log_of(&cluster, id).1 > 0).await;
     }
     for id in present {
         // What it has in memory goes.
@@ -103,7 +104,7 @@ async fn who_copies_is_killed_and_then_who_is_copied_of() {
     };
     for copies in 1..=2 {
         cluster.replicas[away].start_with(&SETTINGS);
-        wait_for("a copy", || givers(&cluster).len() == copies).await;
+        until("a copy", || givers(&cluster).len() == copies).await;
         if copies == 1 {
             cluster.replicas[away].kill().await;
             let ended = cluster.replicas[away].log().contains("installing the copy");

@@ -6,10 +6,11 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use super::{others, rounds, wait_for};
+use super::{others, rounds};
 use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
 use crate::load::{Load, now};
 use crate::random::Random;
+use crate::tool::until;
 
 const SIZE: usize = 3;
 /// The shortest that there are, so that there are snapshots.
@@ -172,7 +173,7 @@ async fn what_cannot_be_read_back_is_written_anew() {
             let anew = |replica: &Replica| count(replica, "cannot be read back");
             let before = anew(&cluster.replicas[hit]);
             let (mut last, mut changed) = (Instant::now() - LIMIT, Vec::new());
-            wait_for("a log written anew", || {
+            until("a log written anew", || {
                 let written = anew(&cluster.replicas[hit]) > before;
                 // A snapshot may have been past that place.
                 if !written && last.elapsed() > Duration::from_secs(1) {
@@ -183,7 +184,7 @@ async fn what_cannot_be_read_back_is_written_anew() {
             })
             .await;
             // The others answer meanwhile, whether it is durable or not.
-            wait_for("the changed files to go", || !changed.iter().any(|file| file.exists())).await;
+            until("the changed files to go", || !changed.iter().any(|file| file.exists())).await;
             load.goes_on(&cluster.all()).await;
             let recovered = count(&cluster.replicas[hit], RECOVERED);
             cluster.replicas[hit].kill().await;
@@ -253,7 +254,7 @@ async fn one_that_recovers_is_killed_in_the_midst_of_it() {
             let or_done = |replica: &Replica| {
                 count(replica, said) > before || count(replica, "serving calls") > served
             };
-            wait_for(said, || or_done(replica)).await;
+            until(said, || or_done(replica)).await;
             cluster.replicas[lost].kill().await;
         }
         cluster.replicas[lost].start_with(&SETTINGS);

@@ -15,10 +15,6 @@ mod starts;
 mod stops;
 mod workers;
 
-use std::time::{Duration, Instant};
-
-use crate::cluster::LIMIT;
-
 /// How often a test does what it does.
 fn rounds() -> usize {
     let set = std::env::var("FTQ_ROUNDS").ok();
@@ -28,13 +24,4 @@ fn rounds() -> usize {
 /// The replicas of a cluster but for one.
 fn others(size: usize, but: usize) -> Vec<usize> {
     (0..size).filter(|id| *id != but).collect()
-}
-
-/// Waits until something is so of a replica's files or log.
-async fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !is_so() {
-        assert!(began.elapsed() < LIMIT, "not within {LIMIT:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
 }

@@ -6,10 +6,11 @@ use ftqueue::testing::proto::QCreateRequest;
 use rustix::process::Signal;
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use super::{others, wait_for};
+use super::others;
 use crate::cluster::{Cluster, Replica};
 use crate::load::{Load, now};
 use crate::long_log::{LongLog, pushes_and_pops, stop};
+use crate::tool::until;
 
 const SIZE: usize = 3;
 
@@ -51,7 +52,7 @@ async fn one_that_is_told_to_stop_while_it_reads_its_log_stops() {
     let starts = |replica: &Replica| replica.log().matches("replica starting").count();
     let before = starts(replica);
     replica.start();
-    wait_for("a start", || starts(replica) > before).await;
+    until("a start", || starts(replica) > before).await;
     replica.signal(Signal::TERM);
     assert_eq!(replica.exit_code().await, Some(0));
     assert!(replica.log().contains("stopped before the log was read"), "it was too late");

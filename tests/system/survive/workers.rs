@@ -20,6 +20,7 @@ use super::rounds;
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::load::tell;
 use crate::random::Random;
+use crate::tool::endpoints;
 
 const QUEUE: &str = "jobs";
 /// How many workers there are: `ftqueue work`, and programs that use the client.
@@ -251,8 +252,7 @@ async fn workers_are_killed_at_random() {
     let mut random = Random::new(seed);
 
     let mut cluster = Cluster::start(3).await;
-    let endpoints: Vec<_> = cluster.replicas.iter().map(|one| one.grpc.to_string()).collect();
-    let endpoints = endpoints.join(",");
+    let endpoints = endpoints(&cluster);
     let directory = tempfile::tempdir().unwrap();
     let lines = directory.path().join("lines");
     File::create(&lines).unwrap();

@@ -23,21 +23,20 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::cluster::{Cluster, LIMIT, ftqueue};
+use crate::support::process::outcome;
+use crate::tool::{endpoints, wait_for};
 
 /// `ftqueue`, for this cluster.
 fn command(cluster: &Cluster, words: &[&str]) -> Command {
-    let endpoints: Vec<_> = cluster.replicas.iter().map(|it| it.grpc.to_string()).collect();
     let mut command = ftqueue();
-    command.args(words).env("FTQUEUE_ENDPOINTS", endpoints.join(","));
+    command.args(words).env("FTQUEUE_ENDPOINTS", endpoints(cluster));
     command.env("FTQUEUE_TIMEOUT", "30s").stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 
 /// Runs a command to its end: exit code, standard output, standard error.
 fn run(cluster: &Cluster, words: &[&str]) -> (i32, String, String) {
-    let output = command(cluster, words).output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (output.status.code().unwrap_or(-1), text(output.stdout), text(output.stderr))
+    outcome(&command(cluster, words).output().unwrap())
 }
 
 /// Runs a command that succeeds without complaint, and gives what it prints.
@@ -87,11 +86,7 @@ fn peek(cluster: &Cluster) -> Vec<Value> {
 }
 
 fn until(what: &str, mut happened: impl FnMut() -> bool) {
-    let end = Instant::now() + LIMIT;
-    while !happened() {
-        assert!(Instant::now() < end, "timed out waiting until {what}");
-        thread::sleep(Duration::from_millis(30));
-    }
+    wait_for(what, || happened().then_some(()).ok_or(()));
 }
 
 /// Whether a process exists and is no zombie.

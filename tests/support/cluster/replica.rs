@@ -1,0 +1,192 @@
+//! One `ftqueue serve` process, and its files.
+
+use std::fs::{self, File};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+use tonic::transport::{Channel, Endpoint};
+use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::health_client::HealthClient;
+
+use super::program::{bare_command, ftqueue};
+
+/// The timeout of every wait: far longer than anything takes.
+pub(crate) const LIMIT: Duration = Duration::from_secs(30);
+/// How often a wait polls.
+pub(super) const POLL: Duration = Duration::from_millis(10);
+
+/// One replica, running or not.
+pub(crate) struct Replica {
+    pub(crate) id: usize,
+    /// Its `--cluster` list.
+    pub(crate) members: String,
+    ring: SocketAddr,
+    pub(crate) grpc: SocketAddr,
+    pub(crate) data: PathBuf,
+    /// Where its log is written.
+    pub(crate) log_file: PathBuf,
+    process: Option<Child>,
+}
+
+impl Replica {
+    /// A replica on loopback, with its files in `folder`. It does not run yet.
+    pub(super) fn new(id: usize, members: String, (ring, grpc): (u16, u16), folder: &Path) -> Self {
+        let loopback = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
+        Self {
+            id,
+            members,
+            ring: loopback(ring),
+            grpc: loopback(grpc),
+            data: folder.join(format!("r{id}")),
+            log_file: folder.join(format!("r{id}.log")),
+            process: None,
+        }
+    }
+
+    /// Starts the process; the log goes on.
+    pub(crate) fn start(&mut self) {
+        self.start_with(&[]);
+    }
+
+    /// Starts the process with environment variables.
+    pub(crate) fn start_with(&mut self, settings: &[(&str, &str)]) {
+        let mut command = self.command();
+        command.envs(settings.iter().copied());
+        self.spawn(command);
+    }
+
+    /// Starts the process with at most so many descriptors.
+    pub(crate) fn start_with_descriptors(&mut self, most: usize) {
+        let command = self.command();
+        let mut shell = bare_command("/bin/sh");
+        shell.args(["-c", "ulimit -n \"$0\" && exec \"$@\"", &most.to_string()]);
+        shell.arg(command.get_program()).args(command.get_args());
+        self.spawn(shell);
+    }
+
+    /// Starts the process by this command; the log goes on.
+    pub(crate) fn spawn(&mut self, mut command: Command) {
+        let log = File::options().create(true).append(true).open(&self.log_file).unwrap();
+        command.stderr(log);
+        self.run(command);
+    }
+
+    /// Starts the process by this command, whose log goes where it says.
+    pub(crate) fn run(&mut self, mut command: Command) {
+        let process = command.spawn().unwrap();
+        assert!(self.process.replace(process).is_none(), "it was running");
+    }
+
+    /// The command that runs this replica.
+    pub(crate) fn command(&self) -> Command {
+        let mut command = ftqueue();
+        command
+            .args(["serve", "--log", "info,ftqueue=debug"])
+            .args(["--id", &self.id.to_string()])
+            .args(["--cluster", &self.members])
+            .args(["--listen", &self.grpc.to_string()])
+            .args([Path::new("--data"), &self.data]);
+        command
+    }
+
+    /// A connection to it, once it listens.
+    pub(crate) async fn channel(&self) -> Channel {
+        let endpoint = Endpoint::from_shared(format!("http://{}", self.grpc)).unwrap();
+        let started = Instant::now();
+        loop {
+            match endpoint.connect().await {
+                Ok(channel) => return channel,
+                Err(error) => {
+                    assert!(started.elapsed() < LIMIT, "r{} cannot be reached: {error}", self.id);
+                    tokio::time::sleep(POLL).await;
+                }
+            }
+        }
+    }
+
+    /// What its health service says of a service; none where it does not listen.
+    pub(crate) async fn health(&self, service: &str) -> Option<ServingStatus> {
+        let endpoint = Endpoint::from_shared(format!("http://{}", self.grpc)).unwrap();
+        let mut client = HealthClient::new(endpoint.connect().await.ok()?);
+        let request = HealthCheckRequest { service: service.to_owned() };
+        Some(client.check(request).await.ok()?.into_inner().status())
+    }
+
+    /// Waits until its health service says `expected`.
+    pub(crate) async fn until(&self, expected: ServingStatus) {
+        let started = Instant::now();
+        while self.health("").await != Some(expected) {
+            assert!(started.elapsed() < LIMIT, "r{} is not {expected:?}", self.id);
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Where its ring listens.
+    pub(crate) fn ring(&self) -> SocketAddr {
+        self.ring
+    }
+
+    /// The process.
+    pub(crate) fn process_id(&self) -> u32 {
+        self.process.as_ref().expect("it runs").id()
+    }
+
+    /// Its memory in bytes: `VmRSS` is what it has now, `VmHWM` the most that it had.
+    pub(crate) fn memory(&self, kind: &str) -> u64 {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.process_id())).unwrap();
+        let line = status.lines().find(|line| line.starts_with(kind)).expect("it runs");
+        line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() << 10
+    }
+
+    /// Sends the process a signal.
+    pub(crate) fn signal(&self, signal: Signal) {
+        let process = self.process.as_ref().expect("it runs");
+        kill_process(Pid::from_child(process), signal).unwrap();
+    }
+
+    /// Ends the process as `kill -9` does.
+    pub(crate) async fn kill(&mut self) {
+        self.signal(Signal::KILL);
+        assert_eq!(self.exit_code().await, None, "it was killed");
+    }
+
+    /// Its exit status, if it has ended.
+    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
+        self.process.as_mut().expect("it was started").try_wait().unwrap()
+    }
+
+    /// Waits for its end and gives its exit code; none where a signal ended it.
+    pub(crate) async fn exit_code(&mut self) -> Option<i32> {
+        let started = Instant::now();
+        loop {
+            if let Some(status) = self.ended() {
+                self.process = None;
+                return status.code();
+            }
+            assert!(started.elapsed() < LIMIT, "r{} does not end", self.id);
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// What it has logged.
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(&self.log_file).unwrap_or_default()
+    }
+}
+
+impl Drop for Replica {
+    fn drop(&mut self) {
+        if let Some(mut process) = self.process.take() {
+            // It may have ended by itself.
+            process.kill().ok();
+            process.wait().ok();
+        }
+        if std::thread::panicking() {
+            eprintln!("--- log of r{}\n{}", self.id, self.log());
+        }
+    }
+}
