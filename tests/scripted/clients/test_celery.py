@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 import psutil
 import pytest
 from celery import chain
-from cluster import Cluster
+from cluster import DevCluster
 from ftqueue.celery._broker import Broker, Unreachable
 from kombu import Exchange, Queue
 from kombu.exceptions import OperationalError
@@ -288,7 +288,7 @@ def test_addresses_can_be_separated_by_semicolons(site):
 
 
 def test_a_secured_cluster_takes_tls_and_a_token(site, binary, tmp_path):
-    cluster = site.cleanup.enter_context(Cluster(binary, tmp_path, "--secure"))
+    cluster = site.cleanup.enter_context(DevCluster(binary, tmp_path, "--secure"))
     site.broker = f"ftqueue://{','.join(cluster.endpoints)}"
     options = {"tls_ca": str(tmp_path / "data/certs/ca.pem")}
     site.configure(broker_transport_options=options)

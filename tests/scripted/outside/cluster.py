@@ -17,7 +17,7 @@ START_SECONDS = 30
 STOP_SECONDS = 20
 
 
-class Cluster:
+class DevCluster:
     """Started by `with`, and stopped at its end whatever happened."""
 
     def __init__(self, binary: str, work: Path, *flags: str) -> None:

@@ -4,10 +4,10 @@ import signal
 import subprocess
 
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 
 
-def run(checks: Checks, cluster: Cluster) -> None:
+def run(checks: Checks, cluster: DevCluster) -> None:
     said = cluster.output.read_text()
     # From the line that says so to the next empty one.
     lines = [line.strip() for line in said.split("\nCall ", 1)[-1].split("\n\n", 1)[0].splitlines()[1:]]

@@ -12,12 +12,12 @@ import with_retries
 import with_tls
 import with_worker
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 
 
 def main(binary: str, work: Path) -> int:
     checks = Checks()
-    with Cluster(binary, work) as cluster:
+    with DevCluster(binary, work) as cluster:
         for part in (lines_to_paste, with_grpcurl, with_client, with_worker):
             checks.part(part.__doc__, lambda part=part: part.run(checks, cluster))
         checks.part("Ctrl-C ends the cluster", lambda: end(checks, cluster))
@@ -29,7 +29,7 @@ def main(binary: str, work: Path) -> int:
     return 0 if checks.failed == 0 and checks.passed > 0 else 1
 
 
-def end(checks: Checks, cluster: Cluster) -> None:
+def end(checks: Checks, cluster: DevCluster) -> None:
     code = cluster.interrupt()
     checks.equal("the cluster's exit code after Ctrl-C", code, 0)
     checks.equal("replicas that still listen", cluster.listening(), [])

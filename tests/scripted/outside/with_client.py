@@ -5,7 +5,7 @@ from itertools import pairwise
 
 import grpc
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 from ftqueue.v1 import ftqueue_pb2 as pb
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2
@@ -15,7 +15,7 @@ LARGEST = 2**63 - 1
 SMALLEST = -(2**63)
 
 
-def run(checks: Checks, cluster: Cluster) -> None:
+def run(checks: Checks, cluster: DevCluster) -> None:
     replicas = Replicas(cluster.endpoints)
     # Four turns of a scenario of many calls bring each rpc to each replica.
     for label in (SMALLEST, -1, 0, LARGEST):

@@ -5,13 +5,13 @@ import re
 import subprocess
 
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 
 SERVICE = "ftqueue.v1.FTQueue"
 RPCS = ["QCreate", "QDestroy", "QId", "QPop", "QPush", "QSize", "QTop"]
 
 
-def run(checks: Checks, cluster: Cluster) -> None:
+def run(checks: Checks, cluster: DevCluster) -> None:
     reflection(checks, cluster.endpoints)
     health(checks, cluster.endpoints)
     one_queue(checks, cluster.endpoints)

@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 from connectrpc.client import ConnectClientSync
 from connectrpc.code import Code
 from connectrpc.compat import google_protobuf_codecs
@@ -21,7 +21,7 @@ SECONDS = 30
 
 def run(checks: Checks, binary: str, work: Path) -> None:
     work.mkdir(parents=True, exist_ok=True)
-    with Cluster(binary, work) as cluster:
+    with DevCluster(binary, work) as cluster:
         url = page_of(cluster)
         examples = EXAMPLE.findall((ROOT / "docs/http.md").read_text())
         checks.true("docs/http.md has examples", len(examples) > 0)
@@ -31,11 +31,11 @@ def run(checks: Checks, binary: str, work: Path) -> None:
         for codec in google_protobuf_codecs():
             with ConnectClientSync(url, codec=codec, timeout_ms=SECONDS * 1000) as client:
                 connect_python(checks, client, codec.name())
-    with Cluster(binary, work, "--secure") as cluster:
+    with DevCluster(binary, work, "--secure") as cluster:
         secured(checks, page_of(cluster), work / "data/certs")
 
 
-def page_of(cluster: Cluster) -> str:
+def page_of(cluster: DevCluster) -> str:
     return cluster.output.read_text().partition("The page: ")[2].split()[0]
 
 

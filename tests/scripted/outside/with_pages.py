@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 
 ROOT = Path(__file__).resolve().parents[3]
 DOCUMENTED = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"]
@@ -31,7 +31,7 @@ def page(checks: Checks, binary: str, work: Path, examples: list[tuple[str, str]
     checks.true("there are examples", len(examples) > 0, examples)
     # Python's blocks go on from each other.
     names: dict[str, Any] = {}
-    with Cluster(binary, work) as cluster, contextlib.chdir(work):
+    with DevCluster(binary, work) as cluster, contextlib.chdir(work):
         for language, text in examples:
             if language == "python":
                 python(checks, cluster, text, names)
@@ -41,7 +41,7 @@ def page(checks: Checks, binary: str, work: Path, examples: list[tuple[str, str]
                 console(checks, cluster, text, Path(binary).parent)
 
 
-def console(checks: Checks, cluster: Cluster, text: str, programs: Path) -> None:
+def console(checks: Checks, cluster: DevCluster, text: str, programs: Path) -> None:
     environment = os.environ | {
         "PATH": f"{programs}:{os.environ['PATH']}",
         "FTQUEUE_ENDPOINTS": ",".join(cluster.endpoints),
@@ -57,7 +57,7 @@ def console(checks: Checks, cluster: Cluster, text: str, programs: Path) -> None
         checks.true(command, ran.returncode == 0 and re.fullmatch(pattern, seen, re.DOTALL) is not None, seen)
 
 
-def python(checks: Checks, cluster: Cluster, text: str, names: dict[str, Any]) -> None:
+def python(checks: Checks, cluster: DevCluster, text: str, names: dict[str, Any]) -> None:
     expected = "".join(f"{output}\n" for output in re.findall(r"^ *print.*  # (.*)$", text, re.MULTILINE))
     printed = io.StringIO()
     with contextlib.chdir(ROOT), contextlib.redirect_stdout(printed):
@@ -65,14 +65,14 @@ def python(checks: Checks, cluster: Cluster, text: str, names: dict[str, Any]) -
     checks.equal(f"what `{text.splitlines()[0]}` and so on prints", printed.getvalue(), expected)
 
 
-def real(cluster: Cluster, text: str) -> str:
+def real(cluster: DevCluster, text: str) -> str:
     """With this cluster's endpoints in place of the page's."""
     for shown, endpoint in zip(DOCUMENTED, cluster.endpoints, strict=True):
         text = text.replace(shown, endpoint)
     return text
 
 
-def documented(cluster: Cluster, text: str) -> str:
+def documented(cluster: DevCluster, text: str) -> str:
     for shown, endpoint in zip(DOCUMENTED, cluster.endpoints, strict=True):
         text = text.replace(endpoint, shown)
     return text

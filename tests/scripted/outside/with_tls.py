@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 from with_pages import ROOT, real
 
 EXAMPLE = re.compile(r"^<!-- run: secured -->\n```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -19,7 +19,7 @@ SECONDS = 30
 class Terminal:
     """A reader's second terminal, which keeps what was exported in it."""
 
-    def __init__(self, binary: str, work: Path, cluster: Cluster) -> None:
+    def __init__(self, binary: str, work: Path, cluster: DevCluster) -> None:
         self.work = work
         self.cluster = cluster
         self.environment = os.environ | {
@@ -51,7 +51,7 @@ class Terminal:
 def run(checks: Checks, binary: str, work: Path) -> None:
     work.mkdir(parents=True, exist_ok=True)
     go = build_go(work / "go")
-    with Cluster(binary, work, "--secure") as cluster:
+    with DevCluster(binary, work, "--secure") as cluster:
         terminal = Terminal(binary, work, cluster)
         introduction = re.findall(r"^  (export .*|.* send .*)$", cluster.output.read_text(), re.MULTILINE)
         pasted = Terminal(binary, ROOT, cluster).paste("\n".join(introduction))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import grpc
 from checks import Checks
-from cluster import Cluster
+from cluster import DevCluster
 from ftqueue.v1 import queues_pb2 as pb
 from ftqueue.v1 import queues_pb2_grpc
 
@@ -17,7 +17,7 @@ WORKER = ROOT / "examples" / "python" / "worker.py"
 SECONDS = 30
 
 
-def run(checks: Checks, cluster: Cluster) -> None:
+def run(checks: Checks, cluster: DevCluster) -> None:
     queues = queues_pb2_grpc.QueuesStub(grpc.insecure_channel(cluster.endpoints[0]))
     environment = os.environ | {"PYTHONPATH": str(ROOT / "clients" / "python" / "src")}
     with subprocess.Popen(
