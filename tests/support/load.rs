@@ -16,11 +16,11 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use super::calls::{Call, Calls};
 use super::cluster::{Cluster, LIMIT, ftqueue};
 
-/// How many new calls a replica answers before it is said to go on: more than it can have had under way, and more than
+/// How many new calls a replica answers before it is said to go on: more than it can have had in flight, and more than
 /// there are turns before that of any other member.
 const ENOUGH: usize = 40;
-/// How often is looked whether something has come.
-const LOOK: Duration = Duration::from_millis(10);
+/// How often a wait polls.
+const POLL: Duration = Duration::from_millis(10);
 /// How long a load may take to end: its last calls' timeouts, and what `--drain` takes.
 const ENDS_WITHIN: Duration = Duration::from_secs(90);
 
@@ -55,7 +55,7 @@ impl Load {
     pub(crate) fn begin(cluster: &Cluster, further: &[&str]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let history = directory.path().join("history.jsonl");
-        // So that it is there to be opened; bench begins it anew.
+        // So that it is there to be opened; bench overwrites it.
         File::create(&history).unwrap();
         let endpoints: Vec<_> = cluster.replicas.iter().map(|one| one.grpc.to_string()).collect();
         let mut bench = ftqueue();
@@ -123,7 +123,7 @@ impl Load {
                 let status = self.status();
                 panic!("not within {LIMIT:?}: {what}; the last calls: {last:#?}\n{status}");
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL).await;
         }
     }
 
@@ -171,7 +171,7 @@ impl Load {
                 break status;
             }
             assert!(told.elapsed() < ENDS_WITHIN, "the load does not end");
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL).await;
         };
         assert!(status.success(), "bench: {status}");
         self.read();

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::cluster::{Cluster, LIMIT, ftqueue};
 
-/// How often is looked whether something has come.
-const LOOK: Duration = Duration::from_millis(20);
+/// How often a wait polls.
+const POLL: Duration = Duration::from_millis(20);
 
 /// How a command ended, and what it printed.
 #[derive(Debug)]
@@ -92,7 +92,7 @@ pub(crate) fn wait_for<T, E: std::fmt::Debug>(
                 assert!(started.elapsed() < LIMIT, "{what} did not happen: {instead:#?}");
             }
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL);
     }
 }
 

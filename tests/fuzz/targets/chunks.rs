@@ -4,14 +4,14 @@ use arbitrary::Unstructured;
 use ftqueue::testing::{MAX_CHUNKS, MIN_MAX_DATAGRAM, pack};
 
 use super::plausible::Plausible;
-use super::{LIFE, Reached, SENDER, open, pair};
+use super::{INCARNATION, Reached, SENDER, open, pair};
 
 /// The bytes choose a header and chunks.
 pub(crate) fn feed(bytes: &[u8]) -> Reached {
     let (mut sealer, mut opener) = pair();
     let mut input = Unstructured::new(bytes);
     let plausible = Plausible::unknowing(super::REPLICAS);
-    let header = plausible.header(&mut input, SENDER, LIFE);
+    let header = plausible.header(&mut input, SENDER, INCARNATION);
     let mut chunks = Vec::new();
     while !input.is_empty() && chunks.len() < 2 * MAX_CHUNKS {
         chunks.push(plausible.chunk(&mut input));

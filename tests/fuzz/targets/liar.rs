@@ -19,7 +19,7 @@ use super::town::Town;
 /// The most steps of an input.
 const STEPS: usize = 200;
 
-/// The most memory that all replicas and what is under way between them may take, in bytes: far more than they need,
+/// The most memory that all replicas and what is in flight between them may take, in bytes: far more than they need,
 /// far less than what a number taken for a size would make of it.
 const MEMORY: u64 = 4 << 20;
 
@@ -97,7 +97,7 @@ fn step(input: &mut Unstructured<'_>, town: &mut Town) -> Result<()> {
 /// A datagram that is well-formed and plausible.
 fn lie(input: &mut Unstructured<'_>, town: &mut Town, node: usize) {
     let plausible = town.plausible(node);
-    let header = plausible.header(input, town.liar(), town.life());
+    let header = plausible.header(input, town.liar(), town.incarnation());
     let chunks: Vec<_> = (0..=byte(input) % 8).map(|_| plausible.chunk(input)).collect();
     for bytes in pack(town.sealer(), &header, &chunks, MIN_MAX_DATAGRAM) {
         town.deliver(node, bytes);

@@ -22,7 +22,7 @@ pub(crate) type Reached = BTreeSet<&'static str>;
 /// Replicas in targets without a live core.
 const REPLICAS: usize = 5;
 const SENDER: ReplicaId = ReplicaId(1);
-const LIFE: Incarnation = Incarnation(7);
+const INCARNATION: Incarnation = Incarnation(7);
 /// Where datagrams come from.
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
@@ -38,5 +38,5 @@ fn open(opener: &mut Opener, datagram: &[u8]) -> Result<Datagram, Dropped> {
 /// One sender and one receiver.
 fn pair() -> (Sealer, Opener) {
     let key = key();
-    (Sealer::new(&key, SENDER, LIFE), Opener::new(&key, ReplicaId(0), REPLICAS))
+    (Sealer::new(&key, SENDER, INCARNATION), Opener::new(&key, ReplicaId(0), REPLICAS))
 }

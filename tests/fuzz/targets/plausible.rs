@@ -17,7 +17,7 @@ const LARGE_PAYLOAD: usize = 1_000;
 /// What is known of a receiver.
 pub(crate) struct Plausible {
     /// The replicas' incarnations, by id.
-    pub(crate) lives: Vec<Incarnation>,
+    pub(crate) incarnations: Vec<Incarnation>,
     /// Its view, or the highest that it promised.
     pub(crate) view: ViewNumber,
     /// Who lies.
@@ -34,8 +34,8 @@ impl Plausible {
     pub(crate) fn unknowing(replicas: usize) -> Self {
         let view = ViewNumber { round: 1, proposer: ReplicaId(0) };
         let liar = ReplicaId(0);
-        let (lives, marks) = (vec![Incarnation(7); replicas], vec![0, MAX_NUMBER]);
-        Self { lives, view, liar, marks, stubs: Vec::new(), fragment_size: MIN_FRAGMENT }
+        let (incarnations, marks) = (vec![Incarnation(7); replicas], vec![0, MAX_NUMBER]);
+        Self { incarnations, view, liar, marks, stubs: Vec::new(), fragment_size: MIN_FRAGMENT }
     }
 
     /// A header of this sender.
@@ -43,7 +43,7 @@ impl Plausible {
         &self,
         input: &mut Unstructured<'_>,
         sender: ReplicaId,
-        life: Incarnation,
+        incarnation: Incarnation,
     ) -> Header {
         let view = match byte(input) % 24 {
             0 => ViewNumber::NONE,
@@ -52,7 +52,7 @@ impl Plausible {
         };
         Header {
             sender,
-            incarnation: life,
+            incarnation,
             view,
             promised: view,
             highest_seq: Seq(self.number(input)),
@@ -269,18 +269,18 @@ impl Plausible {
     fn known(&self, input: &mut Unstructured<'_>) -> Vec<Known> {
         let ids: Vec<_> = self.some_replicas(input).collect();
         let known = |id| Known {
-            life: Member { id, incarnation: self.life(input, id) },
+            life: Member { id, incarnation: self.incarnation(input, id) },
             view: self.view_number(input),
-            in_life: self.life(input, id),
+            in_life: self.incarnation(input, id),
             acked: Seq(self.number(input)),
             promised: self.view_number(input),
-            promised_in: self.life(input, id),
+            promised_in: self.incarnation(input, id),
         };
         ids.into_iter().map(known).collect()
     }
 
     fn disks(&self, input: &mut Unstructured<'_>, least: usize) -> Vec<DiskId> {
-        let count = least + self.count(input, self.lives.len() - least);
+        let count = least + self.count(input, self.incarnations.len() - least);
         (0..count).map(|_| DiskId(u64::from(byte(input)))).collect()
     }
 
@@ -300,7 +300,7 @@ impl Plausible {
         if ids.is_empty() {
             ids.push(ReplicaId(0));
         }
-        let member = |id| Member { id, incarnation: self.life(input, id) };
+        let member = |id| Member { id, incarnation: self.incarnation(input, id) };
         ids.into_iter().map(member).collect()
     }
 
@@ -330,14 +330,14 @@ impl Plausible {
             number: self.view_number(input),
             members: self.members(input),
             start: Seq(self.positive(input).clamp(least.min(MAX_NUMBER), MAX_NUMBER)),
-            source: ReplicaId(byte(input) % u8::try_from(self.lives.len()).expect("few")),
+            source: ReplicaId(byte(input) % u8::try_from(self.incarnations.len()).expect("few")),
             boundaries: if least > MAX_NUMBER { Vec::new() } else { boundaries },
             quorum: quorum_by(least),
         }
     }
 
     fn heard(&self, input: &mut Unstructured<'_>, replica: ReplicaId) -> Heard {
-        let incarnation = self.life(input, replica);
+        let incarnation = self.incarnation(input, replica);
         Heard { replica, incarnation, echo: number32(input), held_for: number32(input) }
     }
 
@@ -348,20 +348,23 @@ impl Plausible {
     ) -> impl Iterator<Item = ReplicaId> + use<> {
         let chosen =
             if byte(input).is_multiple_of(4) { u16::from(byte(input)) << 1 } else { u16::MAX };
-        (0_u8..).take(self.lives.len()).filter(move |id| chosen >> id & 1 == 1).map(ReplicaId)
+        (0_u8..)
+            .take(self.incarnations.len())
+            .filter(move |id| chosen >> id & 1 == 1)
+            .map(ReplicaId)
     }
 
     fn name(&self, input: &mut Unstructured<'_>) -> MessageName {
-        let origin = ReplicaId(byte(input) % u8::try_from(self.lives.len()).expect("few"));
-        let incarnation = self.life(input, origin);
+        let origin = ReplicaId(byte(input) % u8::try_from(self.incarnations.len()).expect("few"));
+        let incarnation = self.incarnation(input, origin);
         MessageName { origin, incarnation, local: LocalSeq(self.positive(input)) }
     }
 
-    fn life(&self, input: &mut Unstructured<'_>, id: ReplicaId) -> Incarnation {
+    fn incarnation(&self, input: &mut Unstructured<'_>, id: ReplicaId) -> Incarnation {
         match byte(input) % 16 {
             0 => Incarnation(self.number(input)),
-            1 => Incarnation(self.lives[id.index()].0.saturating_add(1).min(MAX_NUMBER)),
-            _ => self.lives[id.index()],
+            1 => Incarnation(self.incarnations[id.index()].0.saturating_add(1).min(MAX_NUMBER)),
+            _ => self.incarnations[id.index()],
         }
     }
 

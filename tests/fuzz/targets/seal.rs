@@ -98,14 +98,14 @@ fn foreign(sealed: &[u8], reached: &mut Reached) {
     ] {
         reached.insert(unseal(&mut opener, sealed).expect_err("not for this receiver").name());
     }
-    // A later life elsewhere is none of a sender that is there.
+    // A later incarnation elsewhere is none of a sender that is there.
     let mut opener = Opener::new(&key(), ReplicaId(0), REPLICAS);
-    let mut later = Sealer::new(&key(), super::SENDER, Incarnation(super::LIFE.0 + 1));
+    let mut later = Sealer::new(&key(), super::SENDER, Incarnation(super::INCARNATION.0 + 1));
     let elsewhere = IpAddr::from([192, 0, 2, 2]);
     unseal(&mut opener, sealed).expect("authentic and new");
     let refused = opener.open(&later.seal(b"later"), elsewhere, |_| true);
     reached.insert(refused.expect_err("the id is in use").name());
-    // A later life makes the earlier one's datagrams old.
+    // A later incarnation makes the earlier one's datagrams old.
     unseal(&mut opener, &later.seal(b"later")).expect("authentic and new");
-    reached.insert(unseal(&mut opener, sealed).expect_err("of an earlier life").name());
+    reached.insert(unseal(&mut opener, sealed).expect_err("of an earlier incarnation").name());
 }

@@ -1,5 +1,5 @@
 //! Real replicas, one of which also lies. They share a clock and a network that keeps the order; every datagram of the
-//! liar is sealed anew on its way, so that lies pass for its own. After each step every replica is judged.
+//! liar is sealed again on its way, so that lies pass for its own. After each step every replica is judged.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -22,7 +22,7 @@ use super::{HERE, Reached, key};
 /// own window of messages to each other replica, and what it repeats.
 const MOST_SENT: usize = 160;
 /// How long a call waits.
-const PATIENCE: Duration = Duration::from_millis(400);
+const TIMEOUT: Duration = Duration::from_millis(400);
 /// How many datagrams are kept to be replayed or changed.
 const KEPT: usize = 32;
 
@@ -53,7 +53,7 @@ struct Node {
 pub(super) struct Town {
     now: Instant,
     nodes: Vec<Node>,
-    /// Datagrams under way: from whom, to whom.
+    /// Datagrams in flight: from whom, to whom.
     network: VecDeque<(usize, usize, Bytes)>,
     /// Where the liar speaks from.
     liar_at: IpAddr,
@@ -70,7 +70,8 @@ impl Town {
         let start = |id: u8| {
             let config = Config::new(ReplicaId(id), replicas).expect("an odd number");
             let config = Config { loose_bytes: LOOSE_BYTES, max_datagram: DATAGRAM, ..config };
-            let mut replica = Replica::new(config, life(id), &key(), id.into(), Instant(0));
+            let mut replica =
+                Replica::new(config, first_incarnation(id), &key(), id.into(), Instant(0));
             let bodies: Arc<Mutex<BTreeMap<Stub, Bytes>>> = Arc::default();
             let files = Arc::clone(&bodies);
             let stored =
@@ -97,7 +98,7 @@ impl Town {
             network: VecDeque::new(),
             liar_at: address(replicas - 1),
             sent: VecDeque::new(),
-            sealer: Sealer::new(&key(), liar, life(liar.0)),
+            sealer: Sealer::new(&key(), liar, first_incarnation(liar.0)),
             last_call: 0,
             reached: Reached::new(),
         }
@@ -147,7 +148,7 @@ impl Town {
     }
 
     /// Its incarnation.
-    pub(super) fn life(&self) -> Incarnation {
+    pub(super) fn incarnation(&self) -> Incarnation {
         self.sealer.incarnation()
     }
 
@@ -158,7 +159,7 @@ impl Town {
         let locals = self.nodes.iter().map(|node| node.replica.counters().messages_sent);
         let view = replica.view().map_or_else(|| replica.promised(), |view| view.number);
         Plausible {
-            lives: (0_u8..).take(self.size()).map(life).collect(),
+            incarnations: (0_u8..).take(self.size()).map(first_incarnation).collect(),
             view,
             liar: self.liar(),
             marks: [0, ordered, ordered, delivered].into_iter().chain(locals).collect(),
@@ -172,7 +173,7 @@ impl Town {
         self.last_call += 1;
         let call = CallId(self.last_call);
         self.nodes[node].calls.insert(call);
-        let deadline = self.now + PATIENCE;
+        let deadline = self.now + TIMEOUT;
         self.nodes[node].inbox.push(Event::Call { call, operation, deadline, wait_until: None });
         self.turn(node);
     }
@@ -193,7 +194,7 @@ impl Town {
         opener.open(datagram, HERE, |_| false).ok().map(|opened| opened.body)
     }
 
-    /// From now on the liar's lies are of its next life.
+    /// From now on the liar's lies are of its next incarnation.
     pub(super) fn start_anew(&mut self) {
         let next = Incarnation(self.sealer.incarnation().0 + 1);
         self.sealer = Sealer::new(&key(), self.liar(), next);
@@ -207,13 +208,13 @@ impl Town {
 
     /// The liar says that a replica's id is in use.
     pub(super) fn turn_away(&mut self, node: usize, number: u64) {
-        let incarnation = life(u8::try_from(node).expect("few"));
+        let incarnation = first_incarnation(u8::try_from(node).expect("few"));
         let taken = Notice::Taken { incarnation, number, holder: address(100) };
         let bytes = seal_notice(&mut self.sealer, &taken);
         self.deliver(node, bytes);
     }
 
-    /// The first of the datagrams under way are lost.
+    /// The first of the datagrams in flight are lost.
     pub(super) fn lose(&mut self, count: usize) {
         self.network.drain(..count.min(self.network.len()));
     }
@@ -232,7 +233,7 @@ impl Town {
         self.turn(node);
     }
 
-    /// Time passes; what is under way arrives, and what follows from it.
+    /// Time passes; what is in flight arrives, and what follows from it.
     pub(super) fn pass(&mut self, time: Duration) {
         self.now = self.now + time;
         (0..self.size()).for_each(|node| self.turn(node));
@@ -401,6 +402,6 @@ fn address(index: usize) -> IpAddr {
 }
 
 /// The first incarnation of a replica.
-fn life(id: u8) -> Incarnation {
+fn first_incarnation(id: u8) -> Incarnation {
     Incarnation(100 + u64::from(id))
 }

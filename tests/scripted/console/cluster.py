@@ -13,7 +13,7 @@ import subprocess
 import threading
 import time
 
-PATIENCE = 60
+TIMEOUT = 60
 
 
 class Refused(Exception):
@@ -23,7 +23,7 @@ class Refused(Exception):
 
 
 def until(what, holds):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not (result := holds()):
         assert time.monotonic() < deadline, f"timed out waiting until {what}"
         time.sleep(0.05)
@@ -104,7 +104,7 @@ class Cluster:
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
         connect = functools.partial(http.client.HTTPSConnection, context=self.tls) if self.tls else http.client.HTTPConnection
-        with contextlib.closing(connect("127.0.0.1", self.http[replica], timeout=PATIENCE)) as connection:
+        with contextlib.closing(connect("127.0.0.1", self.http[replica], timeout=TIMEOUT)) as connection:
             if message is None:
                 connection.request("GET", path, headers=headers)
             else:

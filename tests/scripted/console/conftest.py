@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 from browser import DESKTOP, PHONE, chromium
-from cluster import PATIENCE, Cluster
+from cluster import TIMEOUT, Cluster
 from playwright.sync_api import expect
 
 
@@ -14,7 +14,7 @@ def pytest_addoption(parser):
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "provokes(*texts): errors in the browser's console that the test causes")
-    expect.set_options(timeout=PATIENCE * 1000)
+    expect.set_options(timeout=TIMEOUT * 1000)
 
 
 def pytest_unconfigure(config):
@@ -60,7 +60,7 @@ def page(browser, start, request):
 
     # The browser does not know the CA that a test makes.
     with browser.new_context(viewport=DESKTOP, timezone_id="UTC", ignore_https_errors=True) as context:
-        context.set_default_timeout(PATIENCE * 1000)
+        context.set_default_timeout(TIMEOUT * 1000)
         page = context.new_page()
         page.on("console", on_console)
         page.on("pageerror", lambda error: errors.append(error.stack))

@@ -27,7 +27,7 @@ def upgrade(values):
     return run("helm", "upgrade", "ftqueue", CHART, "--reuse-values", f"--set={values}").stdout
 
 
-def check_life(checks, binary, image, folder):
+def check_lifecycle(checks, binary, image, folder):
     certs = folder / "certs"
     run(binary, "certs", certs, "--names", f"{DOMAIN},*.{DOMAIN}")
     with control_plane(folder, "jobs"), Node(folder) as node:

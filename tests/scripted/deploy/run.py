@@ -18,7 +18,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         checks.part("systemd", lambda: units.check(checks, binary, Path(folder)))
         checks.part("values", lambda: chart.check_values(checks))
-        checks.part("chart", lambda: chart.check_life(checks, binary, image, Path(folder)))
+        checks.part("chart", lambda: chart.check_lifecycle(checks, binary, image, Path(folder)))
     print(f"{checks.passed} passed, {checks.failed} failed")
     return 1 if checks.failed else 0
 

@@ -12,7 +12,7 @@ target=${CARGO_TARGET_DIR:-$root/target}
 work=$target/outside
 binary=$(realpath "${1:-$target/release/ftqueue}")
 
-# Made anew when what is to be in it changes, and when the last try did not get to its end.
+# Made again when what is to be in it changes, and when the last try did not get to its end.
 if ! cat "$here/requirements.txt" "$here/grpcurl.txt" | cmp --silent - "$work/installed"; then
     rm -rf "$work"
     python3 -m venv "$work/venv"

@@ -176,7 +176,7 @@ def through_kills(checks: Checks, replicas: Serving) -> None:
 
 
 def wait_for_more(pushed: list[int], failed: list[grpc.RpcError], done: threading.Event) -> None:
-    """Until some more pushes were answered, however long that takes within a call's patience."""
+    """Until some more pushes were answered, however long that takes within a call's timeout."""
     enough = len(pushed) + 20
     for _ in range(6_000):
         if len(pushed) >= enough or failed:

@@ -12,7 +12,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use super::calls::Calls;
 use crate::cluster::{Cluster, LIMIT, bare_command, ftqueue};
 
-const LOOK: Duration = Duration::from_millis(20);
+const POLL: Duration = Duration::from_millis(20);
 
 pub(crate) struct Site {
     pub(crate) cluster: Cluster,
@@ -160,7 +160,7 @@ async fn run(mut command: Command) -> u64 {
             assert!(ended.success(), "{command:?}: {ended}: {errors}");
             return peak;
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL).await;
     }
 }
 
@@ -187,6 +187,6 @@ pub(crate) async fn until<T, P: Debug + PartialEq>(
             }
             Err(progress) => (last, since) = (Some(progress), Instant::now()),
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL).await;
     }
 }

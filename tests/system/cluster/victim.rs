@@ -13,7 +13,7 @@ use crate::cluster::Cluster;
 /// How much a replica's memory may grow under thousands of hostile requests, once it is warm.
 pub(crate) const GROWTH: u64 = 32 << 20;
 /// How long the well-meaning caller waits for each answer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The resident memory of a process, in bytes.
 pub(crate) fn resident(cluster: &Cluster, id: usize) -> u64 {
@@ -44,7 +44,7 @@ impl Bystander {
             let mut answered = 0;
             while !*stopped.borrow() {
                 let mut request = Request::new(QIdRequest { label: 1 });
-                request.set_timeout(PATIENCE);
+                request.set_timeout(TIMEOUT);
                 client.q_id(request).await.expect("other callers are answered all the while");
                 answered += 1;
             }

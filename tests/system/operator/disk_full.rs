@@ -165,7 +165,7 @@ async fn one_without_room_refuses_and_the_others_go_on() {
     until_logged(&cluster.replicas[1], "the disk is nearly full");
     (2..=5).for_each(|item| push(cluster, if item % 2 == 0 { 0 } else { 2 }, item));
 
-    // With room it goes on in the same life.
+    // With room it goes on in the same incarnation.
     disk.make_room();
     cluster.replicas[1].until(ServingStatus::Serving).await;
     until_logged(&cluster.replicas[1], "the disk is no longer nearly full");
@@ -185,14 +185,14 @@ async fn one_without_room_refuses_and_the_others_go_on() {
 }
 
 /// Nobody has room, not for a line of the log either: nobody answers anything, each says why, and with room all go on
-/// in the same lives.
+/// in the same incarnations.
 #[tokio::test]
 async fn none_has_room() {
     let Some(small) = Small::start_with_logs(&[0, 1, 2]).await else { return };
     let cluster = &small.cluster;
     assert_eq!(call(cluster, 0, &["create", "7"]).0, 0);
     (1..=3).for_each(|item| push(cluster, 0, item));
-    let lives = |replicas: &Value| {
+    let incarnations = |replicas: &Value| {
         let replicas = replicas.as_array().unwrap().iter();
         replicas.map(|one| one["incarnation"].clone()).collect::<Vec<_>>()
     };
@@ -229,7 +229,7 @@ async fn none_has_room() {
     assert_eq!((exit, &all["majority_serves"]), (1, &json!(false)));
     small.disks().for_each(Tmpfs::make_room);
     let (exit, after) = until_status(cluster, "all serving", |all| serving(all) == SIZE);
-    assert_eq!((exit, lives(&after["replicas"])), (0, lives(&before["replicas"])));
+    assert_eq!((exit, incarnations(&after["replicas"])), (0, incarnations(&before["replicas"])));
     pop_all(cluster, 2, 3);
 }
 

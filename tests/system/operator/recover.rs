@@ -392,7 +392,7 @@ async fn one_disk_is_lost_after_another_and_then_all() {
     }
 }
 
-/// The file that says whose directory it is and which life is gone, and the log is sound: an operator who says whose it is
+/// The file with the replica's id and incarnation is gone, and the log is sound: an operator who says whose it is
 /// gets it back, and is told that nothing was lost.
 #[tokio::test]
 async fn a_directory_that_does_not_say_whose_it_is() {

@@ -152,7 +152,7 @@ async fn one_that_is_gone_and_a_majority_that_is() {
     assert!(since.starts_with("no, for ") && since != "no, for 0", "a second has passed: {since}");
     assert!(ran.out.contains(&format!("\nreplica 0 does not serve: {alone}\n")), "{}", ran.out);
 
-    // A replica that comes back does so in another life.
+    // A replica that comes back does so in another incarnation.
     cluster.replicas[1].start();
     let (exit, all) = until_status(&cluster, "a majority again", |all| serving(all) == 2);
     assert_eq!(exit, 0);

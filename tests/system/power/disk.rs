@@ -51,7 +51,7 @@ impl Drop for Disk {
 
 /// Cuts the power of the file systems that are mounted here, one right after the other: what was not synced is gone.
 ///
-/// Whoever uses them is to be stopped before: a sync that is under way meanwhile may succeed and have saved nothing, seen
+/// Whoever uses them is to be stopped before: a sync that is in progress meanwhile may succeed and have saved nothing, seen
 /// with Linux 6.18 in 12 cuts of 200. A power cut leaves nobody who would hear of that.
 pub(crate) fn cut(roots: &[&Path]) {
     run(python("cut").args(roots)).unwrap();

@@ -99,7 +99,7 @@ pub(crate) fn client(cluster: &Cluster, options: ClientOptions) -> Client {
 /// What a replica logs when it has taken up a file.
 pub(crate) const IN_FORCE: &str = "is now in force";
 
-/// Changes files, sends SIGHUP, and waits until each replica has logged this text once more.
+/// Changes files, sends SIGHUP, and waits until each replica has logged this text again.
 pub(crate) async fn change(cluster: &Cluster, logged: &str, change: impl FnOnce()) {
     let counts = || cluster.replicas.iter().map(|replica| replica.log().matches(logged).count());
     let before: Vec<_> = counts().collect();

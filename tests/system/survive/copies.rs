@@ -68,7 +68,7 @@ fn fill(cluster: &Cluster, id: usize, queue: i64) {
     LongLog::open(cluster, id).append((0..ITEMS / PUSHES).map(|entries| entry(entries * PUSHES)));
 }
 
-/// Whoever copies is killed in the midst of it, and copies anew. Then it is the one that is copied of: what the other one holds
+/// Whoever copies is killed in the midst of it, and copies again. Then it is the one that is copied of: what the other one holds
 /// is copied then, without which there is no majority any more.
 #[tokio::test]
 async fn who_copies_is_killed_and_then_who_is_copied_of() {
@@ -96,29 +96,29 @@ async fn who_copies_is_killed_and_then_who_is_copied_of() {
         cluster.replicas[id].until(ServingStatus::Serving).await;
     }
 
-    let givers = |cluster: &Cluster| -> Vec<usize> {
+    let sources = |cluster: &Cluster| -> Vec<usize> {
         let log = cluster.replicas[away].log();
         let begun = log.lines().filter(|line| line.contains("copying from another replica"));
-        let giver = |line: &str| line.split_once("peer=r")?.1.get(..1)?.parse().ok();
-        begun.map(|line| giver(line).expect("it says of whom")).collect()
+        let source = |line: &str| line.split_once("peer=r")?.1.get(..1)?.parse().ok();
+        begun.map(|line| source(line).expect("it says of whom")).collect()
     };
     for copies in 1..=2 {
         cluster.replicas[away].start_with(&SETTINGS);
-        until("a copy", || givers(&cluster).len() == copies).await;
+        until("a copy", || sources(&cluster).len() == copies).await;
         if copies == 1 {
             cluster.replicas[away].kill().await;
             let ended = cluster.replicas[away].log().contains("installing the copy");
             assert!(!ended, "the copy had ended when its replica was killed");
         }
     }
-    let killed = givers(&cluster)[1];
+    let killed = sources(&cluster)[1];
     cluster.replicas[killed].kill().await;
     cluster.replicas[away].until(ServingStatus::Serving).await;
     let other = present[1 - killed];
     assert_eq!(
-        givers(&cluster).last(),
+        sources(&cluster).last(),
         Some(&other),
-        "the copy had ended when its giver was killed"
+        "the copy had ended when its source was killed"
     );
     cluster.replicas[killed].start_with(&SETTINGS);
     for id in cluster.all() {

@@ -161,7 +161,7 @@ fn change_last_whole_segment(data: &Path) -> Option<PathBuf> {
     Some(whole.clone())
 }
 
-/// Whoever meets damage in its own log while it runs writes all of it anew, and has lost nothing.
+/// Whoever meets damage in its own log while it runs rewrites all of it, and has lost nothing.
 #[tokio::test]
 async fn what_cannot_be_read_back_is_written_anew() {
     for size in [1, SIZE] {
@@ -170,11 +170,11 @@ async fn what_cannot_be_read_back_is_written_anew() {
         for round in 0..rounds() {
             let hit = round % size;
             let data = cluster.replicas[hit].data.clone();
-            let anew = |replica: &Replica| count(replica, "cannot be read back");
-            let before = anew(&cluster.replicas[hit]);
+            let rewrites = |replica: &Replica| count(replica, "cannot be read back");
+            let before = rewrites(&cluster.replicas[hit]);
             let (mut last, mut changed) = (Instant::now() - LIMIT, Vec::new());
-            until("a log written anew", || {
-                let written = anew(&cluster.replicas[hit]) > before;
+            until("a rewritten log", || {
+                let written = rewrites(&cluster.replicas[hit]) > before;
                 // A snapshot may have been past that place.
                 if !written && last.elapsed() > Duration::from_secs(1) {
                     changed.extend(change_last_whole_segment(&data));
