@@ -27,7 +27,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use ftqueue::testing::Action;
+use ftqueue::testing::IntegerOp;
 use ftqueue::testing::proto::QCreateRequest;
 
 use crate::cluster::Cluster;
@@ -106,7 +106,7 @@ impl Watch {
 /// Gives a stopped replica a log that leaves so many items in one queue, and passes others through another.
 fn fill(cluster: &Cluster, id: usize, (queue, other): (i64, i64), items: u64) {
     let mut log = LongLog::open(cluster, id);
-    let push = |number: u64| Action::Push { queue, item: scattered(number) };
+    let push = |number: u64| IntegerOp::Push { queue, item: scattered(number) };
     for batch in 0..items / PUSHES / 1_000 {
         log.append((0..1_000).map(|entry| {
             let first = (batch * 1_000 + entry) * PUSHES;

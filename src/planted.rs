@@ -40,9 +40,9 @@ pub enum PlantedBug {
     /// A long entry counts like a short one in the ring's bounds.
     CountNotWeigh,
     /// The members do not slow down for a replica that catches up.
-    NoBrake,
+    NoThrottle,
     /// A replica that is stuck goes on slowing the members down.
-    BrakeForEver,
+    ThrottleForEver,
     /// The fragments of an entry are taken from another view's entry with its number.
     MixEntriesOfViews,
     /// What is durable here is delivered, majority or not.
@@ -200,7 +200,7 @@ pub enum PlantedBug {
     /// A view's entry does not fence the earlier incarnations of its members.
     NoFenceByView,
     /// A place goes to another machine without a tenure.
-    NoTenure,
+    NoGeneration,
     /// A configuration is in force though its voters miss bodies.
     InForceWithoutBodies,
     /// Bodies leave the memory although their file found no room.
@@ -267,8 +267,8 @@ impl PlantedBug {
         Self::FixedLimit,
         Self::NoLastFragmentRetry,
         Self::CountNotWeigh,
-        Self::NoBrake,
-        Self::BrakeForEver,
+        Self::NoThrottle,
+        Self::ThrottleForEver,
         Self::DeliverAtMinority,
         Self::NoNacks,
         Self::NoHandoverTimer,
@@ -345,7 +345,7 @@ impl PlantedBug {
         Self::AnswersByCommandLine,
         Self::RecoverUnlessVoter,
         Self::NoFenceByView,
-        Self::NoTenure,
+        Self::NoGeneration,
         Self::InForceWithoutBodies,
         Self::DropUnstoredBodies,
         Self::NoPushWait,

@@ -8,7 +8,7 @@ use std::time::Duration;
 pub const MAX_REPLICAS: usize = 9;
 
 /// Ids are below this. A replica that replaces another needs a free one, even in the largest cluster.
-pub const MAX_PLACES: usize = 12;
+pub const MAX_SLOTS: usize = 12;
 
 /// Which operations a replica can execute. Each level includes those below it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -30,7 +30,7 @@ impl Level {
     pub const HIGHEST: Self = Self::RATES;
 }
 
-/// A replica's place in the cluster: below [`MAX_PLACES`], and 0 to N-1 at the first start.
+/// A replica's place in the cluster: below [`MAX_SLOTS`], and 0 to N-1 at the first start.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ReplicaId(pub u8);
 
@@ -55,9 +55,9 @@ impl ReplicaSet {
     /// No replica.
     pub const EMPTY: Self = Self(0);
     /// Every id that a cluster can have.
-    pub const ANY: Self = Self::below(MAX_PLACES);
+    pub const ANY: Self = Self::below(MAX_SLOTS);
 
-    /// The ids from 0 to `count - 1`; `count` is at most [`MAX_PLACES`].
+    /// The ids from 0 to `count - 1`; `count` is at most [`MAX_SLOTS`].
     pub const fn below(count: usize) -> Self {
         Self((1 << count) - 1)
     }
@@ -243,8 +243,8 @@ pub fn check_list(list: &mut List) -> Result<(), String> {
     list.sort();
     for (index, (id, address)) in list.iter().enumerate() {
         let (number, earlier) = (id.0, &list[..index]);
-        if id.index() >= MAX_PLACES {
-            return Err(format!("replica ids are 0 to {}, not {number}", MAX_PLACES - 1));
+        if id.index() >= MAX_SLOTS {
+            return Err(format!("replica ids are 0 to {}, not {number}", MAX_SLOTS - 1));
         }
         if !(1..=MAX_ADDRESS).contains(&address.len()) || address.contains(char::is_control) {
             return Err(format!(
@@ -283,23 +283,23 @@ pub struct Incarnation(pub u64);
 
 impl Incarnation {
     /// The highest tenure. Incarnations stay below half of what datagrams can carry.
-    pub const MAX_TENURE: u16 = 2_047;
+    pub const MAX_GENERATION: u16 = 2_047;
     /// Milliseconds since 1970 fit so many bits until the year 2527.
     const CLOCK_BITS: u32 = 44;
 
     /// The lowest incarnation of a tenure. It is above all those of the machines that had the place before
     /// (docs/internals/members.md, A10).
-    pub fn first_of(tenure: u16) -> Self {
-        Self(u64::from(tenure) << Self::CLOCK_BITS)
+    pub fn first_of(generation: u16) -> Self {
+        Self(u64::from(generation) << Self::CLOCK_BITS)
     }
 
     /// How often its place had been given an address when it began; 0 for the machines of the first start.
-    pub fn tenure(self) -> u16 {
+    pub fn generation(self) -> u16 {
         u16::try_from(self.0 >> Self::CLOCK_BITS).unwrap_or(u16::MAX)
     }
 
     /// The rest of it: normally the time of its start, in milliseconds since 1970.
-    pub fn within_tenure(self) -> u64 {
+    pub fn within_generation(self) -> u64 {
         self.0 & ((1 << Self::CLOCK_BITS) - 1)
     }
 }

@@ -123,7 +123,7 @@ const DOORS: &[(&str, &[&str])] = &[
     ("ring", &["state"]),
     ("log", &["boundaries", "snapshot"]),
     ("repair", &["handover", "nack"]),
-    ("detector", &["peers", "standing", "verdict"]),
+    ("detector", &["peers", "health", "verdict"]),
     ("transfer", &[]),
     ("views", &[]),
     ("catch_up", &["copying", "learner"]),

@@ -27,7 +27,7 @@ use tokio::task::{LocalSet, spawn_local};
 use crate::options::Options;
 
 /// Three copies exist at most. Each can have a log of 350 MB, and 3 % covers indexes, snapshots and merges.
-fn check_room(options: &Options) -> Result<(), String> {
+fn check_space(options: &Options) -> Result<(), String> {
     let folder = std::env::temp_dir();
     let disk = rustix::fs::statvfs(&folder).map_err(|it| format!("{}: {it}", folder.display()))?;
     let free = (disk.f_bavail * disk.f_frsize) as f64 / 1e9;
@@ -44,7 +44,7 @@ fn check_room(options: &Options) -> Result<(), String> {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let options = Options::parse();
-    if let Err(why) = check_room(&options) {
+    if let Err(why) = check_space(&options) {
         eprintln!("error: {why}");
         return ExitCode::from(2);
     }

@@ -12,7 +12,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use crate::cluster::Cluster;
 
 /// How long a client waits for an answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a replica may take to come back: far more than it takes.
 const RETURN: Duration = Duration::from_secs(600);
 
@@ -49,11 +49,11 @@ impl Load {
                     let answered = if number.is_multiple_of(2) {
                         let item = number as i64;
                         let mut push = Request::new(QPushRequest { queue_id, item, request: None });
-                        push.set_timeout(PATIENCE);
+                        push.set_timeout(TIMEOUT);
                         client.q_push(push).await.is_ok()
                     } else {
                         let mut pop = Request::new(QPopRequest { queue_id, request: None });
-                        pop.set_timeout(PATIENCE);
+                        pop.set_timeout(TIMEOUT);
                         client.q_pop(pop).await.is_ok()
                     };
                     if answered {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    Action, Append, Body, Entry, Folder, Incarnation, LocalSeq, Member, MessageName, Operation,
+    Append, Body, Entry, Folder, Incarnation, IntegerOp, LocalSeq, Member, MessageName, Operation,
     Record, ReplicaId, SEGMENT_LENGTH, Seq, Storage, ViewNumber,
 };
 use ring::digest::{SHA256, digest};
@@ -26,14 +26,14 @@ pub(crate) async fn stop(cluster: &mut Cluster) {
 /// A message's operations: as many pushes as pops.
 pub(crate) fn pushes_and_pops(queue: i64, operations: u64) -> Vec<u8> {
     let action = |number| match number % 2 {
-        0 => Action::Push { queue, item: number as i64 * 1_000 },
-        _ => Action::Pop { queue },
+        0 => IntegerOp::Push { queue, item: number as i64 * 1_000 },
+        _ => IntegerOp::Pop { queue },
     };
     payload((0..operations).map(action))
 }
 
 /// A message's operations.
-pub(crate) fn payload(actions: impl Iterator<Item = Action>) -> Vec<u8> {
+pub(crate) fn payload(actions: impl Iterator<Item = IntegerOp>) -> Vec<u8> {
     let mut payload = Vec::new();
     for action in actions {
         Operation::new(action, None).encode(&mut payload);

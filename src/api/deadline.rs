@@ -42,15 +42,15 @@ pub(super) fn begin(mut request: http::Request<Body>) -> http::Request<Body> {
         return request;
     }
     let header = request.headers().get(HEADER).and_then(|value| value.to_str().ok());
-    let patience = patience(header);
-    request.map(|body| Body::new(Awaited { body, arrived, patience, deadline: None }))
+    let timeout = timeout(header);
+    request.map(|body| Body::new(Awaited { body, arrived, timeout, deadline: None }))
 }
 
 /// A request's body that has to come in time.
 struct Awaited {
     body: Body,
     arrived: Arrived,
-    patience: Duration,
+    timeout: Duration,
     /// Nearly every body comes with its headers, and needs no timer.
     deadline: Option<Pin<Box<Sleep>>>,
 }
@@ -63,11 +63,11 @@ impl hyper::body::Body for Awaited {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let Self { body, arrived, patience, deadline } = &mut *self;
+        let Self { body, arrived, timeout, deadline } = &mut *self;
         if let Poll::Ready(frame) = Pin::new(body).poll_frame(context) {
             return Poll::Ready(frame);
         }
-        let left = patience.saturating_sub(arrived.elapsed());
+        let left = timeout.saturating_sub(arrived.elapsed());
         ready!(deadline.get_or_insert_with(|| Box::pin(sleep(left))).as_mut().poll(context));
         let refusal = Refusal::DeadlineExceeded {
             sent: false,
@@ -90,7 +90,7 @@ impl hyper::body::Body for Awaited {
 ///
 /// Shorter than the header by a margin, so that the caller gets our answer, which says what is known of the outcome, before
 /// it gives up by itself. A header that breaks the rules of gRPC counts as none.
-pub(super) fn patience(header: Option<&str>) -> Duration {
+pub(super) fn timeout(header: Option<&str>) -> Duration {
     match header.and_then(parse) {
         Some(timeout) => (timeout - margin(timeout)).min(LONGEST),
         None => DEFAULT,
@@ -98,10 +98,10 @@ pub(super) fn patience(header: Option<&str>) -> Duration {
 }
 
 /// How long a call may wait for its answer yet.
-pub(super) fn patience_of<T>(request: &Request<T>) -> Duration {
+pub(super) fn timeout_of<T>(request: &Request<T>) -> Duration {
     let header = request.metadata().get(HEADER);
     let since = request.extensions().get::<Arrived>().map_or(Duration::ZERO, |at| at.elapsed());
-    patience(header.and_then(|value| value.to_str().ok())).saturating_sub(since)
+    timeout(header.and_then(|value| value.to_str().ok())).saturating_sub(since)
 }
 
 /// What a call is refused with that may not wait at all.
@@ -163,7 +163,7 @@ mod tests {
     }
 
     fn micros(header: &str) -> u128 {
-        patience(Some(header)).as_micros()
+        timeout(Some(header)).as_micros()
     }
 
     #[test]
@@ -191,7 +191,7 @@ mod tests {
         for deadline in 1..=70_000 {
             let header = rounded_header(deadline);
             let deadline = Duration::from_millis(deadline);
-            let left = deadline.checked_sub(patience(Some(&header)));
+            let left = deadline.checked_sub(timeout(Some(&header)));
             let way_back = (deadline / 10).min(Duration::from_millis(50));
             assert!(left.is_some_and(|left| left >= way_back), "{deadline:?}, {header}: {left:?}");
         }
@@ -200,15 +200,15 @@ mod tests {
     #[test]
     fn long_waits_are_cut() {
         for header in ["61S", "99999999H", "2M"] {
-            assert_eq!(patience(Some(header)), LONGEST, "{header}");
+            assert_eq!(timeout(Some(header)), LONGEST, "{header}");
         }
     }
 
     #[test]
     fn no_header_or_nonsense_is_the_default() {
-        assert_eq!(patience(None), DEFAULT);
+        assert_eq!(timeout(None), DEFAULT);
         for header in ["", "S", "1", "1s", "-1S", "+1S", "1.5S", "123456789S", " 1S", "1é", "é"] {
-            assert_eq!(patience(Some(header)), DEFAULT, "{header}");
+            assert_eq!(timeout(Some(header)), DEFAULT, "{header}");
         }
     }
 }

@@ -10,10 +10,10 @@ use tonic::Request;
 use super::access::audit;
 use super::access::denial::Denial;
 use super::access::gate::{Gate, Pass};
-use super::deadline::{no_time, patience_of};
+use super::deadline::{no_time, timeout_of};
 use super::errors::Failure;
-use crate::callers::{Caller, Decision, Held, Missing, Right, Screen, needs};
-use crate::operation::{Action, Command, Executed, Operation, Rejection, Reply, RequestName};
+use crate::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Right, needs};
+use crate::operation::{Command, Executed, IntegerOp, Operation, Rejection, Reply, RequestName};
 use crate::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
 
 /// How long a call of `Queues` waits until all replicas have said that they know it. After a start they need a moment for that.
@@ -24,7 +24,7 @@ const TRIED_EVERY: Duration = Duration::from_millis(50);
 /// How a call is made.
 pub(super) struct Call {
     /// How long its caller waits for an answer.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// How a receive waits for items.
     pub wait: Option<Wait>,
     pub request: Option<RequestName>,
@@ -35,7 +35,7 @@ impl Call {
     /// What the headers of a request say.
     pub(super) fn of<T>(request: &Request<T>) -> Self {
         let pass = request.extensions().get().cloned();
-        Self { patience: patience_of(request), wait: None, request: None, pass }
+        Self { timeout: timeout_of(request), wait: None, request: None, pass }
     }
 }
 
@@ -57,17 +57,20 @@ impl Executor {
     /// # Errors
     /// If the caller lacks a right, or the replica refuses.
     pub(super) async fn execute(&self, call: Call, command: Command) -> Result<Executed, Failure> {
-        let Call { patience, wait, request, pass } = call;
-        if patience.is_zero() {
+        let Call { timeout, wait, request, pass } = call;
+        if timeout.is_zero() {
             return Err(Failure::Refused(no_time()));
         }
         let mut operation = Operation::new(command, request);
-        let screen = self.authorize(pass.as_ref(), &mut operation)?;
-        let deadline = screen.as_ref().map(|_| Instant::now() + patience);
-        match (self.submit(operation, patience, wait.clone(), screen).await, pass.zip(deadline)) {
+        let access_check = self.authorize(pass.as_ref(), &mut operation)?;
+        let deadline = access_check.as_ref().map(|_| Instant::now() + timeout);
+        match (
+            self.submit(operation, timeout, wait.clone(), access_check).await,
+            pass.zip(deadline),
+        ) {
             (Ok(executed), _) => Ok(executed),
             // Boxed, so that the future of every other call stays small.
-            (Err(Stopped::Held(held)), Some((pass, deadline))) => {
+            (Err(Stopped::Blocked(held)), Some((pass, deadline))) => {
                 Box::pin(self.go_on(*held, &pass, deadline, wait)).await
             }
             (Err(stopped), _) => Err(Failure::Refused(stopped.unscreened())),
@@ -89,19 +92,20 @@ impl Executor {
         &self,
         pass: Option<&Pass>,
         operation: &mut Operation,
-    ) -> Result<Option<Screen>, Failure> {
+    ) -> Result<Option<AccessCheck>, Failure> {
         if !self.gate.asks_who() {
             return Ok(None);
         }
         let pass = pass.expect("the call has passed the gate");
         let needs = needs(&operation.command);
-        let mut screen = None;
+        let mut access_check = None;
         if let Some(caller) = &pass.caller {
             match needs.decide(caller) {
                 Decision::Allowed => {}
                 Decision::Denied(missing) => return Err(self.deny(pass, needs.call, missing)),
                 Decision::LookUp => {
-                    screen = Some(Screen { caller: Arc::clone(caller), caught_up: false });
+                    access_check =
+                        Some(AccessCheck { caller: Arc::clone(caller), caught_up: false });
                 }
             }
             operation.request.iter_mut().for_each(|request| caller.own(request));
@@ -112,13 +116,13 @@ impl Executor {
             let queue = (needs.queue(), needs.queue_id());
             audit::requested(caller.map(Caller::name), pass.address, needs.call, queue);
         }
-        Ok(screen)
+        Ok(access_check)
     }
 
     /// Goes on with an operation that the replica did not order as it was.
     async fn go_on(
         &self,
-        (mut operation, mut held): (Operation, Held),
+        (mut operation, mut held): (Operation, Blocked),
         pass: &Pass,
         deadline: Instant,
         wait: Option<Wait>,
@@ -128,17 +132,17 @@ impl Executor {
         let (call, asked_id) = (needs.call, needs.queue_id());
         let mut sequence = 0;
         let mut executed = loop {
-            let screen = match held {
-                Held::Denied(missing) => return Err(self.deny(pass, call, missing)),
-                Held::Listed(page) => {
-                    break Executed { sequence, duplicate: false, result: Ok(Reply::Done(page)) };
+            let access_check = match held {
+                Blocked::Denied(missing) => return Err(self.deny(pass, call, missing)),
+                Blocked::Listed(page) => {
+                    break Executed { sequence, duplicate: false, result: Ok(Reply::Job(page)) };
                 }
-                Held::Behind => {
+                Blocked::Behind => {
                     sequence = self.catch_up(left()).await?;
                     let caller = pass.caller.clone().expect("only callers are screened");
-                    Some(Screen { caller, caught_up: true })
+                    Some(AccessCheck { caller, caught_up: true })
                 }
-                Held::Replaced(command, foreign) => {
+                Blocked::Replaced(command, foreign) => {
                     if let Some(missing) = foreign {
                         // Only the log is told.
                         self.deny(pass, call, missing);
@@ -148,10 +152,10 @@ impl Executor {
                 }
             };
             let wait = wait.clone().map(|it| Wait { most: it.most.min(left() * 9 / 10), ..it });
-            match self.submit(operation, left(), wait, screen).await {
+            match self.submit(operation, left(), wait, access_check).await {
                 Ok(executed) => break executed,
                 Err(Stopped::Refused(refusal)) => return Err(Failure::Refused(refusal)),
-                Err(Stopped::Held(again)) => (operation, held) = *again,
+                Err(Stopped::Blocked(again)) => (operation, held) = *again,
             }
         };
         if let Err(Rejection::QueueNotFound { queue }) = &mut executed.result {
@@ -161,8 +165,8 @@ impl Executor {
     }
 
     /// Orders a read, and gives its sequence. After it the replica knows all that was answered anywhere before.
-    async fn catch_up(&self, patience: Duration) -> Result<u64, Failure> {
-        let read = self.replica.submit(Operation::new(Action::Id { label: 0 }, None), patience);
+    async fn catch_up(&self, timeout: Duration) -> Result<u64, Failure> {
+        let read = self.replica.submit(Operation::new(IntegerOp::Id { label: 0 }, None), timeout);
         read.await.map(|read| read.sequence).map_err(|mut refusal| {
             // At most the read was sent, not the caller's operation.
             if let Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. } =
@@ -184,19 +188,19 @@ impl Executor {
     async fn submit(
         &self,
         operation: Operation,
-        patience: Duration,
+        timeout: Duration,
         wait: Option<Wait>,
-        screen: Option<Screen>,
+        access_check: Option<AccessCheck>,
     ) -> Result<Executed, Stopped> {
-        if matches!(operation.command, Command::Action(_)) || self.work_is_known.load(Relaxed) {
-            return self.replica.submit_with(operation, patience, wait, screen).await;
+        if matches!(operation.command, Command::Integer(_)) || self.work_is_known.load(Relaxed) {
+            return self.replica.submit_with(operation, timeout, wait, access_check).await;
         }
         // The refusal must reach the caller well before its deadline.
-        let (begun, longest) = (Instant::now(), KNOWN_WITHIN.min(patience / 2));
+        let (begun, longest) = (Instant::now(), KNOWN_WITHIN.min(timeout / 2));
         loop {
-            let left = patience.saturating_sub(begun.elapsed());
-            let (wait, screen) = (wait.clone(), screen.clone());
-            match self.replica.submit_with(operation.clone(), left, wait, screen).await {
+            let left = timeout.saturating_sub(begun.elapsed());
+            let (wait, access_check) = (wait.clone(), access_check.clone());
+            match self.replica.submit_with(operation.clone(), left, wait, access_check).await {
                 Err(Stopped::Refused(Refusal::Unavailable {
                     reason: Unavailable::UpgradeUnderWay { .. } | Unavailable::ClocksDiffer,
                     ..

@@ -34,7 +34,7 @@ use self::access::identify;
 use self::bounds::capacity::Capacity;
 use self::bounds::{admission, long_answers};
 use self::services::{admin, health, integers, monitor, reflection};
-use self::transport::connections::Places;
+use self::transport::connections::Permits;
 use self::transport::{compression, connections, refusals};
 use crate::monitor::Monitor;
 use crate::proto::ft_queue_admin_server::FtQueueAdminServer;
@@ -124,8 +124,9 @@ pub(crate) async fn serve(
         .layer(MapResponseLayer::new(refusals::explain))
         .layer(MapResponseLayer::new(long_answers::hold))
         .service(routes.prepare());
-    let places = Places::up_to(capacity.connections);
-    let accept = |port, protocol| connections::accept(port, protocol, gate.clone(), places.clone());
+    let permits = Permits::up_to(capacity.connections);
+    let accept =
+        |port, protocol| connections::accept(port, protocol, gate.clone(), permits.clone());
     let (tell, stopping) = watch::channel(false);
     let mut http = None;
     if let Some(HttpPort { listener, hosts }) = ports.http {
@@ -151,8 +152,8 @@ pub(crate) async fn serve(
 pub(crate) async fn serve_bare(listener: TcpListener, routes: Routes) -> Result<(), Error> {
     let service = BoxCloneService::new(routes.prepare());
     let capacity = Capacity::of(u64::MAX);
-    let places = Places::up_to(capacity.connections);
-    let incoming = connections::accept(listener, Protocol::Grpc, Arc::default(), places);
+    let permits = Permits::up_to(capacity.connections);
+    let incoming = connections::accept(listener, Protocol::Grpc, Arc::default(), permits);
     run(incoming, capacity, service, Box::pin(pending())).await
 }
 

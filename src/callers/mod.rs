@@ -2,20 +2,20 @@
 //!
 //! Nothing here reads a file, a clock or a socket.
 
+mod access_check;
 mod caller;
 mod file;
 mod needs;
 mod rights;
 mod roster;
-mod screen;
 #[cfg(test)]
 mod tests;
 mod token;
 
+pub(crate) use access_check::{AccessCheck, Blocked};
 pub(crate) use caller::{Caller, check_name};
 pub(crate) use file::parse;
 pub(crate) use needs::{Decision, needs};
 pub(crate) use rights::{Missing, Right};
 pub(crate) use roster::Roster;
-pub(crate) use screen::{Held, Screen};
 pub(crate) use token::{TokenHash, is_whole_token, new_token};

@@ -4,8 +4,8 @@ use std::slice;
 
 use super::caller::Caller;
 use super::rights::{Digits, Missing, Right, text_of};
-use crate::operation::work::{Batch, Riders, Work};
-use crate::operation::{Action, Command, Name, QueueId};
+use crate::operation::work::{Batch, JobOp, ReceiveExtras};
+use crate::operation::{Command, IntegerOp, Name, QueueId};
 
 /// What an operation needs.
 pub(crate) struct Needs<'a> {
@@ -51,53 +51,58 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
     let name = |queue| Names(slice::from_ref(queue));
     let mut also = None;
     let (call, right, on) = match command {
-        Command::Action(action) => match *action {
-            Action::Create { label } => ("QCreate", Push, Label(label)),
-            Action::Destroy { queue } => ("QDestroy", Manage, Id(queue)),
-            Action::Id { label } => ("QId", Any, Label(label)),
-            Action::Push { queue, item: _ } => ("QPush", Push, Id(queue)),
-            Action::Pop { queue } => ("QPop", Right::Work, Id(queue)),
-            Action::Top { queue } => ("QTop", Read, Id(queue)),
-            Action::Size { queue } => ("QSize", Read, Id(queue)),
+        Command::Integer(action) => match *action {
+            IntegerOp::Create { label } => ("QCreate", Push, Label(label)),
+            IntegerOp::Destroy { queue } => ("QDestroy", Manage, Id(queue)),
+            IntegerOp::Id { label } => ("QId", Any, Label(label)),
+            IntegerOp::Push { queue, item: _ } => ("QPush", Push, Id(queue)),
+            IntegerOp::Pop { queue } => ("QPop", Right::Work, Id(queue)),
+            IntegerOp::Top { queue } => ("QTop", Read, Id(queue)),
+            IntegerOp::Size { queue } => ("QSize", Read, Id(queue)),
         },
-        Command::Work(work) => match &**work {
-            Work::Push { queue, items: _ } => ("Push", Push, name(queue)),
-            Work::Commit { acks, pushes } if acks.is_empty() => ("Commit", Push, Batches(pushes)),
-            Work::Commit { acks, pushes } => {
+        Command::Job(work) => match &**work {
+            JobOp::Push { queue, items: _ } => ("Push", Push, name(queue)),
+            JobOp::Commit { acks, pushes } if acks.is_empty() => ("Commit", Push, Batches(pushes)),
+            JobOp::Commit { acks, pushes } => {
                 also = Some((Push, Batches(pushes)));
                 ("Commit", Right::Work, Leases(acks))
             }
-            Work::Receive { queues, most: _, lease: _, riders: Riders { acks, worker: _ } } => {
+            JobOp::Receive {
+                queues,
+                most: _,
+                lease: _,
+                extras: ReceiveExtras { acks, worker: _ },
+            } => {
                 also = (!acks.is_empty()).then_some((Right::Work, Names(queues)));
                 ("Receive", Right::Work, if acks.is_empty() { Names(queues) } else { Leases(acks) })
             }
-            Work::Ack { leases } => ("Ack", Right::Work, Leases(leases)),
-            Work::Renew { leases, lease: _ } => ("Renew", Right::Work, Leases(leases)),
-            Work::Release { leases, as_what: _, error: _ } => {
+            JobOp::Ack { leases } => ("Ack", Right::Work, Leases(leases)),
+            JobOp::Renew { leases, lease: _ } => ("Renew", Right::Work, Leases(leases)),
+            JobOp::Release { leases, as_what: _, error: _ } => {
                 ("Release", Right::Work, Leases(leases))
             }
-            Work::Set { queue, changes: _ } => ("SetQueue", Manage, name(queue)),
-            Work::Delete { queue } => ("DeleteQueue", Manage, name(queue)),
-            Work::ListQueues { prefix, after, most } => {
+            JobOp::Set { queue, changes: _ } => ("SetQueue", Manage, name(queue)),
+            JobOp::Delete { queue } => ("DeleteQueue", Manage, name(queue)),
+            JobOp::ListQueues { prefix, after, most } => {
                 ("ListQueues", Any, Page { prefix, after: after.as_deref(), most: *most })
             }
-            Work::ListItems { queue, state: _, after: _, most: _ } => {
+            JobOp::ListItems { queue, state: _, after: _, most: _ } => {
                 ("ListItems", Read, name(queue))
             }
-            Work::Remove { queue, which: _ } => ("RemoveItems", Manage, name(queue)),
-            Work::Retry { queue, ids: _ } => ("RetryItems", Manage, name(queue)),
-            Work::GetItem { queue, by: _ } => ("GetItem", Read, name(queue)),
-            Work::SetSchedule { queue, schedule: _ } => {
+            JobOp::Remove { queue, which: _ } => ("RemoveItems", Manage, name(queue)),
+            JobOp::Retry { queue, ids: _ } => ("RetryItems", Manage, name(queue)),
+            JobOp::GetItem { queue, by: _ } => ("GetItem", Read, name(queue)),
+            JobOp::SetSchedule { queue, schedule: _ } => {
                 also = Some((Push, name(queue)));
                 ("SetSchedule", Manage, name(queue))
             }
-            Work::DeleteSchedule { queue, name: _ } => ("DeleteSchedule", Manage, name(queue)),
-            Work::ListSchedules { queue, after: _, most: _ } => {
+            JobOp::DeleteSchedule { queue, name: _ } => ("DeleteSchedule", Manage, name(queue)),
+            JobOp::ListSchedules { queue, after: _, most: _ } => {
                 ("ListSchedules", Read, name(queue))
             }
         },
         Command::Configure(_) => ("SetReplicas", Right::Admin, Target::Cluster),
-        Command::Upkeep(_) | Command::InForce(_) => unreachable!("no request becomes upkeep"),
+        Command::Internal(_) | Command::InForce(_) => unreachable!("no request becomes upkeep"),
     };
     Needs { call, right, on, also }
 }

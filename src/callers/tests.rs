@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::operation::work::{Content, Done, Work};
-use crate::operation::{Action, Command, Name, Operation, RequestName};
+use crate::operation::work::{Content, JobOp, JobReply};
+use crate::operation::{Command, IntegerOp, Name, Operation, RequestName};
 use crate::queue::{Limits, Queues};
 use crate::test_tools::Random;
 
@@ -16,8 +16,8 @@ fn apply(queues: &mut Queues, command: impl Into<Command>) {
     queues.apply(&Operation::new(command, None)).result.unwrap();
 }
 
-fn push(queue: &str) -> Work {
-    Work::Push { queue: queue.into(), items: vec![Content::new(0, Default::default(), b"")] }
+fn push(queue: &str) -> JobOp {
+    JobOp::Push { queue: queue.into(), items: vec![Content::new(0, Default::default(), b"")] }
 }
 
 #[test]
@@ -114,30 +114,30 @@ fn ids_and_leases_are_judged_by_their_queue() {
         apply(&mut queues, push(queue));
         apply(
             &mut queues,
-            Work::Receive {
+            JobOp::Receive {
                 queues: vec![queue.into()],
                 most: 1,
                 lease: None,
-                riders: Default::default(),
+                extras: Default::default(),
             },
         );
     }
-    apply(&mut queues, Work::Delete { queue: "deleted".into() });
+    apply(&mut queues, JobOp::Delete { queue: "deleted".into() });
     let caller = caller("work = ['own']\nread = ['seen']");
     let missing = |queue| Missing::on(queue, Right::Work);
-    let pop: fn(i64) -> Command = |queue| Action::Pop { queue }.into();
-    let ack: fn(i64) -> Command = |it| Work::Ack { leases: vec![1, it.cast_unsigned()] }.into();
+    let pop: fn(i64) -> Command = |queue| IntegerOp::Pop { queue }.into();
+    let ack: fn(i64) -> Command = |it| JobOp::Ack { leases: vec![1, it.cast_unsigned()] }.into();
     for (command, nothing) in [(pop, i64::MAX), (ack, 0)] {
         for (number, caught_up, expected) in [
             (1, false, Ok(())),
-            (2, false, Err(Held::Denied(missing("seen")))),
-            (3, false, Err(Held::Replaced(command(nothing), Some(missing("foreign"))))),
+            (2, false, Err(Blocked::Denied(missing("seen")))),
+            (3, false, Err(Blocked::Replaced(command(nothing), Some(missing("foreign"))))),
             (4, false, Ok(())),
-            (5, false, Err(Held::Behind)),
-            (5, true, Err(Held::Replaced(command(nothing), None))),
+            (5, false, Err(Blocked::Behind)),
+            (5, true, Err(Blocked::Replaced(command(nothing), None))),
         ] {
-            let screen = Screen { caller: caller.clone(), caught_up };
-            assert_eq!(screen.check(&command(number), &queues), expected);
+            let access_check = AccessCheck { caller: caller.clone(), caught_up };
+            assert_eq!(access_check.check(&command(number), &queues), expected);
         }
     }
 }
@@ -159,15 +159,15 @@ fn pages_are_cut_from_the_queues_that_the_caller_may_know() {
     for _ in 0..500 {
         let [a, b, c] = [(); 3].map(|()| text(random, 1, 1));
         let caller = caller(&format!("push = ['{a}*', '{b}']\nread = ['{c}*']"));
-        let (screen, prefix) = (Screen { caller, caught_up: true }, text(random, 0, 2));
+        let (access_check, prefix) = (AccessCheck { caller, caught_up: true }, text(random, 0, 2));
         let mut expected: Vec<_> = all.iter().map(Name::to_string).collect();
         expected.retain(|name| name.starts_with(&a) || *name == b || name.starts_with(&c));
         expected.retain(|name| name.starts_with(&prefix));
         let mut after = None;
         loop {
-            let list = Work::ListQueues { prefix: prefix.as_str().into(), after, most: 4 };
-            let checked = screen.check(&list.into(), &queues);
-            let Err(Held::Listed(Done::Queues(page, next))) = checked else {
+            let list = JobOp::ListQueues { prefix: prefix.as_str().into(), after, most: 4 };
+            let checked = access_check.check(&list.into(), &queues);
+            let Err(Blocked::Listed(JobReply::Queues(page, next))) = checked else {
                 panic!("{checked:?}")
             };
             let names: Vec<_> = page.iter().map(|queue| queue.name.to_string()).collect();

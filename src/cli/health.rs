@@ -59,20 +59,20 @@ pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
     }
 }
 
-/// Asks a replica whether it serves, for at most `patience`.
+/// Asks a replica whether it serves, for at most `timeout`.
 ///
 /// # Errors
 /// Why it does not, for people.
-pub(crate) async fn serving(endpoint: &Endpoint, patience: Duration) -> Result<(), String> {
-    serving_with(endpoint, &Credentials::default(), patience).await
+pub(crate) async fn serving(endpoint: &Endpoint, timeout: Duration) -> Result<(), String> {
+    serving_with(endpoint, &Credentials::default(), timeout).await
 }
 
 async fn serving_with(
     endpoint: &Endpoint,
     credentials: &Credentials,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<(), String> {
-    match tokio::time::timeout(patience, status(endpoint, credentials, patience)).await {
+    match tokio::time::timeout(timeout, status(endpoint, credentials, timeout)).await {
         Ok(Ok(status)) if status == ServingStatus::Serving as i32 => Ok(()),
         Ok(Ok(_)) => Err("it says NOT_SERVING; `ftqueue status` says why".to_owned()),
         Ok(Err(failure)) if failure.cause != FailureCause::NoAnswer => Err(failure.message),
@@ -83,11 +83,11 @@ async fn serving_with(
 async fn status(
     endpoint: &Endpoint,
     credentials: &Credentials,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<i32, Failure> {
-    let link = Link::connect(endpoint, credentials, patience).await?;
+    let link = Link::connect(endpoint, credentials, timeout).await?;
     let request = HealthCheckRequest::default().encode_to_vec();
-    let answer = link.unary("/grpc.health.v1.Health/Check", request, patience).await?;
+    let answer = link.unary("/grpc.health.v1.Health/Check", request, timeout).await?;
     decode(answer).map(|HealthCheckResponse { status }| status)
 }
 
@@ -96,21 +96,21 @@ mod tests {
     use super::*;
     use crate::client::test_replica::{Behaviour, Nobody, Queues, TestReplica};
 
-    const PATIENCE: Duration = Duration::from_secs(5);
+    const TIMEOUT: Duration = Duration::from_secs(5);
 
     #[tokio::test]
     async fn only_a_replica_that_says_so_is_serving() {
         let queues = Queues::default();
         let good = TestReplica::start(&queues, Behaviour::Serve).await;
-        assert_eq!(serving(&good.endpoint, PATIENCE).await, Ok(()));
+        assert_eq!(serving(&good.endpoint, TIMEOUT).await, Ok(()));
         let unavailable = Behaviour::Unavailable { outcome: "not_executed" };
         let bad = TestReplica::start(&queues, unavailable).await;
         assert_eq!(
-            serving(&bad.endpoint, PATIENCE).await,
+            serving(&bad.endpoint, TIMEOUT).await,
             Err("it says NOT_SERVING; `ftqueue status` says why".to_owned())
         );
         let nobody = Nobody::new();
-        let why = serving(&nobody.endpoint, PATIENCE).await.unwrap_err();
+        let why = serving(&nobody.endpoint, TIMEOUT).await.unwrap_err();
         assert!(why.contains("refused"), "{why}");
     }
 

@@ -1,7 +1,7 @@
 use clap::CommandFactory as _;
 
 use super::*;
-use crate::operation::{Action, RequestName};
+use crate::operation::{IntegerOp, RequestName};
 
 /// Every command that a user sees.
 fn commands() -> Vec<clap::Command> {
@@ -83,11 +83,11 @@ fn the_exit_codes_are_in_the_help() {
 fn labels_items_and_names_are_arguments() {
     let parsed = |line: &str| Cli::try_parse_from(line.split(' ')).map(|cli| cli.command);
     for (line, expected) in [
-        ("ftqueue create -7", vec![Action::Create { label: -7 }]),
-        ("ftqueue id -9223372036854775808", vec![Action::Id { label: i64::MIN }]),
+        ("ftqueue create -7", vec![IntegerOp::Create { label: -7 }]),
+        ("ftqueue id -9223372036854775808", vec![IntegerOp::Id { label: i64::MIN }]),
         (
             "ftqueue push 1 -5 5 -9223372036854775808 --json",
-            [-5, 5, i64::MIN].map(|item| Action::Push { queue: 1, item }).to_vec(),
+            [-5, 5, i64::MIN].map(|item| IntegerOp::Push { queue: 1, item }).to_vec(),
         ),
     ] {
         let Ok(Command::Call(call)) = parsed(line) else { panic!("{line}") };
@@ -97,7 +97,7 @@ fn labels_items_and_names_are_arguments() {
     let Ok(Command::Call(call)) = named else { panic!("{named:?}") };
     let named = |item, number| {
         let name = RequestName { client: "me".into(), number };
-        (Action::Push { queue: 1, item }, Some(name))
+        (IntegerOp::Push { queue: 1, item }, Some(name))
     };
     assert_eq!(call.requests(), [named(-5, 7), named(5, 8)]);
     for wrong in [

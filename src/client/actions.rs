@@ -9,14 +9,14 @@ use super::ask::{Ask, on_the_wire};
 use super::failure::changes_state;
 use super::link::{Link, decode};
 use super::{Answered, Failure};
-use crate::operation::{Action, Answer, QueueId, RequestName};
+use crate::operation::{Answer, IntegerOp, QueueId, RequestName};
 use crate::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
     QPopRequest, QPopResponse, QPushRequest, QPushResponse, QSizeRequest, QSizeResponse,
     QTopRequest, QTopResponse,
 };
 
-impl Ask for Action {
+impl Ask for IntegerOp {
     type Answer = Answer;
 
     fn is_named(&self) -> bool {
@@ -27,66 +27,68 @@ impl Ask for Action {
         &self,
         link: Link,
         name: Option<&RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Answered, Failure> {
         let (path, request) = request(*self, name);
-        answer(*self, link.unary(path, request, patience).await?)
+        answer(*self, link.unary(path, request, timeout).await?)
     }
 }
 
 /// The path and the bytes of a request. Reads have no name.
-fn request(action: Action, name: Option<&RequestName>) -> (&'static str, Vec<u8>) {
+fn request(action: IntegerOp, name: Option<&RequestName>) -> (&'static str, Vec<u8>) {
     let request = name.map(on_the_wire);
     match action {
-        Action::Create { label } => {
+        IntegerOp::Create { label } => {
             ("/ftqueue.v1.FTQueue/QCreate", QCreateRequest { label, request }.encode_to_vec())
         }
-        Action::Destroy { queue: queue_id } => {
+        IntegerOp::Destroy { queue: queue_id } => {
             ("/ftqueue.v1.FTQueue/QDestroy", QDestroyRequest { queue_id, request }.encode_to_vec())
         }
-        Action::Id { label } => ("/ftqueue.v1.FTQueue/QId", QIdRequest { label }.encode_to_vec()),
-        Action::Push { queue: queue_id, item } => {
+        IntegerOp::Id { label } => {
+            ("/ftqueue.v1.FTQueue/QId", QIdRequest { label }.encode_to_vec())
+        }
+        IntegerOp::Push { queue: queue_id, item } => {
             ("/ftqueue.v1.FTQueue/QPush", QPushRequest { queue_id, item, request }.encode_to_vec())
         }
-        Action::Pop { queue: queue_id } => {
+        IntegerOp::Pop { queue: queue_id } => {
             ("/ftqueue.v1.FTQueue/QPop", QPopRequest { queue_id, request }.encode_to_vec())
         }
-        Action::Top { queue: queue_id } => {
+        IntegerOp::Top { queue: queue_id } => {
             ("/ftqueue.v1.FTQueue/QTop", QTopRequest { queue_id }.encode_to_vec())
         }
-        Action::Size { queue: queue_id } => {
+        IntegerOp::Size { queue: queue_id } => {
             ("/ftqueue.v1.FTQueue/QSize", QSizeRequest { queue_id }.encode_to_vec())
         }
     }
 }
 
-fn answer(action: Action, response: Bytes) -> Result<Answered, Failure> {
+fn answer(action: IntegerOp, response: Bytes) -> Result<Answered, Failure> {
     let (answer, sequence, duplicate) = match action {
-        Action::Create { .. } => {
+        IntegerOp::Create { .. } => {
             let QCreateResponse { queue_id, sequence, duplicate } = decode(response)?;
             (Answer::Queue(queue_id), sequence, duplicate)
         }
-        Action::Destroy { .. } => {
+        IntegerOp::Destroy { .. } => {
             let QDestroyResponse { sequence, duplicate } = decode(response)?;
             (Answer::Destroyed, sequence, duplicate)
         }
-        Action::Id { .. } => {
+        IntegerOp::Id { .. } => {
             let QIdResponse { queue_id, sequence } = decode(response)?;
             (Answer::Label(labelled(queue_id)), sequence, false)
         }
-        Action::Push { .. } => {
+        IntegerOp::Push { .. } => {
             let QPushResponse { sequence, duplicate } = decode(response)?;
             (Answer::Pushed, sequence, duplicate)
         }
-        Action::Pop { .. } => {
+        IntegerOp::Pop { .. } => {
             let response: QPopResponse = decode(response)?;
             (item(response.item, response.empty)?, response.sequence, response.duplicate)
         }
-        Action::Top { .. } => {
+        IntegerOp::Top { .. } => {
             let response: QTopResponse = decode(response)?;
             (item(response.item, response.empty)?, response.sequence, false)
         }
-        Action::Size { .. } => {
+        IntegerOp::Size { .. } => {
             let response: QSizeResponse = decode(response)?;
             (size(response.size)?, response.sequence, false)
         }

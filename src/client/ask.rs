@@ -26,12 +26,12 @@ pub(crate) trait Ask: Send + Sync {
         Duration::ZERO
     }
 
-    /// Sends it once, and waits for its answer for at most `patience`, of which the replica is told.
+    /// Sends it once, and waits for its answer for at most `timeout`, of which the replica is told.
     fn send(
         &self,
         link: Link,
         name: Option<&RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> impl Future<Output = Result<Answered<Self::Answer>, Failure>> + Send;
 }
 

@@ -22,7 +22,7 @@ pub(super) trait AnyAsking: Send + Sync {
         &'a self,
         link: Link,
         name: Option<&'a RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Pin<Box<dyn Future<Output = Ended> + Send + 'a>>;
 }
 
@@ -66,10 +66,10 @@ impl<A: Ask> AnyAsking for Asking<A> {
         &'a self,
         link: Link,
         name: Option<&'a RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Pin<Box<dyn Future<Output = Ended> + Send + 'a>> {
         Box::pin(async move {
-            let answered = self.ask.send(link, name, patience).await?;
+            let answered = self.ask.send(link, name, timeout).await?;
             let Answered { answer, sequence, duplicate } = answered;
             *self.answer.lock().unwrap_or_else(PoisonError::into_inner) = Some(answer);
             Ok(Answered { answer: (), sequence, duplicate })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::link::Link;
 use super::{Answered, Ask, Credentials, Endpoint, Failure};
@@ -35,7 +35,7 @@ impl Connection {
         Ok(Self(Arc::new(Shared { endpoint, credentials, link: Mutex::default() })))
     }
 
-    /// Sends one call, once, and waits for its answer for at most `patience`. Reads ignore the `request` name.
+    /// Sends one call, once, and waits for its answer for at most `timeout`. Reads ignore the `request` name.
     ///
     /// # Errors
     /// A failure; its outcome says what is known of the operation.
@@ -43,23 +43,24 @@ impl Connection {
         &self,
         ask: A,
         request: Option<&RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Answered<A::Answer>, Failure> {
         let open = self.0.link.try_lock().ok().and_then(|link| link.clone().filter(Link::is_open));
         let (link, left) = match open {
-            Some(link) => (link, patience),
-            None => self.connect(patience).await?,
+            Some(link) => (link, timeout),
+            None => self.connect(timeout).await?,
         };
         ask.send(link, request, left).await
     }
 
-    /// An open link, and what is left of `patience`.
-    async fn connect(&self, patience: Duration) -> Result<(Link, Duration), Failure> {
+    /// An open link, and what is left of `timeout`.
+    async fn connect(&self, timeout: Duration) -> Result<(Link, Duration), Failure> {
         let Shared { endpoint, credentials, link } = &*self.0;
         let begun = Instant::now();
-        let left = || patience.saturating_sub(begun.elapsed());
-        let mut link =
-            timeout(patience, link.lock()).await.map_err(|_| Failure::not_connected_in_time())?;
+        let left = || timeout.saturating_sub(begun.elapsed());
+        let mut link = tokio::time::timeout(timeout, link.lock())
+            .await
+            .map_err(|_| Failure::not_connected_in_time())?;
         let open = match link.take().filter(Link::is_open) {
             Some(open) => open,
             None => Link::connect(endpoint, credentials, left()).await?,

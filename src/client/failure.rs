@@ -6,7 +6,7 @@ use std::error::Error;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::operation::Action;
+use crate::operation::IntegerOp;
 
 /// What is known of an operation whose call failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -204,13 +204,13 @@ impl Failure {
 const REQUEST_FORGOTTEN: &str = "REQUEST_FORGOTTEN";
 
 /// Whether executing the action twice differs from executing it once.
-pub(crate) fn changes_state(action: Action) -> bool {
+pub(crate) fn changes_state(action: IntegerOp) -> bool {
     match action {
-        Action::Create { .. }
-        | Action::Destroy { .. }
-        | Action::Push { .. }
-        | Action::Pop { .. } => true,
-        Action::Id { .. } | Action::Top { .. } | Action::Size { .. } => false,
+        IntegerOp::Create { .. }
+        | IntegerOp::Destroy { .. }
+        | IntegerOp::Push { .. }
+        | IntegerOp::Pop { .. } => true,
+        IntegerOp::Id { .. } | IntegerOp::Top { .. } | IntegerOp::Size { .. } => false,
     }
 }
 

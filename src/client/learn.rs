@@ -12,7 +12,7 @@ use super::replicas::Replicas;
 use super::retry::Round;
 use super::{Failure, FailureCause};
 use crate::proto::Place;
-use crate::types::MAX_PLACES;
+use crate::types::MAX_SLOTS;
 
 /// The reason with which a removed replica refuses calls.
 pub(super) const REMOVED: &str = "REMOVED";
@@ -24,9 +24,9 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// The least time between two questions, however many calls fail.
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long a replica has for its status.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// Room for the present list, and for what removed replicas have named.
-const MOST_LEARNED: usize = 2 * MAX_PLACES;
+const MOST_LEARNED: usize = 2 * MAX_SLOTS;
 
 /// The task that asks for the list. It ends when this is dropped.
 #[derive(Default)]
@@ -79,7 +79,7 @@ async fn learn(replicas: &Replicas) -> Result<(), Failure> {
     let mut round = Round::new(replicas.steps(), Instant::now() + INTERVAL);
     while let Some((_, line)) = round.next().await {
         let Ok(line) = line else { continue };
-        let status = match line.link().status(PATIENCE).await {
+        let status = match line.link().status(TIMEOUT).await {
             Ok(status) => status,
             Err(refusal) if refusal.cause == FailureCause::Replica => return Err(refusal),
             Err(_) => continue,
@@ -87,7 +87,7 @@ async fn learn(replicas: &Replicas) -> Result<(), Failure> {
         // While the list is that of the first start, the caller could have named each replica, and has made its choice.
         let changed = status.configuration.filter(|configuration| configuration.number > 1);
         let mut places = changed.map(|configuration| configuration.places).unwrap_or_default();
-        places.truncate(MAX_PLACES);
+        places.truncate(MAX_SLOTS);
         if status.serving && places.iter().all(|place| !place.endpoint.is_empty()) {
             let is_listed = |endpoint: &str| places.iter().any(|place| place.endpoint == endpoint);
             replicas.learned().retain(|host| is_listed(host.endpoint().as_str()));
@@ -106,7 +106,7 @@ async fn add(replicas: &Replicas, places: Vec<Place>, is_local: bool) {
     for place in places {
         if let Some(host) = place.endpoint.parse().ok().and_then(|at| replicas.new_host(at)) {
             checks.spawn(async move {
-                let checked = timeout(PATIENCE, leads_to(&host, &place, is_local)).await;
+                let checked = timeout(TIMEOUT, leads_to(&host, &place, is_local)).await;
                 checked.unwrap_or(false).then_some(host)
             });
         }
@@ -129,7 +129,7 @@ async fn leads_to(host: &Host, place: &Place, is_local: bool) -> bool {
             return false;
         }
         let Ok(line) = replica.connect().await else { continue };
-        let status = line.link().status(PATIENCE).await;
+        let status = line.link().status(TIMEOUT).await;
         if !status
             .is_ok_and(|it| (it.replica, it.incarnation) == (place.replica, place.incarnation))
         {

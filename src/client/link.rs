@@ -20,7 +20,6 @@ use hyper::http::{Request, Response, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use prost::Message;
 use tokio::net::{TcpStream, lookup_host};
-use tokio::time::timeout;
 use tonic::Streaming;
 use tonic::body::Body;
 use tonic::client::Grpc;
@@ -55,23 +54,23 @@ struct Opened {
 }
 
 impl Link {
-    /// Connects to the first address of an endpoint that accepts, within `patience`.
+    /// Connects to the first address of an endpoint that accepts, within `timeout`.
     ///
     /// # Errors
     /// A failure whose cause is `NotConnected`.
     pub(crate) fn connect<'a>(
         endpoint: &'a Endpoint,
         credentials: &'a Credentials,
-        patience: Duration,
+        timeout: Duration,
     ) -> Boxed<'a, Self> {
         let connecting = async move {
             let found = lookup_host(endpoint.as_str()).await.map_err(|error| failed(&error))?;
             let addresses: Vec<_> = found.collect();
             // An address that is silent costs only its share.
-            let share = patience / u32::try_from(addresses.len().max(1)).unwrap_or(u32::MAX);
+            let share = timeout / u32::try_from(addresses.len().max(1)).unwrap_or(u32::MAX);
             let mut failure = Failure::not_connected_in_time();
             for address in addresses {
-                match timeout(share, TcpStream::connect(address)).await {
+                match tokio::time::timeout(share, TcpStream::connect(address)).await {
                     Ok(Ok(stream)) => return Self::over(stream, endpoint, credentials).await,
                     Ok(Err(error)) => failure = failed(&error),
                     Err(_) => {}
@@ -80,7 +79,9 @@ impl Link {
             Err(failure)
         };
         Box::pin(async move {
-            timeout(patience, connecting).await.map_err(|_| Failure::not_connected_in_time())?
+            tokio::time::timeout(timeout, connecting)
+                .await
+                .map_err(|_| Failure::not_connected_in_time())?
         })
     }
 
@@ -135,7 +136,7 @@ impl Link {
         credentials.read().await.as_ref() != Ok(&self.opened.credentials)
     }
 
-    /// Sends an encoded request once, and waits for its answer for at most `patience`, of which the replica is told.
+    /// Sends an encoded request once, and waits for its answer for at most `timeout`, of which the replica is told.
     ///
     /// # Errors
     /// A failure; its outcome says what is known of the operation.
@@ -143,26 +144,27 @@ impl Link {
         self,
         path: &'static str,
         request: Vec<u8>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Boxed<'static, Bytes> {
         Box::pin(async move {
             let (mut grpc, path) = (self.grpc(), PathAndQuery::from_static(path));
-            let answer = timeout(patience, grpc.unary(within(patience, request), path, Encoded));
+            let answer =
+                tokio::time::timeout(timeout, grpc.unary(within(timeout, request), path, Encoded));
             let answer = answer.await.map_err(|_| Failure::no_answer())?;
             answer.map(tonic::Response::into_inner).map_err(|status| Failure::from_status(&status))
         })
     }
 
-    /// Asks the replica how it is, for at most `patience`.
+    /// Asks the replica how it is, for at most `timeout`.
     ///
     /// # Errors
     /// If it does not say.
-    pub(crate) async fn status(self, patience: Duration) -> Result<StatusResponse, Failure> {
+    pub(crate) async fn status(self, timeout: Duration) -> Result<StatusResponse, Failure> {
         let request = StatusRequest {}.encode_to_vec();
-        decode(self.unary("/ftqueue.v1.FTQueueAdmin/Status", request, patience).await?)
+        decode(self.unary("/ftqueue.v1.FTQueueAdmin/Status", request, timeout).await?)
     }
 
-    /// Asks for a stream of answers. The replica is told to begin within `patience`; the caller limits the wait.
+    /// Asks for a stream of answers. The replica is told to begin within `timeout`; the caller limits the wait.
     ///
     /// # Errors
     /// If the stream does not begin.
@@ -170,10 +172,10 @@ impl Link {
         self,
         path: &'static str,
         request: Vec<u8>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Answers, Failure> {
         let (mut grpc, path) = (self.clone().grpc(), PathAndQuery::from_static(path));
-        let begun = grpc.server_streaming(within(patience, request), path, Encoded).await;
+        let begun = grpc.server_streaming(within(timeout, request), path, Encoded).await;
         let stream = begun.map_err(|status| Failure::from_status(&status))?.into_inner();
         Ok(Answers { stream, _link: self })
     }
@@ -209,9 +211,9 @@ pub(crate) fn decode<T: Message + Default>(answer: Bytes) -> Result<T, Failure> 
     T::decode(answer).map_err(|error| Failure::bad_answer(&error.to_string()))
 }
 
-fn within(patience: Duration, message: Vec<u8>) -> tonic::Request<Vec<u8>> {
+fn within(timeout: Duration, message: Vec<u8>) -> tonic::Request<Vec<u8>> {
     let mut request = tonic::Request::new(message);
-    request.set_timeout(patience);
+    request.set_timeout(timeout);
     request
 }
 

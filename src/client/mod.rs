@@ -48,7 +48,7 @@ use self::names::{Ended, Names};
 use self::replica::Connected;
 use self::replicas::Replicas;
 use self::retry::{Bounds, Cluster, Step, Tried};
-use crate::operation::{Action, Answer, QueueId, RequestName};
+use crate::operation::{Answer, IntegerOp, QueueId, RequestName};
 
 pub(crate) use ask::Ask;
 pub(crate) use connection::Connection;
@@ -197,7 +197,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`], as of each call.
     pub async fn create(&self, label: i64) -> Result<Answered<QueueId>, CallError> {
-        self.call(Action::Create { label }).await.typed(queue)
+        self.call(IntegerOp::Create { label }).await.typed(queue)
     }
 
     /// Destroys a queue and what is in it. Its id is never used again; its label is free.
@@ -205,7 +205,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
     pub async fn destroy(&self, queue: QueueId) -> Result<Answered<()>, CallError> {
-        self.call(Action::Destroy { queue }).await.typed(destroyed)
+        self.call(IntegerOp::Destroy { queue }).await.typed(destroyed)
     }
 
     /// The queue of a label, if there is one.
@@ -213,7 +213,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`], as of each call.
     pub async fn id(&self, label: i64) -> Result<Answered<Option<QueueId>>, CallError> {
-        self.call(Action::Id { label }).await.typed(|answer| match answer {
+        self.call(IntegerOp::Id { label }).await.typed(|answer| match answer {
             Answer::Label(queue) => Some(queue),
             _ => None,
         })
@@ -224,7 +224,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
     pub async fn push(&self, queue: QueueId, item: i64) -> Result<Answered<()>, CallError> {
-        self.call(Action::Push { queue, item }).await.typed(pushed)
+        self.call(IntegerOp::Push { queue, item }).await.typed(pushed)
     }
 
     /// Removes the item at the head of a queue; none where it is empty.
@@ -232,7 +232,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
     pub async fn pop(&self, queue: QueueId) -> Result<Answered<Option<i64>>, CallError> {
-        self.call(Action::Pop { queue }).await.typed(item)
+        self.call(IntegerOp::Pop { queue }).await.typed(item)
     }
 
     /// The item at the head of a queue, which stays there; none where the queue is empty.
@@ -240,7 +240,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
     pub async fn top(&self, queue: QueueId) -> Result<Answered<Option<i64>>, CallError> {
-        self.call(Action::Top { queue }).await.typed(item)
+        self.call(IntegerOp::Top { queue }).await.typed(item)
     }
 
     /// The number of items in a queue.
@@ -248,7 +248,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
     pub async fn size(&self, queue: QueueId) -> Result<Answered<u64>, CallError> {
-        self.call(Action::Size { queue }).await.typed(|answer| match answer {
+        self.call(IntegerOp::Size { queue }).await.typed(|answer| match answer {
             Answer::Size(size) => Some(size),
             _ => None,
         })
@@ -418,7 +418,7 @@ struct Calls<'a> {
 }
 
 impl Cluster for Calls<'_> {
-    type Line = Connected;
+    type Route = Connected;
     type Answer = ();
 
     fn first(&self) -> Location {
@@ -437,8 +437,8 @@ impl Cluster for Calls<'_> {
         self.ask.is_repeatable()
     }
 
-    async fn call(&self, line: Connected, patience: Duration) -> Result<Answered<()>, Failure> {
-        let result = line.call(self.ask, self.request, patience).await;
+    async fn call(&self, line: Connected, timeout: Duration) -> Result<Answered<()>, Failure> {
+        let result = line.call(self.ask, self.request, timeout).await;
         if ended(&result) == Ended::Executed {
             // The one that answered before may be gone for good.
             let has_moved = self.replicas.answered(line.replica());
@@ -467,7 +467,7 @@ impl Named<'_> {
     /// # Errors
     /// As [`Client::create`], and `REQUEST_REUSED` or `REQUEST_FORGOTTEN`.
     pub async fn create(self, label: i64) -> Result<Answered<QueueId>, CallError> {
-        self.call(Action::Create { label }).await.typed(queue)
+        self.call(IntegerOp::Create { label }).await.typed(queue)
     }
 
     /// As [`Client::destroy`].
@@ -475,7 +475,7 @@ impl Named<'_> {
     /// # Errors
     /// As [`Client::destroy`], and `REQUEST_REUSED` or `REQUEST_FORGOTTEN`.
     pub async fn destroy(self, queue: QueueId) -> Result<Answered<()>, CallError> {
-        self.call(Action::Destroy { queue }).await.typed(destroyed)
+        self.call(IntegerOp::Destroy { queue }).await.typed(destroyed)
     }
 
     /// As [`Client::push`].
@@ -483,7 +483,7 @@ impl Named<'_> {
     /// # Errors
     /// As [`Client::push`], and `REQUEST_REUSED` or `REQUEST_FORGOTTEN`.
     pub async fn push(self, queue: QueueId, item: i64) -> Result<Answered<()>, CallError> {
-        self.call(Action::Push { queue, item }).await.typed(pushed)
+        self.call(IntegerOp::Push { queue, item }).await.typed(pushed)
     }
 
     /// As [`Client::pop`].
@@ -491,7 +491,7 @@ impl Named<'_> {
     /// # Errors
     /// As [`Client::pop`], and `REQUEST_REUSED` or `REQUEST_FORGOTTEN`.
     pub async fn pop(self, queue: QueueId) -> Result<Answered<Option<i64>>, CallError> {
-        self.call(Action::Pop { queue }).await.typed(item)
+        self.call(IntegerOp::Pop { queue }).await.typed(item)
     }
 
     async fn call<A: Ask>(self, ask: A) -> Called<A::Answer> {

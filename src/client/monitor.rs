@@ -24,10 +24,10 @@ macro_rules! read {
                 &self,
                 link: Link,
                 _: Option<&RequestName>,
-                patience: Duration,
+                timeout: Duration,
             ) -> Result<Answered<$response>, Failure> {
                 let path = concat!("/ftqueue.v1.Monitor/", $method);
-                let answer = decode(link.unary(path, self.encode_to_vec(), patience).await?)?;
+                let answer = decode(link.unary(path, self.encode_to_vec(), timeout).await?)?;
                 Ok(Answered { answer, sequence: 0, duplicate: false })
             }
         }

@@ -88,13 +88,13 @@ impl Names {
 
     /// A request is asked for by a name of the caller's choice, perhaps again, and perhaps of an earlier life of his: it
     /// holds back others meanwhile, and while its outcome is unknown as long as any.
-    pub(super) fn again(&self, request: &RequestName, patience: Duration) {
+    pub(super) fn again(&self, request: &RequestName, timeout: Duration) {
         let (mut state, now) = (self.state(), Instant::now());
         // From one that is near the last there is no counting on: it is the caller's business alone.
         if request.client == state.client && request.number < u64::MAX / 2 {
             if state.next.saturating_sub(request.number) <= WINDOW {
                 // Else the replicas have forgotten it anyway.
-                state.unknown.insert(request.number, now + patience + self.grace);
+                state.unknown.insert(request.number, now + timeout + self.grace);
             }
             if state.unknown.len() as u64 > WINDOW {
                 // Those that are left hold back as much.

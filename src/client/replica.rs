@@ -17,12 +17,12 @@ pub(super) struct Replica {
     location: Location,
     address: SocketAddr,
     credentials: Credentials,
-    line: Mutex<Line>,
+    line: Mutex<LinkState>,
     /// Held by the call that connects. Apart from the line, so that a call that has failed waits for nobody.
     connecting: tokio::sync::Mutex<()>,
 }
 
-struct Line {
+struct LinkState {
     link: Option<Link>,
     /// How many connections there were: names the present one.
     made: u64,
@@ -30,7 +30,7 @@ struct Line {
 
 impl Replica {
     pub(super) fn new(location: Location, address: SocketAddr, credentials: Credentials) -> Self {
-        let line = Mutex::new(Line { link: None, made: 0 });
+        let line = Mutex::new(LinkState { link: None, made: 0 });
         Self { location, address, credentials, line, connecting: tokio::sync::Mutex::default() }
     }
 
@@ -83,7 +83,7 @@ impl Replica {
         }
     }
 
-    fn line(&self) -> MutexGuard<'_, Line> {
+    fn line(&self) -> MutexGuard<'_, LinkState> {
         self.line.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -104,7 +104,7 @@ impl Connected {
         self.link.clone()
     }
 
-    /// Calls once, for at most `patience`.
+    /// Calls once, for at most `timeout`.
     ///
     /// # Errors
     /// A failure; its outcome says what is known of the operation.
@@ -112,9 +112,9 @@ impl Connected {
         &self,
         ask: &dyn AnyAsking,
         request: Option<&RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Answered<()>, Failure> {
-        let result = ask.send(self.link.clone(), request, patience).await;
+        let result = ask.send(self.link.clone(), request, timeout).await;
         let Err(failure) = &result else { return result };
         if failure.cause != FailureCause::Replica {
             self.replica.give_up(self.made);

@@ -104,12 +104,12 @@ fn is(last: Option<&Arc<Replica>>, replica: &Arc<Replica>) -> bool {
 
 fn call_at_once(connected: Connected) -> Step<Connected> {
     let location = connected.replica().location().clone();
-    Step::new(location, "", async { Ok(Reached::Line(connected)) })
+    Step::new(location, "", async { Ok(Reached::Route(connected)) })
 }
 
 fn connect(replica: Arc<Replica>) -> Step<Connected> {
     let location = replica.location().clone();
-    let connecting = async { replica.connect().await.map(Reached::Line) };
+    let connecting = async { replica.connect().await.map(Reached::Route) };
     Step::new(location, "no connection in time", connecting)
 }
 

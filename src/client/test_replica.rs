@@ -18,7 +18,7 @@ use tonic_health::ServingStatus;
 use tonic_types::{ErrorDetails, StatusExt as _};
 
 use super::Endpoint;
-use crate::operation::{Action, Answer};
+use crate::operation::{Answer, IntegerOp};
 use crate::proto::ft_queue_server::{FtQueue, FtQueueServer};
 use crate::proto::*;
 
@@ -36,7 +36,7 @@ struct State {
     labels: BTreeMap<i64, i64>,
     items: BTreeMap<i64, VecDeque<i64>>,
     /// What was executed under each name.
-    named: BTreeMap<(String, u64), (Action, Executed)>,
+    named: BTreeMap<(String, u64), (IntegerOp, Executed)>,
     /// The names that came, in order, whatever became of them.
     came: Vec<RequestName>,
 }
@@ -59,7 +59,11 @@ impl Queues {
 
 impl State {
     /// Executes, under one name once.
-    fn execute(&mut self, action: Action, name: Option<RequestName>) -> Result<Done, Status> {
+    fn execute(
+        &mut self,
+        action: IntegerOp,
+        name: Option<RequestName>,
+    ) -> Result<IntegerReply, Status> {
         let name = name.map(|name| (name.client, name.number));
         if let Some((first, executed)) = name.as_ref().and_then(|name| self.named.get(name)) {
             let metadata = [("outcome", "not_executed".to_owned())];
@@ -78,10 +82,10 @@ impl State {
         done(executed, false)
     }
 
-    fn apply(&mut self, action: Action) -> Result<Answer, i64> {
+    fn apply(&mut self, action: IntegerOp) -> Result<Answer, i64> {
         let label = |queue: Option<&i64>| Answer::Label(queue.copied());
         Ok(match action {
-            Action::Create { label } => {
+            IntegerOp::Create { label } => {
                 let (labels, next_id) = (&mut self.labels, &mut self.next_id);
                 let queue = *labels.entry(label).or_insert_with(|| {
                     *next_id += 1;
@@ -90,19 +94,19 @@ impl State {
                 self.items.entry(queue).or_default();
                 Answer::Queue(queue)
             }
-            Action::Destroy { queue } => {
+            IntegerOp::Destroy { queue } => {
                 self.items.remove(&queue).ok_or(queue)?;
                 self.labels.retain(|_, labelled| *labelled != queue);
                 Answer::Destroyed
             }
-            Action::Id { label: of } => label(self.labels.get(&of)),
-            Action::Push { queue, item } => {
+            IntegerOp::Id { label: of } => label(self.labels.get(&of)),
+            IntegerOp::Push { queue, item } => {
                 self.queue(queue)?.push_back(item);
                 Answer::Pushed
             }
-            Action::Pop { queue } => Answer::Item(self.queue(queue)?.pop_front()),
-            Action::Top { queue } => Answer::Item(self.queue(queue)?.front().copied()),
-            Action::Size { queue } => Answer::Size(self.queue(queue)?.len() as u64),
+            IntegerOp::Pop { queue } => Answer::Item(self.queue(queue)?.pop_front()),
+            IntegerOp::Top { queue } => Answer::Item(self.queue(queue)?.front().copied()),
+            IntegerOp::Size { queue } => Answer::Size(self.queue(queue)?.len() as u64),
         })
     }
 
@@ -112,15 +116,15 @@ impl State {
 }
 
 /// An answer to be sent.
-struct Done {
+struct IntegerReply {
     answer: Answer,
     sequence: u64,
     duplicate: bool,
 }
 
-fn done((sequence, result): Executed, duplicate: bool) -> Result<Done, Status> {
+fn done((sequence, result): Executed, duplicate: bool) -> Result<IntegerReply, Status> {
     let answer = result.map_err(|queue| not_found(queue, sequence))?;
-    Ok(Done { answer, sequence, duplicate })
+    Ok(IntegerReply { answer, sequence, duplicate })
 }
 
 /// How a test replica treats calls.
@@ -258,9 +262,9 @@ impl Service {
     /// Executes and answers, as the behaviour has it.
     async fn answer<T>(
         &self,
-        action: Action,
+        action: IntegerOp,
         name: Option<RequestName>,
-        response: impl FnOnce(Done) -> T,
+        response: impl FnOnce(IntegerReply) -> T,
     ) -> Result<Response<T>, Status> {
         self.queues.state().came.extend(name.clone());
         let execute = || self.queues.state().execute(action, name);
@@ -294,10 +298,14 @@ impl FtQueue for Service {
         request: Request<QCreateRequest>,
     ) -> Result<Response<QCreateResponse>, Status> {
         let QCreateRequest { label, request } = request.into_inner();
-        self.answer(Action::Create { label }, request, |Done { answer, sequence, duplicate }| {
-            let Answer::Queue(queue_id) = answer else { unreachable!("{answer:?}") };
-            QCreateResponse { queue_id, sequence, duplicate }
-        })
+        self.answer(
+            IntegerOp::Create { label },
+            request,
+            |IntegerReply { answer, sequence, duplicate }| {
+                let Answer::Queue(queue_id) = answer else { unreachable!("{answer:?}") };
+                QCreateResponse { queue_id, sequence, duplicate }
+            },
+        )
         .await
     }
 
@@ -306,13 +314,14 @@ impl FtQueue for Service {
         request: Request<QDestroyRequest>,
     ) -> Result<Response<QDestroyResponse>, Status> {
         let QDestroyRequest { queue_id: queue, request } = request.into_inner();
-        let response = |Done { sequence, duplicate, .. }| QDestroyResponse { sequence, duplicate };
-        self.answer(Action::Destroy { queue }, request, response).await
+        let response =
+            |IntegerReply { sequence, duplicate, .. }| QDestroyResponse { sequence, duplicate };
+        self.answer(IntegerOp::Destroy { queue }, request, response).await
     }
 
     async fn q_id(&self, request: Request<QIdRequest>) -> Result<Response<QIdResponse>, Status> {
         let QIdRequest { label } = request.into_inner();
-        self.answer(Action::Id { label }, None, |Done { answer, sequence, .. }| {
+        self.answer(IntegerOp::Id { label }, None, |IntegerReply { answer, sequence, .. }| {
             let Answer::Label(queue) = answer else { unreachable!("{answer:?}") };
             QIdResponse { queue_id: queue.unwrap_or(-1), sequence }
         })
@@ -324,22 +333,27 @@ impl FtQueue for Service {
         request: Request<QPushRequest>,
     ) -> Result<Response<QPushResponse>, Status> {
         let QPushRequest { queue_id: queue, item, request } = request.into_inner();
-        let response = |Done { sequence, duplicate, .. }| QPushResponse { sequence, duplicate };
-        self.answer(Action::Push { queue, item }, request, response).await
+        let response =
+            |IntegerReply { sequence, duplicate, .. }| QPushResponse { sequence, duplicate };
+        self.answer(IntegerOp::Push { queue, item }, request, response).await
     }
 
     async fn q_pop(&self, request: Request<QPopRequest>) -> Result<Response<QPopResponse>, Status> {
         let QPopRequest { queue_id: queue, request } = request.into_inner();
-        self.answer(Action::Pop { queue }, request, |Done { answer, sequence, duplicate }| {
-            let Answer::Item(item) = answer else { unreachable!("{answer:?}") };
-            QPopResponse { item, empty: item.is_none(), sequence, duplicate }
-        })
+        self.answer(
+            IntegerOp::Pop { queue },
+            request,
+            |IntegerReply { answer, sequence, duplicate }| {
+                let Answer::Item(item) = answer else { unreachable!("{answer:?}") };
+                QPopResponse { item, empty: item.is_none(), sequence, duplicate }
+            },
+        )
         .await
     }
 
     async fn q_top(&self, request: Request<QTopRequest>) -> Result<Response<QTopResponse>, Status> {
         let QTopRequest { queue_id: queue } = request.into_inner();
-        self.answer(Action::Top { queue }, None, |Done { answer, sequence, .. }| {
+        self.answer(IntegerOp::Top { queue }, None, |IntegerReply { answer, sequence, .. }| {
             let Answer::Item(item) = answer else { unreachable!("{answer:?}") };
             QTopResponse { item, empty: item.is_none(), sequence }
         })
@@ -351,7 +365,7 @@ impl FtQueue for Service {
         request: Request<QSizeRequest>,
     ) -> Result<Response<QSizeResponse>, Status> {
         let QSizeRequest { queue_id: queue } = request.into_inner();
-        self.answer(Action::Size { queue }, None, |Done { answer, sequence, .. }| {
+        self.answer(IntegerOp::Size { queue }, None, |IntegerReply { answer, sequence, .. }| {
             let Answer::Size(size) = answer else { unreachable!("{answer:?}") };
             QSizeResponse { size: Some(size), sequence }
         })

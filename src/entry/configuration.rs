@@ -3,7 +3,7 @@
 use super::encoding::{decode_view_number, encode_view_number};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{
-    DiskId, Incarnation, List, MAX_ADDRESSES, MAX_PLACES, ReplicaId, ReplicaSet, ViewNumber,
+    DiskId, Incarnation, List, MAX_ADDRESSES, MAX_SLOTS, ReplicaId, ReplicaSet, ViewNumber,
 };
 
 /// What the delivered entries say about the list of replicas. They say nothing about the first one: configuration 1 is empty.
@@ -28,9 +28,9 @@ pub struct Configuration {
     /// The disk with which replica 0 was first started; 0 if that is not known. It tells two clusters of one name apart.
     pub first_disk: DiskId,
     /// The wanted replicas, the voters and the former ones: at most [`MAX_ADDRESSES`] bytes of addresses.
-    pub places: List,
+    pub slots: List,
     /// How often each place was given an address since the first start.
-    pub tenures: [u16; MAX_PLACES],
+    pub generations: [u16; MAX_SLOTS],
 }
 
 impl Default for Configuration {
@@ -46,8 +46,8 @@ impl Default for Configuration {
             moved: none,
             first: none,
             first_disk: DiskId(0),
-            places: List::new(),
-            tenures: [0; MAX_PLACES],
+            slots: List::new(),
+            generations: [0; MAX_SLOTS],
         }
     }
 }
@@ -67,13 +67,13 @@ impl Configuration {
     }
 
     /// The tenure of a place.
-    pub fn tenure_of(&self, id: ReplicaId) -> u16 {
-        self.tenures.get(id.index()).copied().unwrap_or_default()
+    pub fn generation_of(&self, id: ReplicaId) -> u16 {
+        self.generations.get(id.index()).copied().unwrap_or_default()
     }
 
     /// Whether its addresses are too long for one datagram.
     pub(crate) fn is_too_long(&self) -> bool {
-        self.places.iter().map(|(_, address)| address.len()).sum::<usize>() > MAX_ADDRESSES
+        self.slots.iter().map(|(_, address)| address.len()).sum::<usize>() > MAX_ADDRESSES
     }
 
     /// Appends its bytes. The first configuration has none.
@@ -86,8 +86,8 @@ impl Configuration {
             set.encode(writer);
         }
         writer.u64(self.first_disk.0);
-        writer.replicas(&self.places);
-        self.tenures.iter().for_each(|tenure| writer.varint((*tenure).into()));
+        writer.replicas(&self.slots);
+        self.generations.iter().for_each(|generation| writer.varint((*generation).into()));
     }
 
     /// Reads its bytes.
@@ -102,13 +102,13 @@ impl Configuration {
             moved: ReplicaSet::decode(reader)?,
             first: ReplicaSet::decode(reader)?,
             first_disk: DiskId(reader.u64()?),
-            places: reader.replicas()?,
-            tenures: [0; MAX_PLACES],
+            slots: reader.replicas()?,
+            generations: [0; MAX_SLOTS],
         };
-        for tenure in &mut read.tenures {
+        for generation in &mut read.generations {
             let number = u16::try_from(reader.varint()?).ok();
-            *tenure = number
-                .filter(|number| *number <= Incarnation::MAX_TENURE)
+            *generation = number
+                .filter(|number| *number <= Incarnation::MAX_GENERATION)
                 .ok_or(Malformed("a tenure is too great"))?;
         }
         let has_empty = [read.wanted, read.voters, read.first].contains(&ReplicaSet::EMPTY);

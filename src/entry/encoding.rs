@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::{Body, Entry, MAX_MESSAGE, Record};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{
-    DiskId, Incarnation, LocalSeq, MAX_PLACES, Member, MessageName, Quorum, ReplicaId, Seq,
+    DiskId, Incarnation, LocalSeq, MAX_SLOTS, Member, MessageName, Quorum, ReplicaId, Seq,
     ViewNumber,
 };
 
@@ -39,7 +39,7 @@ pub(crate) fn encode_entry(entry: &Entry, out: &mut Vec<u8>) {
             writer.bytes(payload);
         }
         Body::View(members, quorum) => {
-            assert!((1..=MAX_PLACES).contains(&members.len()), "a view has members");
+            assert!((1..=MAX_SLOTS).contains(&members.len()), "a view has members");
             writer.u8(if quorum.is_some() { VIEW_WITH_VOTERS } else { VIEW });
             writer.count(members.len());
             members.iter().for_each(|member| encode_member(*member, writer));
@@ -78,7 +78,7 @@ pub(crate) fn encode_record(record: &Record, out: &mut Vec<u8>) {
             Writer::new(out).u64(disk.0);
         }
         Record::Formatted(disks) => {
-            assert!((1..=MAX_PLACES).contains(&disks.len()), "replicas have disks");
+            assert!((1..=MAX_SLOTS).contains(&disks.len()), "replicas have disks");
             out.push(FORMATTED);
             encode_disks(disks, &mut Writer::new(out));
         }
@@ -104,7 +104,7 @@ pub(crate) fn encode_member(member: Member, writer: &mut Writer<'_>) {
     writer.varint(member.incarnation.0);
 }
 
-/// Reads an entry. Ids are below `MAX_PLACES`; whether there is such a replica is for the caller to judge.
+/// Reads an entry. Ids are below `MAX_SLOTS`; whether there is such a replica is for the caller to judge.
 pub(crate) fn decode_entry(reader: &mut Reader<'_>) -> Result<Entry, Malformed> {
     let seq = Seq(reader.varint()?);
     let view = decode_view_number(reader)?;
@@ -123,7 +123,7 @@ pub(crate) fn decode_entry(reader: &mut Reader<'_>) -> Result<Entry, Malformed> 
             Body::Message { name: MessageName { origin, incarnation, local }, payload }
         }
         kind @ (VIEW | VIEW_WITH_VOTERS) => {
-            let count = reader.count(MAX_PLACES)?;
+            let count = reader.count(MAX_SLOTS)?;
             let mut members = Vec::with_capacity(count);
             for _ in 0..count {
                 members.push(decode_member(reader)?);
@@ -165,9 +165,9 @@ pub(crate) fn decode_record(reader: &mut Reader<'_>) -> Result<Record, Malformed
     }
 }
 
-/// Reads the ids of at most `MAX_PLACES` disks; 0 stands for one that is not known.
+/// Reads the ids of at most `MAX_SLOTS` disks; 0 stands for one that is not known.
 pub(crate) fn decode_disks(reader: &mut Reader<'_>) -> Result<Vec<DiskId>, Malformed> {
-    let count = reader.count(MAX_PLACES)?;
+    let count = reader.count(MAX_SLOTS)?;
     (0..count).map(|_| reader.u64().map(DiskId)).collect()
 }
 
@@ -185,7 +185,7 @@ pub(crate) fn decode_member(reader: &mut Reader<'_>) -> Result<Member, Malformed
 
 fn decode_id(reader: &mut Reader<'_>) -> Result<ReplicaId, Malformed> {
     let id = ReplicaId(reader.u8()?);
-    if id.index() < MAX_PLACES { Ok(id) } else { Err(Malformed("there is no such replica")) }
+    if id.index() < MAX_SLOTS { Ok(id) } else { Err(Malformed("there is no such replica")) }
 }
 
 #[cfg(test)]

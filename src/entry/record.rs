@@ -23,7 +23,7 @@ pub enum Record {
     /// The disk is new: the first record of its log.
     New(DiskId),
     /// The replica takes part from here on: these were the disks of all replicas, by id, when the cluster was first
-    /// started. 1 to `MAX_PLACES`.
+    /// started. 1 to `MAX_SLOTS`.
     Formatted(Vec<DiskId>),
     /// The disk may lack what it held: until [`Record::Recovered`] its replica takes no part.
     Lost,

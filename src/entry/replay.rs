@@ -89,7 +89,7 @@ pub trait Salvage: Replay {
 
     /// Promises more than any view that there may have been before this life: what told of the last ones may be lost, and
     /// another of the same number would be taken for it.
-    fn promise_beyond_lost(&mut self, life: Incarnation);
+    fn promise_beyond_lost(&mut self, incarnation: Incarnation);
 
     /// All of it, to be put in the place of a log on a disk that is good for so much.
     fn to_replacement(&mut self, disk: DiskState) -> Replacement;

@@ -1,6 +1,6 @@
 //! What goes into a replica and what comes out. The protocol and the service share these types.
 
-mod loan;
+mod read_request;
 mod readiness;
 mod refusal;
 
@@ -10,14 +10,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use self::loan::Loan;
+pub use self::read_request::ReadRequest;
 pub use self::readiness::{Readiness, Reason};
 pub use self::refusal::{Refusal, Unavailable};
 use crate::entry::{Record, Replacement};
 use crate::operation::work::Content;
 use crate::operation::{Executed, Operation};
 use crate::types::{Instant, List, ReplicaId, Stub};
-use crate::wire::{Chunk, CopyPlace, FragmentNack};
+use crate::wire::{Chunk, CopyPosition, FragmentNack};
 
 /// A call that waits for its answer, named by the runtime; never used twice in one incarnation of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -63,11 +63,11 @@ pub enum Event {
     StorageFull(bool),
     /// Storage cannot read back what it was given, and what is in its log is not to be relied on.
     LogUnreadable,
-    /// What [`Effect::Lend`] asked for was read.
-    Lent {
+    /// What [`Effect::ServeCopy`] asked for was read.
+    CopyRead {
         /// For whom.
         to: ReplicaId,
-        /// What [`Loan::answer`] gave.
+        /// What [`ReadRequest::answer`] gave.
         pieces: Vec<Chunk>,
     },
     /// So many bytes that [`Effect::KeepCopied`] gave take no memory any more.
@@ -76,7 +76,7 @@ pub enum Event {
     CopyUnreadable,
     /// What [`Effect::StoreBodies`] gave is durable (true), or found no room (false).
     BodiesStored(bool),
-    /// What [`Effect::LendBody`] asked for was read.
+    /// What [`Effect::ServeBody`] asked for was read.
     BodyRead {
         /// For whom.
         to: ReplicaId,
@@ -130,24 +130,24 @@ pub enum Effect {
     Replace(Arc<Replacement>),
     /// The same with all that was written so far: what was durable is that until this is.
     Rewrite(Arc<Replacement>),
-    /// Read from storage for another replica; answer with [`Event::Lent`], or not at all.
-    Lend {
+    /// Read from storage for another replica; answer with [`Event::CopyRead`], or not at all.
+    ServeCopy {
         /// For whom.
         to: ReplicaId,
         /// What.
-        loan: Loan,
+        request: ReadRequest,
     },
     /// Add these bytes to a file of a copy, after all earlier ones; answer with [`Event::CopyKept`].
     KeepCopied {
         /// Where; offset 0 begins the file again.
-        at: CopyPlace,
+        at: CopyPosition,
         /// At least one.
         bytes: Bytes,
     },
     /// Write a file of bodies; answer with [`Event::BodiesStored`].
     StoreBodies(Vec<(Stub, Bytes)>),
     /// Read a body for another replica; answer with [`Event::BodyRead`], or not at all.
-    LendBody {
+    ServeBody {
         /// For whom.
         to: ReplicaId,
         /// Which body.
@@ -203,7 +203,7 @@ pub struct Space {
 
 /// What became of a body that was not found in the files.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Whereabouts {
+pub enum BodyStatus {
     /// This is it.
     Here(Content),
     /// It is being fetched, or is in a file by now: look again.

@@ -24,7 +24,7 @@ pub struct Checks {
     /// Some calls are missing: only what holds in spite of that is checked.
     pub partial: bool,
     /// The longest time, in nanoseconds, for which a worker may wait while its queue has a ready item, if there is one.
-    pub patience: Option<u64>,
+    pub timeout: Option<u64>,
 }
 
 /// How many calls are known to be executed, not to be, and neither.
@@ -61,7 +61,7 @@ impl History {
         let mut begun = HashMap::new();
         for (number, line) in lines.lines().enumerate() {
             let mut take = |line: &str| -> Result<(), String> {
-                if let Some(line) = work::Line::read(line) {
+                if let Some(line) = work::JsonLine::read(line) {
                     let line = line?;
                     let call = line.call()?;
                     // What began is known by now to have ended so.
@@ -104,7 +104,7 @@ impl History {
         if !checks.partial {
             found.push(("patterns", patterns::of_both(&both)));
             if !self.work.is_empty() {
-                found.push(("work queues", super::work_check::check(&both, checks.patience)));
+                found.push(("work queues", super::work_check::check(&both, checks.timeout)));
             }
         }
         if let Some((calls, work)) = &self.lines {

@@ -30,11 +30,11 @@ pub(crate) use record::{Arguments, ErrorRecord, Record, ResultRecord, op_name};
 pub use tries::Tries;
 pub use witness::witness;
 
-use crate::operation::{Action, Answer, Rejection};
+use crate::operation::{Answer, IntegerOp, Rejection};
 
 /// One call, from its client's side. Times are of one monotonic clock, in any unit.
 #[derive(Clone, Debug)]
-pub struct Call<A = Action, R = Result<Answer, Rejection>> {
+pub struct Call<A = IntegerOp, R = Result<Answer, Rejection>> {
     /// What was asked.
     pub action: A,
     /// When the call began.

@@ -3,11 +3,11 @@
 use super::tries::Tried;
 use super::work::{self, Shared};
 use super::{Call, Class, Findings, Outcome};
-use crate::operation::{Action, Answer, Rejection};
+use crate::operation::{Answer, IntegerOp, Rejection};
 
 /// A history of both services, in which no two calls are tries of one name.
 pub(super) struct Both<'a> {
-    pub(super) calls: Tried<'a, Action, Result<Answer, Rejection>>,
+    pub(super) calls: Tried<'a, IntegerOp, Result<Answer, Rejection>>,
     pub(super) work: Tried<'a, work::Asked, work::Told>,
     pub(super) shared: Shared,
 }
@@ -48,7 +48,7 @@ impl<'a> Both<'a> {
 
     fn places(&self) -> Vec<Placed> {
         let calls = self.calls.calls.iter().enumerate().filter_map(|(index, call)| {
-            let reads = matches!(call.action, Action::Top { .. } | Action::Size { .. });
+            let reads = matches!(call.action, IntegerOp::Top { .. } | IntegerOp::Size { .. });
             Placed::of(index, call, reads)
         });
         let first = self.calls.calls.len();

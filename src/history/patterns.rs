@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use super::order::Both;
 use super::{Call, Class, Findings};
-use crate::operation::{Action, Answer, QueueId};
+use crate::operation::{Answer, IntegerOp, QueueId};
 
 /// An item of one queue.
 struct Item {
@@ -74,26 +74,26 @@ fn queues(calls: &[Call]) -> BTreeMap<QueueId, QueueCalls> {
     for (index, call) in calls.iter().enumerate() {
         let may_be_executed = call.is_unknown() || call.answer().is_some();
         match (call.action, call.answer()) {
-            (Action::Push { queue, item }, _) if may_be_executed => {
+            (IntegerOp::Push { queue, item }, _) if may_be_executed => {
                 let queue = queues.entry(queue).or_default();
                 let before = queue.items.insert(item, Item { push: index, pops: Vec::new() });
                 queue.repeated |= before.is_some();
             }
-            (Action::Pop { queue }, Some(Answer::Item(Some(item)))) => {
+            (IntegerOp::Pop { queue }, Some(Answer::Item(Some(item)))) => {
                 queues.entry(queue).or_default().pops.push((index, item));
             }
-            (Action::Top { queue }, Some(Answer::Item(Some(item)))) => {
+            (IntegerOp::Top { queue }, Some(Answer::Item(Some(item)))) => {
                 queues.entry(queue).or_default().tops.push((index, item));
             }
-            (Action::Pop { queue } | Action::Top { queue }, Some(Answer::Item(None))) => {
+            (IntegerOp::Pop { queue } | IntegerOp::Top { queue }, Some(Answer::Item(None))) => {
                 queues.entry(queue).or_default().empties.push(index);
             }
-            (Action::Pop { queue }, _) if call.is_unknown() => {
+            (IntegerOp::Pop { queue }, _) if call.is_unknown() => {
                 let queue = queues.entry(queue).or_default();
                 queue.unknown_pops += 1;
                 queue.gone_from = queue.gone_from.min(call.invoked);
             }
-            (Action::Destroy { queue }, _) if may_be_executed => {
+            (IntegerOp::Destroy { queue }, _) if may_be_executed => {
                 let queue = queues.entry(queue).or_default();
                 queue.gone_from = queue.gone_from.min(call.invoked);
             }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use super::{Call, Outcome, Tries};
-use crate::operation::{Action, Answer, Rejection};
+use crate::operation::{Answer, IntegerOp, Rejection};
 
 /// The most tries that are believed: each takes memory when they are checked.
 const MAX_TRIES: u64 = 100_000;
@@ -95,27 +95,27 @@ pub(crate) struct ErrorRecord<'a> {
 }
 
 /// An action's name.
-pub(crate) fn op_name(action: Action) -> &'static str {
+pub(crate) fn op_name(action: IntegerOp) -> &'static str {
     match action {
-        Action::Create { .. } => "create",
-        Action::Destroy { .. } => "destroy",
-        Action::Id { .. } => "id",
-        Action::Push { .. } => "push",
-        Action::Pop { .. } => "pop",
-        Action::Top { .. } => "top",
-        Action::Size { .. } => "size",
+        IntegerOp::Create { .. } => "create",
+        IntegerOp::Destroy { .. } => "destroy",
+        IntegerOp::Id { .. } => "id",
+        IntegerOp::Push { .. } => "push",
+        IntegerOp::Pop { .. } => "pop",
+        IntegerOp::Top { .. } => "top",
+        IntegerOp::Size { .. } => "size",
     }
 }
 
-impl From<Action> for Arguments {
-    fn from(action: Action) -> Self {
+impl From<IntegerOp> for Arguments {
+    fn from(action: IntegerOp) -> Self {
         match action {
-            Action::Create { label } | Action::Id { label } => Self::Label { label },
-            Action::Push { queue, item } => Self::Item { queue_id: queue, item },
-            Action::Destroy { queue }
-            | Action::Pop { queue }
-            | Action::Top { queue }
-            | Action::Size { queue } => Self::Queue { queue_id: queue },
+            IntegerOp::Create { label } | IntegerOp::Id { label } => Self::Label { label },
+            IntegerOp::Push { queue, item } => Self::Item { queue_id: queue, item },
+            IntegerOp::Destroy { queue }
+            | IntegerOp::Pop { queue }
+            | IntegerOp::Top { queue }
+            | IntegerOp::Size { queue } => Self::Queue { queue_id: queue },
         }
     }
 }
@@ -153,15 +153,15 @@ impl Record<'_> {
         Ok(Call { action, invoked, returned, outcome, tries })
     }
 
-    fn action(&self) -> Result<Action, String> {
+    fn action(&self) -> Result<IntegerOp, String> {
         Ok(match (self.op.as_ref(), self.arguments) {
-            ("create", Arguments::Label { label }) => Action::Create { label },
-            ("id", Arguments::Label { label }) => Action::Id { label },
-            ("push", Arguments::Item { queue_id: queue, item }) => Action::Push { queue, item },
-            ("destroy", Arguments::Queue { queue_id: queue }) => Action::Destroy { queue },
-            ("pop", Arguments::Queue { queue_id: queue }) => Action::Pop { queue },
-            ("top", Arguments::Queue { queue_id: queue }) => Action::Top { queue },
-            ("size", Arguments::Queue { queue_id: queue }) => Action::Size { queue },
+            ("create", Arguments::Label { label }) => IntegerOp::Create { label },
+            ("id", Arguments::Label { label }) => IntegerOp::Id { label },
+            ("push", Arguments::Item { queue_id: queue, item }) => IntegerOp::Push { queue, item },
+            ("destroy", Arguments::Queue { queue_id: queue }) => IntegerOp::Destroy { queue },
+            ("pop", Arguments::Queue { queue_id: queue }) => IntegerOp::Pop { queue },
+            ("top", Arguments::Queue { queue_id: queue }) => IntegerOp::Top { queue },
+            ("size", Arguments::Queue { queue_id: queue }) => IntegerOp::Size { queue },
             (op, arguments) => return Err(format!("no operation {op:?} takes {arguments:?}")),
         })
     }
@@ -171,29 +171,31 @@ impl Record<'_> {
         sequence.ok_or_else(|| "a call that was executed has a sequence, from 1".to_owned())
     }
 
-    fn failed(&self, action: Action, error: &ErrorRecord<'_>) -> Result<Outcome, String> {
+    fn failed(&self, action: IntegerOp, error: &ErrorRecord<'_>) -> Result<Outcome, String> {
         let rejection = match (error.outcome.as_ref(), error.reason.as_ref(), action) {
             ("not_executed", ..) => return Ok(Outcome::NotExecuted),
             ("unknown", ..) => return Ok(Outcome::Unknown),
             (
                 "executed",
                 "QUEUE_NOT_FOUND",
-                Action::Destroy { queue }
-                | Action::Push { queue, .. }
-                | Action::Pop { queue }
-                | Action::Top { queue }
-                | Action::Size { queue },
+                IntegerOp::Destroy { queue }
+                | IntegerOp::Push { queue, .. }
+                | IntegerOp::Pop { queue }
+                | IntegerOp::Top { queue }
+                | IntegerOp::Size { queue },
             ) => Rejection::QueueNotFound { queue },
-            ("executed", "QUEUES_FULL", Action::Create { .. }) => {
+            ("executed", "QUEUES_FULL", IntegerOp::Create { .. }) => {
                 Rejection::QueuesFull { limit: 0 }
             }
-            ("executed", "ITEMS_FULL" | "QUEUE_AT_LIMIT", Action::Push { .. }) => {
+            ("executed", "ITEMS_FULL" | "QUEUE_AT_LIMIT", IntegerOp::Push { .. }) => {
                 Rejection::ItemsFull { limit: 0 }
             }
             ("executed", "REQUEST_REUSED", _) => Rejection::RequestReused,
-            ("executed", "ITEM_NOT_INTEGER", Action::Pop { queue } | Action::Top { queue }) => {
-                Rejection::NotInteger { queue }
-            }
+            (
+                "executed",
+                "ITEM_NOT_INTEGER",
+                IntegerOp::Pop { queue } | IntegerOp::Top { queue },
+            ) => Rejection::NotInteger { queue },
             ("executed", reason, _) => {
                 return Err(format!("{} is not executed with reason {reason:?}", self.op));
             }
@@ -230,21 +232,21 @@ pub(super) fn tries_of<R>(
 }
 
 /// What a result says in answer to an action.
-fn answer(action: Action, result: ResultRecord) -> Result<Answer, String> {
+fn answer(action: IntegerOp, result: ResultRecord) -> Result<Answer, String> {
     Ok(match (action, result) {
-        (Action::Create { .. }, ResultRecord::Queue { queue_id }) => Answer::Queue(queue_id),
-        (Action::Id { .. }, ResultRecord::Queue { queue_id }) => {
+        (IntegerOp::Create { .. }, ResultRecord::Queue { queue_id }) => Answer::Queue(queue_id),
+        (IntegerOp::Id { .. }, ResultRecord::Queue { queue_id }) => {
             Answer::Label((queue_id != -1).then_some(queue_id))
         }
-        (Action::Pop { .. } | Action::Top { .. }, ResultRecord::Item { item }) => {
+        (IntegerOp::Pop { .. } | IntegerOp::Top { .. }, ResultRecord::Item { item }) => {
             Answer::Item(Some(item))
         }
-        (Action::Pop { .. } | Action::Top { .. }, ResultRecord::Empty { empty: true }) => {
+        (IntegerOp::Pop { .. } | IntegerOp::Top { .. }, ResultRecord::Empty { empty: true }) => {
             Answer::Item(None)
         }
-        (Action::Size { .. }, ResultRecord::Size { size }) => Answer::Size(size),
-        (Action::Push { .. }, ResultRecord::Done {}) => Answer::Pushed,
-        (Action::Destroy { .. }, ResultRecord::Done {}) => Answer::Destroyed,
+        (IntegerOp::Size { .. }, ResultRecord::Size { size }) => Answer::Size(size),
+        (IntegerOp::Push { .. }, ResultRecord::Done {}) => Answer::Pushed,
+        (IntegerOp::Destroy { .. }, ResultRecord::Done {}) => Answer::Destroyed,
         (_, result) => return Err(format!("{} is not answered {result:?}", op_name(action))),
     })
 }

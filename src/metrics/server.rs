@@ -31,7 +31,7 @@ const METHODS: &str = "GET, HEAD";
 /// The most connections at a time; one too many is closed at once.
 const MAX_CONNECTIONS: usize = 16;
 /// How long a connection may take in all.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The most bytes of a request.
 const MAX_REQUEST: usize = 8 << 10;
 /// How long to wait when the system has no more descriptors or memory for a connection.
@@ -106,7 +106,7 @@ pub(crate) async fn serve(
         };
         let source = Arc::clone(&source);
         tokio::spawn(async move {
-            if timeout(PATIENCE, talk(stream, peer, &source)).await.is_err() {
+            if timeout(TIMEOUT, talk(stream, peer, &source)).await.is_err() {
                 debug!("a connection for metrics took too long");
             }
             drop(place);
@@ -127,7 +127,7 @@ async fn talk(stream: TcpStream, peer: SocketAddr, source: &Source) {
         .keep_alive(false)
         .max_buf_size(MAX_REQUEST)
         .timer(TokioTimer::new())
-        .header_read_timeout(PATIENCE)
+        .header_read_timeout(TIMEOUT)
         .serve_connection(TokioIo::new(stream), service_fn(answer))
         .await;
     if let Err(error) = served {

@@ -47,7 +47,7 @@ impl Watch {
             let tracks = self.tracks.all().filter(|(name, _)| sees(name));
             self.history.with_sums(tracks.map(|(_, track)| &track.history)).message(self.step())
         };
-        let voters = report.configuration.places.iter().filter(|place| place.votes).count();
+        let voters = report.configuration.slots.iter().filter(|place| place.votes).count();
         let fullness = self.replicas.fullness(&report);
         // Every caller that gets an overview may also call `Status`, so the findings reveal nothing new.
         let answer = (String::new(), Ok(own_status(&report)));

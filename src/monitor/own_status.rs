@@ -2,7 +2,7 @@
 
 use super::history::milliseconds;
 use crate::proto::{self, Configuration, Place, StatusResponse};
-use crate::replica::{PlaceReport, Progress};
+use crate::replica::{Progress, SlotReport};
 use crate::runtime::{PeerReport, Readiness, Reason, Report, View};
 use crate::types::{ReplicaId, ViewNumber};
 
@@ -106,11 +106,11 @@ fn configuration(report: &Report) -> Option<Configuration> {
     (!waits).then(|| Configuration {
         number: known.number,
         in_force: known.in_force,
-        places: known.places.iter().map(|one| place(one, report)).collect(),
+        places: known.slots.iter().map(|one| place(one, report)).collect(),
     })
 }
 
-fn place(place: &PlaceReport, report: &Report) -> Place {
+fn place(place: &SlotReport, report: &Report) -> Place {
     let incarnation = match report.peers.iter().find(|peer| peer.id == place.id) {
         Some(peer) => peer.incarnation,
         None => (place.id == report.id).then_some(report.incarnation),

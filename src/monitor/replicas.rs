@@ -62,14 +62,14 @@ impl Replicas {
             }
             self.seen.insert(replica.id, seen);
         }
-        self.observe_room(report, events);
+        self.observe_space(report, events);
         let is_backing_up = report.service.usage.backup_percent.is_some();
         if !std::mem::replace(&mut self.was_backing_up, is_backing_up) && is_backing_up {
             events.of_cluster(Some(me), "backup", &format!("replica {me} began to send a backup"));
         }
     }
 
-    fn observe_room(&mut self, report: &Report, events: &mut Events) {
+    fn observe_space(&mut self, report: &Report, events: &mut Events) {
         let full = full(report);
         // At the limit, each ack would otherwise be an event.
         let is_near =
@@ -188,7 +188,7 @@ fn of_peer(report: &Report, peer: &PeerReport, furthest: u64) -> ReplicaStatus {
         Readiness::NotReady(..) => peer.view != ViewNumber::NONE,
     };
     let behind = furthest - peer.delivered.0;
-    let place = report.configuration.places.iter().find(|place| place.id == peer.id);
+    let place = report.configuration.slots.iter().find(|place| place.id == peer.id);
     let state = match peer.unheard_for.filter(|time| *time < SILENCE) {
         None => DOWN,
         Some(_) if serves => SERVING,

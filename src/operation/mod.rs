@@ -7,9 +7,9 @@
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
 mod configure;
+mod internal;
 mod name;
 pub(crate) mod options;
-mod upkeep;
 pub mod work;
 
 use bytes::Bytes;
@@ -18,10 +18,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::configure::{Configure, Objection};
+pub use self::internal::{InternalOp, SlotBatch};
 pub(crate) use self::name::integer;
 pub use self::name::{Name, QueueId};
-pub use self::upkeep::{SlotBatch, Upkeep};
-use self::work::{Done, Work};
+use self::work::{JobOp, JobReply};
 use crate::codec::{Malformed, Reader, Writer, varint_len, zigzag_len};
 use crate::types::Level;
 
@@ -47,7 +47,7 @@ impl RequestName {
 
 /// One of the seven calls of `FTQueue`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Action {
+pub enum IntegerOp {
     /// The label's queue, made if there is none.
     Create {
         /// The label: any integer.
@@ -91,11 +91,11 @@ pub enum Action {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Command {
     /// A call of `FTQueue`.
-    Action(Action),
+    Integer(IntegerOp),
     /// A call of `Queues`.
-    Work(Arc<Work>),
+    Job(Arc<JobOp>),
     /// What replicas do by themselves. It takes no sequence and is answered to nobody.
-    Upkeep(Arc<Upkeep>),
+    Internal(Arc<InternalOp>),
     /// Changes the list of replicas. The queues know nothing of it.
     Configure(Arc<Configure>),
     /// The configuration with this number is in force. Replicas send it by themselves.
@@ -108,21 +108,21 @@ impl From<Configure> for Command {
     }
 }
 
-impl From<Action> for Command {
-    fn from(action: Action) -> Self {
-        Self::Action(action)
+impl From<IntegerOp> for Command {
+    fn from(action: IntegerOp) -> Self {
+        Self::Integer(action)
     }
 }
 
-impl From<Work> for Command {
-    fn from(work: Work) -> Self {
-        Self::Work(Arc::new(work))
+impl From<JobOp> for Command {
+    fn from(work: JobOp) -> Self {
+        Self::Job(Arc::new(work))
     }
 }
 
-impl From<Upkeep> for Command {
-    fn from(upkeep: Upkeep) -> Self {
-        Self::Upkeep(Arc::new(upkeep))
+impl From<InternalOp> for Command {
+    fn from(internal: InternalOp) -> Self {
+        Self::Internal(Arc::new(internal))
     }
 }
 
@@ -142,9 +142,9 @@ pub struct Operation {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reply {
     /// A call of `FTQueue`.
-    Answer(Answer),
+    Integer(Answer),
     /// A call of `Queues`.
-    Done(Done),
+    Job(JobReply),
     /// [`Configure`]: the number of the configuration that has its list, or why there is none.
     Configured(Result<u64, Objection>),
 }
@@ -244,14 +244,16 @@ impl Executed {
 
     /// Whether it tells how long leases or delays last.
     pub(crate) fn tells_times(&self) -> bool {
-        matches!(&self.result, Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items) | Done::Items(items, _))) if !items.is_empty())
+        matches!(&self.result, Ok(Reply::Job(JobReply::Received(items) | JobReply::Exchanged(_, items) | JobReply::Items(items, _))) if !items.is_empty())
     }
 
     /// The items that it hands out or lists.
     pub fn items_mut(&mut self) -> &mut [work::Item] {
         match &mut self.result {
-            Ok(Reply::Done(
-                Done::Received(items) | Done::Exchanged(_, items) | Done::Items(items, _),
+            Ok(Reply::Job(
+                JobReply::Received(items)
+                | JobReply::Exchanged(_, items)
+                | JobReply::Items(items, _),
             )) => items,
             _ => &mut [],
         }
@@ -267,7 +269,7 @@ impl Executed {
     /// The leases of the items that it hands out.
     pub(crate) fn leases(&self) -> Vec<u64> {
         match &self.result {
-            Ok(Reply::Done(done)) => done.handed_out().iter().map(|item| item.lease).collect(),
+            Ok(Reply::Job(done)) => done.handed_out().iter().map(|item| item.lease).collect(),
             _ => Vec::new(),
         }
     }
@@ -293,9 +295,9 @@ impl Operation {
     /// The level that a replica must know to execute it.
     pub fn level(&self) -> Level {
         match &self.command {
-            Command::Action(_) => Level::INTEGERS,
-            Command::Work(work) => work.level(),
-            Command::Upkeep(upkeep) => upkeep.level(),
+            Command::Integer(_) => Level::INTEGERS,
+            Command::Job(work) => work.level(),
+            Command::Internal(internal) => internal.level(),
             Command::Configure(_) | Command::InForce(_) => Level::WIDE,
         }
     }
@@ -307,17 +309,17 @@ impl Operation {
     pub fn encode(&self, out: &mut Vec<u8>) {
         let mut writer = Writer::new(out);
         let tag = match &self.command {
-            Command::Action(action) => action.parts().0,
-            Command::Work(work) => work.tag(),
-            Command::Upkeep(upkeep) => upkeep.tag(),
+            Command::Integer(action) => action.parts().0,
+            Command::Job(work) => work.tag(),
+            Command::Internal(internal) => internal.tag(),
             Command::Configure(_) => Configure::TAG,
             Command::InForce(_) => IN_FORCE,
         };
         writer.u8(if self.request.is_some() { tag | NAMED } else { tag });
         match &self.command {
-            Command::Action(action) => action.encode_integers(&mut writer),
-            Command::Work(work) => work.encode(&mut writer),
-            Command::Upkeep(upkeep) => upkeep.encode(&mut writer),
+            Command::Integer(action) => action.encode_integers(&mut writer),
+            Command::Job(work) => work.encode(&mut writer),
+            Command::Internal(internal) => internal.encode(&mut writer),
             Command::Configure(configure) => configure.encode(&mut writer),
             Command::InForce(number) => writer.varint(*number),
         }
@@ -333,12 +335,12 @@ impl Operation {
     /// The length of its bytes, where that is known without making them: of the seven calls, and of a push or a commit within its limits.
     pub fn known_len(&self) -> Option<usize> {
         let fields = match &self.command {
-            Command::Action(action) => {
+            Command::Integer(action) => {
                 let (_, first, second) = action.parts();
                 zigzag_len(first) + second.map_or(0, zigzag_len)
             }
-            Command::Work(work) => work.known_len()?,
-            Command::Upkeep(_) | Command::Configure(_) | Command::InForce(_) => return None,
+            Command::Job(work) => work.known_len()?,
+            Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => return None,
         };
         let name = self.request.as_ref().map_or(0, |request| {
             varint_len(request.number) + 1 + request.client.len() + varint_len(self.unknown_at)
@@ -351,9 +353,11 @@ impl Operation {
         let command = match tag & !NAMED {
             Configure::TAG => Configure::decode(reader)?.into(),
             IN_FORCE => Command::InForce(reader.varint()?),
-            work if work::is_work(work) => Work::decode(work, reader, message)?.into(),
-            upkeep if Upkeep::has_tag(upkeep) => Upkeep::decode(upkeep, reader, message)?.into(),
-            action => Action::decode(action, reader)?.into(),
+            work if work::is_work(work) => JobOp::decode(work, reader, message)?.into(),
+            internal if InternalOp::has_tag(internal) => {
+                InternalOp::decode(internal, reader, message)?.into()
+            }
+            action => IntegerOp::decode(action, reader)?.into(),
         };
         if tag & NAMED == 0 {
             return Ok(Self { command, request: None, unknown_at: 0 });
@@ -384,7 +388,7 @@ fn decode_with(payload: &[u8], message: Option<&Bytes>) -> Result<Vec<Operation>
     Ok(operations)
 }
 
-impl Action {
+impl IntegerOp {
     /// Its tag and its one or two integers.
     fn parts(self) -> (u8, i64, Option<i64>) {
         match self {
@@ -464,13 +468,13 @@ mod tests {
         };
         let (queue, label, item) = (integer(random), integer(random), integer(random));
         let action = match random.below(7) {
-            0 => Action::Create { label },
-            1 => Action::Destroy { queue },
-            2 => Action::Id { label },
-            3 => Action::Push { queue, item },
-            4 => Action::Pop { queue },
-            5 => Action::Top { queue },
-            _ => Action::Size { queue },
+            0 => IntegerOp::Create { label },
+            1 => IntegerOp::Destroy { queue },
+            2 => IntegerOp::Id { label },
+            3 => IntegerOp::Push { queue, item },
+            4 => IntegerOp::Pop { queue },
+            5 => IntegerOp::Top { queue },
+            _ => IntegerOp::Size { queue },
         };
         let letters = 1 + random.index(RequestName::MAX_CLIENT_BYTES);
         let request = match random.below(2) {
@@ -485,16 +489,16 @@ mod tests {
     #[test]
     fn operations_have_these_bytes() {
         let plain = |action| Operation::new(action, None);
-        let pop = Action::Pop { queue: 2 };
-        let push = Action::Push { queue: 3, item: i64::MIN };
+        let pop = IntegerOp::Pop { queue: 2 };
+        let push = IntegerOp::Push { queue: 3, item: i64::MIN };
         for (operation, bytes) in [
-            (plain(Action::Create { label: -7 }), "01 0d"),
-            (plain(Action::Destroy { queue: 1 }), "02 02"),
-            (plain(Action::Id { label: 1_000 }), "03 d00f"),
+            (plain(IntegerOp::Create { label: -7 }), "01 0d"),
+            (plain(IntegerOp::Destroy { queue: 1 }), "02 02"),
+            (plain(IntegerOp::Id { label: 1_000 }), "03 d00f"),
             (plain(push), "04 06 ffffffffffffffffff01"),
-            (plain(Action::Pop { queue: 64 }), "05 8001"),
-            (plain(Action::Top { queue: 0 }), "06 00"),
-            (plain(Action::Size { queue: i64::MAX }), "07 feffffffffffffffff01"),
+            (plain(IntegerOp::Pop { queue: 64 }), "05 8001"),
+            (plain(IntegerOp::Top { queue: 0 }), "06 00"),
+            (plain(IntegerOp::Size { queue: i64::MAX }), "07 feffffffffffffffff01"),
             (
                 Operation { unknown_at: 299, ..Operation::new(pop, named("bob", 300)) },
                 "85 04 ac02 03 626f62 ab02",
@@ -578,6 +582,6 @@ mod tests {
     #[test]
     #[should_panic(expected = "out of its range")]
     fn a_name_that_no_replica_can_read_is_not_written() {
-        encoded(&Operation::new(Action::Pop { queue: 1 }, named("", 1)));
+        encoded(&Operation::new(IntegerOp::Pop { queue: 1 }, named("", 1)));
     }
 }

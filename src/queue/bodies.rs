@@ -162,9 +162,9 @@ impl Bodies {
     pub(crate) fn oldest_loose(&self, through: u64, bytes: u64) -> Vec<(Stub, Bytes)> {
         let mut taken = 0;
         let oldest = self.all_loose().take_while(|(stub, _)| {
-            let has_room = taken < bytes;
+            let has_capacity = taken < bytes;
             taken += u64::from(stub.length);
-            has_room && stub.number <= through
+            has_capacity && stub.number <= through
         });
         oldest.map(|(stub, content)| (stub, content.shared())).collect()
     }

@@ -2,9 +2,9 @@
 
 use super::Queues;
 use super::requests::{Asked, Judgement};
-use crate::operation::work::{Done, Work};
+use crate::operation::work::{JobOp, JobReply};
 use crate::operation::{
-    Command, Executed, Name, Operation, Rejection, Reply, Upkeep, decode_operations,
+    Command, Executed, InternalOp, Name, Operation, Rejection, Reply, decode_operations,
 };
 use crate::types::{Level, Member};
 
@@ -14,8 +14,8 @@ impl Queues {
         self.steps += 1;
         let before = self.items_memory();
         let executed = match &operation.command {
-            Command::Upkeep(upkeep) => self.upkeep(origin, upkeep),
-            Command::Action(_) | Command::Work(_) => Some(self.apply(operation)),
+            Command::Internal(internal) => self.internal(origin, internal),
+            Command::Integer(_) | Command::Job(_) => Some(self.apply(operation)),
             Command::Configure(_) | Command::InForce(_) => None,
         };
         self.make_up_for(self.items_memory().saturating_sub(before));
@@ -57,76 +57,76 @@ impl Queues {
         }
     }
 
-    /// An `Action` is a call of the service `FTQueue`, for integers. `Work` is a call of `Queues`.
+    /// An `Action` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
     fn execute(&mut self, command: &Command) -> Executed {
         let result = match command {
-            Command::Action(action) => self.act(*action).map(Reply::Answer),
-            Command::Work(work) => {
+            Command::Integer(action) => self.act(*action).map(Reply::Integer),
+            Command::Job(work) => {
                 if !self.has_worked {
                     self.begin_work();
                 }
                 self.steps += self.listed_by(work);
-                self.work(work).map(Reply::Done)
+                self.work(work).map(Reply::Job)
             }
-            Command::Upkeep(_) | Command::Configure(_) | Command::InForce(_) => {
+            Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => {
                 unreachable!("it is no call")
             }
         };
         Executed { sequence: self.sequence, duplicate: false, result }
     }
 
-    fn work(&mut self, work: &Work) -> Result<Done, Rejection> {
+    fn work(&mut self, work: &JobOp) -> Result<JobReply, Rejection> {
         match work {
-            Work::Push { .. } | Work::Commit { .. } => self.store(work.leases(), work.batches()),
-            Work::Receive { queues, most, lease, riders } => {
-                self.receive(queues, (*most, *lease), riders)
+            JobOp::Push { .. } | JobOp::Commit { .. } => self.store(work.leases(), work.batches()),
+            JobOp::Receive { queues, most, lease, extras } => {
+                self.receive(queues, (*most, *lease), extras)
             }
-            Work::Ack { leases } => Ok(Done::Lost(self.ack(leases))),
-            Work::Renew { leases, lease } => Ok(Done::Lost(self.renew(leases, *lease))),
-            Work::Release { leases, as_what, error } => {
-                Ok(Done::Lost(self.release(leases, *as_what, error)))
+            JobOp::Ack { leases } => Ok(JobReply::Lost(self.ack(leases))),
+            JobOp::Renew { leases, lease } => Ok(JobReply::Lost(self.renew(leases, *lease))),
+            JobOp::Release { leases, as_what, error } => {
+                Ok(JobReply::Lost(self.release(leases, *as_what, error)))
             }
-            Work::Set { queue, changes } => {
+            JobOp::Set { queue, changes } => {
                 let id = self.find_or_make(Name::from(&**queue))?;
                 self.set(id, changes)
             }
-            Work::Delete { queue } => {
+            JobOp::Delete { queue } => {
                 let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
                 self.delete(id);
-                Ok(Done::Deleted)
+                Ok(JobReply::Deleted)
             }
-            Work::ListQueues { prefix, after, most } => {
+            JobOp::ListQueues { prefix, after, most } => {
                 Ok(self.list_queues(prefix, after.as_deref(), *most))
             }
-            Work::ListItems { queue, state, after, most } => {
+            JobOp::ListItems { queue, state, after, most } => {
                 let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
                 self.list_items(id, *state, *after, *most)
             }
-            Work::Remove { queue, which } => self.remove(queue, which),
-            Work::Retry { queue, ids } => self.retry(queue, ids),
-            Work::GetItem { queue, by } => self.get_item(queue, by),
-            Work::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
-            Work::DeleteSchedule { queue, name } => Ok(self.delete_schedule(queue, name)),
-            Work::ListSchedules { queue, after, most } => self.list_schedules(queue, after, *most),
+            JobOp::Remove { queue, which } => self.remove(queue, which),
+            JobOp::Retry { queue, ids } => self.retry(queue, ids),
+            JobOp::GetItem { queue, by } => self.get_item(queue, by),
+            JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
+            JobOp::DeleteSchedule { queue, name } => Ok(self.delete_schedule(queue, name)),
+            JobOp::ListSchedules { queue, after, most } => self.list_schedules(queue, after, *most),
         }
     }
 
     /// An operation that replicas send by themselves. Only the end of an upload has an answer, and only if no piece is missing.
-    fn upkeep(&mut self, origin: Member, upkeep: &Upkeep) -> Option<Executed> {
-        match upkeep {
-            Upkeep::Tick { from } => self.tick(*from),
-            Upkeep::Sweep { at } => self.sweep(*at),
-            Upkeep::Due { now } => self.reach(*now),
-            Upkeep::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
-            Upkeep::Refill { batch, count } => self.refill(*batch, *count),
-            Upkeep::Raise { level } => self.level = self.level.max(*level),
-            Upkeep::Limit { memory } => {
+    fn internal(&mut self, origin: Member, internal: &InternalOp) -> Option<Executed> {
+        match internal {
+            InternalOp::Tick { from } => self.tick(*from),
+            InternalOp::Sweep { at } => self.sweep(*at),
+            InternalOp::Due { now } => self.reach(*now),
+            InternalOp::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
+            InternalOp::Refill { batch, count } => self.refill(*batch, *count),
+            InternalOp::Raise { level } => self.level = self.level.max(*level),
+            InternalOp::Limit { memory } => {
                 self.level = self.level.max(Level::WIDE);
                 self.set_memory(*memory);
             }
-            Upkeep::GiveBack { leases } => self.give_back(leases),
-            Upkeep::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),
-            Upkeep::Whole { upload, length, check } => {
+            InternalOp::GiveBack { leases } => self.give_back(leases),
+            InternalOp::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),
+            InternalOp::Whole { upload, length, check } => {
                 let bytes = self.uploads.take(origin, *upload, *length, *check)?;
                 let operations = match decode_operations(&bytes) {
                     Ok(operations) => operations,
@@ -137,7 +137,7 @@ impl Queues {
                 };
                 // Only a member that lies can have sent another one, or more of them.
                 return match &*operations {
-                    [call @ Operation { command: Command::Action(_) | Command::Work(_), .. }] => {
+                    [call @ Operation { command: Command::Integer(_) | Command::Job(_), .. }] => {
                         Some(self.apply(call))
                     }
                     _ => None,

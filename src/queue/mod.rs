@@ -127,7 +127,7 @@ pub struct Queues {
     /// See [`Self::steps`]. No part of the state.
     steps: u64,
     /// The queues that may have more to hand out than before, for whoever asks. No part of the state.
-    stirred: Option<Vec<QueueId>>,
+    woken: Option<Vec<QueueId>>,
     /// What happened to items, until somebody asks. No part of the state.
     events: ItemEvents,
     /// The same by queue, once the monitor has asked. No part of the state.
@@ -173,7 +173,7 @@ impl Queues {
             unreadable: None,
             deleted: Vec::new(),
             steps: 0,
-            stirred: None,
+            woken: None,
             events: ItemEvents::default(),
             noted: None,
             taken: Vec::new(),

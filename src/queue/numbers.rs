@@ -62,7 +62,7 @@ impl Queues {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operation::work::{Content, Done, Work};
+    use crate::operation::work::{Content, JobOp, JobReply};
     use crate::operation::{Operation, Reply};
     use crate::planted::PlantedBug;
     use crate::queue::Limits;
@@ -77,17 +77,17 @@ mod tests {
     /// Pushes an item and receives it; gives its id and lease.
     fn hand_out(queues: &mut Queues) -> (u64, u64) {
         let items = vec![Content::new(1, Vec::new(), b"a")];
-        let push = Operation::new(Work::Push { queue: "mail".into(), items }, None);
-        let receive = Work::Receive {
+        let push = Operation::new(JobOp::Push { queue: "mail".into(), items }, None);
+        let receive = JobOp::Receive {
             queues: vec!["mail".into()],
             most: 1,
             lease: None,
-            riders: Default::default(),
+            extras: Default::default(),
         };
         queues.deliver(ORIGIN, &push);
         let executed = queues.deliver(ORIGIN, &Operation::new(receive, None)).unwrap();
         match executed.result {
-            Ok(Reply::Done(Done::Received(items))) => (items[0].id, items[0].lease),
+            Ok(Reply::Job(JobReply::Received(items))) => (items[0].id, items[0].lease),
             other => panic!("{other:?}"),
         }
     }

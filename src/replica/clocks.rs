@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::service::LATEST;
-use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet};
+use crate::types::{Instant, MAX_SLOTS, ReplicaId, ReplicaSet};
 use crate::wire::Heard;
 
 /// How far the true time can be ahead of the calendar while calls still count from it, in milliseconds.
@@ -41,9 +41,9 @@ impl Reading {
 /// By replica.
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
-    readings: [Option<Reading>; MAX_PLACES],
+    readings: [Option<Reading>; MAX_SLOTS],
     /// How long its last heartbeat was under way at most, if that is known.
-    transits: [Option<Duration>; MAX_PLACES],
+    transits: [Option<Duration>; MAX_SLOTS],
 }
 
 impl Replica {

@@ -15,7 +15,7 @@ impl Replica {
             _ if self.status.is_member() && self.service.plant_in_call(&event, effects) => {}
             Event::Call { call, operation, deadline, wait_until } => {
                 let call = Call { id: call, operation, deadline, wait_until };
-                if let Some(call) = self.screen_configure(now, call, effects) {
+                if let Some(call) = self.check_configure(now, call, effects) {
                     self.on_call(now, call, effects);
                 }
             }
@@ -29,13 +29,13 @@ impl Replica {
                 self.assess_readiness(now);
             }
             Event::LogUnreadable => self.rewrite_log(effects),
-            Event::Lent { to, pieces } => self.on_lent(now, to, pieces),
+            Event::CopyRead { to, pieces } => self.on_copy_read(now, to, pieces),
             Event::CopyKept(bytes) => self.copies.note_kept(bytes),
             Event::CopyUnreadable => {
                 self.note_failed_copy();
                 self.give_copy_up();
             }
-            Event::BodiesStored(had_room) => self.on_bodies_stored(now, had_room, effects),
+            Event::BodiesStored(had_space) => self.on_bodies_stored(now, had_space, effects),
             Event::BodyRead { to, nack, body } => self.on_body_read(to, nack, body),
             Event::BodiesDamaged(stubs) => self.on_bodies_damaged(&stubs),
             Event::BodiesChecked => self.on_bodies_checked(),
@@ -58,7 +58,7 @@ impl Replica {
         self.take_over_copied(now, effects);
         let before = self.writes.last();
         self.plant_in_ring(now, effects);
-        self.serve(|service, cluster| service.begin_turn(cluster, now));
+        self.with_service(|service, cluster| service.begin_turn(cluster, now));
         self.resume_delivery(now, effects);
         self.run_ring(now, effects);
         self.end_slice(now);
@@ -103,10 +103,10 @@ impl Replica {
             self.watch_own_id(now, effects);
             self.watch_stall(now);
             self.watch_disks(now);
-            self.watch_room(now, effects);
+            self.watch_space(now, effects);
             self.assess_readiness(now);
-            self.serve(|service, cluster| service.on_heartbeat(cluster, now, effects));
-            self.set_brake(now);
+            self.with_service(|service, cluster| service.on_heartbeat(cluster, now, effects));
+            self.set_throttle(now);
             self.consider_proposing(now, effects);
             self.write_delivered(effects);
             self.send_heartbeats(now);
@@ -116,7 +116,7 @@ impl Replica {
             self.tell_of_list(now, effects);
             self.declare_in_force(now);
             self.ask_if_listed(now, effects);
-        } else if self.wish.due().is_some_and(|due| due <= now) {
+        } else if self.pending_change.due().is_some_and(|due| due <= now) {
             self.consider_proposing(now, effects);
         }
         self.watch_proposal(now, effects);
@@ -124,7 +124,7 @@ impl Replica {
             self.ask_for_missing(now);
             self.repeat_handovers(now);
         }
-        self.serve(|service, cluster| service.on_timeout(cluster, now, effects));
+        self.with_service(|service, cluster| service.on_timeout(cluster, now, effects));
     }
 
     /// A very late heartbeat means that this process was paused: peers and disks are not blamed for that time.
@@ -132,9 +132,9 @@ impl Replica {
         self.note_own_pause(now);
         if now.since(self.detector.heartbeat_due()) > self.config.silence / 2 {
             self.peers.stood_still(now + self.config.heartbeat_interval * 4);
-            self.sync_time.begin_anew();
-            self.promise_time.begin_anew();
-            self.writes.begin_anew();
+            self.sync_time.reset();
+            self.promise_time.reset();
+            self.writes.reset();
             self.detector.forget_stall();
             self.service.on_pause(now);
             self.own_disk.stood_still(now, self.detector.heartbeat_due(), self.config.silence);
@@ -147,12 +147,12 @@ impl Replica {
             Status::Changing(change) => change.proposal.as_ref().and_then(|own| own.due()),
             _ => None,
         };
-        let ring = self.status.membership();
+        let ring = self.status.as_member();
         let others = [
             ring.and_then(|ring| ring.gaps.due()),
             ring.and_then(|ring| ring.handover.due()),
             self.service.next_timeout(self),
-            self.wish.due(),
+            self.pending_change.due(),
             self.fetch_due(),
             self.copies.due(),
             self.incoming.due(),

@@ -46,7 +46,7 @@ impl Replica {
     }
 
     /// Lets the service work while it can read the cluster.
-    pub(super) fn serve(&mut self, work: impl FnOnce(&mut Service, &Self)) {
+    pub(super) fn with_service(&mut self, work: impl FnOnce(&mut Service, &Self)) {
         let mut service = self.service.0.take().expect(IN_USE);
         work(&mut service, self);
         let refused = service.refused();
@@ -57,7 +57,7 @@ impl Replica {
 
     /// Lets the service add what follows from the last deliveries.
     pub(super) fn follow_up(&mut self, now: Instant) {
-        self.serve(|service, cluster| service.follow_up(cluster, now));
+        self.with_service(|service, cluster| service.follow_up(cluster, now));
     }
 }
 
@@ -97,7 +97,7 @@ impl Cluster for Replica {
     }
 
     fn all_take_part(&self) -> bool {
-        self.status.membership().is_some_and(|ring| {
+        self.status.as_member().is_some_and(|ring| {
             ring.view().set() == self.known() && ring.acks.held_by_members() >= ring.view().start
         })
     }

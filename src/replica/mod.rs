@@ -63,11 +63,11 @@ mod readiness;
 mod report;
 
 pub use crate::event::{
-    CallId, Copied, Effect, Event, Loan, Readiness, Reason, Refusal, Space, Unavailable,
-    Whereabouts,
+    BodyStatus, CallId, Copied, Effect, Event, ReadRequest, Readiness, Reason, Refusal, Space,
+    Unavailable,
 };
-pub use configuration::fate::Fate;
-pub use configuration::progress::{ConfigurationReport, PlaceReport, Progress};
+pub use configuration::exit_reason::ExitReason;
+pub use configuration::progress::{ConfigurationReport, Progress, SlotReport};
 pub use counters::Counters;
 pub use detector::peers::Unreached;
 pub use log::recovery::Recovery;
@@ -77,12 +77,12 @@ pub use ring::deliver::Unreadable;
 pub use view::View;
 
 use self::backoff::Jitter;
-use self::bodies::Keeper;
+use self::bodies::BodyStore;
 use self::catch_up::Copies;
-use self::catch_up::brake::Brake;
 use self::catch_up::learner::Learner;
+use self::catch_up::throttle::Throttle;
 use self::clocks::Clocks;
-use self::configuration::Listing;
+use self::configuration::Membership;
 use self::datagrams::Datagrams;
 use self::datagrams::outbox::Outbox;
 use self::detector::Detector;
@@ -100,14 +100,14 @@ use self::slices::Slices;
 use self::status::Status;
 use self::transfer::capacity::Capacities;
 use self::transfer::incoming::Incoming;
+use self::views::pending_change::PendingViewChange;
 use self::views::promise_time::PromiseTime;
-use self::views::wish::Wish;
 use crate::config::Config;
 use crate::entry::{DiskState, Record};
 use crate::planted::planted;
 use crate::service::Service;
 use crate::types::{
-    Incarnation, Instant, LocalSeq, MAX_PLACES, Member, ReplicaSet, Seq, ViewNumber, ids_of,
+    Incarnation, Instant, LocalSeq, MAX_SLOTS, Member, ReplicaSet, Seq, ViewNumber, ids_of,
 };
 use crate::wire::ClusterKey;
 
@@ -115,7 +115,7 @@ use crate::wire::ClusterKey;
 pub struct Replica {
     config: Config,
     me: Member,
-    listing: Listing,
+    membership: Membership,
     jitter: Jitter,
 
     // Where it stands in the protocol.
@@ -148,16 +148,16 @@ pub struct Replica {
     peers: Peers,
     clocks: Clocks,
     detector: Detector,
-    wish: Wish,
+    pending_change: PendingViewChange,
     promise_time: PromiseTime,
     /// Something happened that can call for another view.
     view_attention: bool,
     copies: Copies,
-    brake: Brake,
+    throttle: Throttle,
     own_disk: OwnDisk,
 
     // Backlogs.
-    keeper: Keeper,
+    body_store: BodyStore,
     /// Bodies come from a disk. In the windows of messages they would be overtaken, and seem lost.
     incoming_bodies: Incoming,
 
@@ -184,7 +184,7 @@ impl Replica {
         let me = Member { id, incarnation };
         let mut replica = Self {
             me,
-            listing: Listing::new(&config),
+            membership: Membership::new(&config),
             jitter: Jitter::new(seed),
             status: Status::Outside(Learner::default()),
             status_since: now,
@@ -196,7 +196,7 @@ impl Replica {
             own_disk: OwnDisk::new(seed),
             service: Hosted::new(Service::new(&config, me)),
             last_local: LocalSeq(0),
-            messages: Messages::new(MAX_PLACES, message_window),
+            messages: Messages::new(MAX_SLOTS, message_window),
             incoming: Incoming::new(&config),
             capacities: Capacities::default(),
             log: Log::default(),
@@ -208,12 +208,12 @@ impl Replica {
             sync_time: SyncTime::default(),
             peers: Peers::new(id, ids_of(&config.list), now),
             detector: Detector::new(now),
-            wish: Wish::default(),
+            pending_change: PendingViewChange::default(),
             promise_time: PromiseTime::new(config.ack_timeout),
             view_attention: true,
             copies: Copies::default(),
-            brake: Brake::default(),
-            keeper: Keeper::default(),
+            throttle: Throttle::default(),
+            body_store: BodyStore::default(),
             incoming_bodies: Incoming::new(&config),
             clocks: Clocks::default(),
             outbox: Outbox::default(),
@@ -250,11 +250,11 @@ impl Replica {
                 self.deliver_at_once(through, &mut Vec::new());
                 self.service.state_mut().free_garbage();
                 self.writes.knows_delivered(through);
-                self.service.state_mut().bodies_mut().drop_stored(&self.keeper.stored);
+                self.service.state_mut().bodies_mut().drop_stored(&self.body_store.stored);
                 self.note_replayed_state();
                 self.trim();
             }
-            Record::Fence(life) => drop(self.log.raise_fence(life)),
+            Record::Fence(incarnation) => drop(self.log.raise_fence(incarnation)),
             Record::New(_)
             | Record::Formatted(_)
             | Record::Lost
@@ -349,8 +349,8 @@ impl Replica {
         let held = self.messages.held() as u64;
         let per_origin =
             self.config.unstable_window + self.config.unnumbered_window + 2 * self.known_window();
-        assert!(held <= per_origin * MAX_PLACES as u64, "the held messages are bounded");
-        if let Some(Ring { acks, gaps, .. }) = self.status.membership() {
+        assert!(held <= per_origin * MAX_SLOTS as u64, "the held messages are bounded");
+        if let Some(Ring { acks, gaps, .. }) = self.status.as_member() {
             assert!(acks.of(self.me.id) <= durable, "only what is durable is acked");
             assert!(gaps.wanted() <= 256, "what is asked for is bounded");
             assert!(
@@ -366,5 +366,5 @@ impl Replica {
 /// How far past its log's end a replica takes numberings in. No member gives out more than that: it would have to run
 /// past the delivered number of a majority.
 fn known_window(config: &Config) -> u64 {
-    config.undelivered_window + MAX_PLACES as u64
+    config.undelivered_window + MAX_SLOTS as u64
 }

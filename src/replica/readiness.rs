@@ -82,7 +82,7 @@ impl Replica {
         if self.own_disk.is_full() {
             return because(Reason::StorageFull, "its disk is full");
         }
-        match self.lacks_room() {
+        match self.lacks_space() {
             Some(reason @ Reason::MemoryFull) => {
                 return because(
                     reason,
@@ -146,7 +146,7 @@ impl Replica {
                 && self.readiness == Readiness::Ready
                 && !self.leaving
                 && !matches!(readiness, Readiness::NotReady(Reason::Removed, _))
-                && self.lacks_room().is_none()
+                && self.lacks_space().is_none()
                 && !self.disk_hangs()
                 && self.lacks_majority(now).is_none()
                 && now.since(self.status_since) < self.config.view_timeout;

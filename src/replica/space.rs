@@ -4,11 +4,11 @@ use super::Replica;
 use crate::event::{Effect, Reason};
 use crate::service::Service;
 use crate::types::{Instant, ReplicaId};
-use crate::wire::Fill;
+use crate::wire::SpaceReport;
 
 impl Replica {
     /// Why this replica wants a view without it, if it lacks room.
-    pub(super) fn lacks_room(&self) -> Option<Reason> {
+    pub(super) fn lacks_space(&self) -> Option<Reason> {
         if self.own_disk.is_full() {
             Some(Reason::StorageFull)
         } else {
@@ -29,18 +29,23 @@ impl Replica {
     }
 
     /// How full a replica is. None for one that has told nothing.
-    pub(super) fn fill_of(&self, id: ReplicaId) -> Option<Fill> {
-        self.service.fill_of(self, id)
+    pub(super) fn space_report_of(&self, id: ReplicaId) -> Option<SpaceReport> {
+        self.service.space_report_of(self, id)
     }
 
     /// Another replica has told how full it is. None if its place has another machine, or none.
-    pub(super) fn note_fill(&mut self, now: Instant, from: ReplicaId, fill: Option<Fill>) {
-        self.judge_room(|service, cluster| service.note_fill(cluster, now, from, fill));
+    pub(super) fn note_space_report(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        fill: Option<SpaceReport>,
+    ) {
+        self.judge_space(|service, cluster| service.note_space_report(cluster, now, from, fill));
     }
 
     /// With each heartbeat.
-    pub(super) fn watch_room(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        self.judge_room(|service, cluster| service.watch_space(cluster, now));
+    pub(super) fn watch_space(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        self.judge_space(|service, cluster| service.watch_space(cluster, now));
         self.note_peak();
         self.ask_for_snapshot(now, effects);
         self.ask_for_garbage(now, self.service.headroom().stored.unwrap_or(0));
@@ -48,9 +53,9 @@ impl Replica {
     }
 
     /// Another verdict calls for another view.
-    fn judge_room(&mut self, judge: impl FnOnce(&mut Service, &Self)) {
+    fn judge_space(&mut self, judge: impl FnOnce(&mut Service, &Self)) {
         let before = self.service.headroom().lack;
-        self.serve(judge);
+        self.with_service(judge);
         self.view_attention |= self.service.headroom().lack != before;
     }
 }

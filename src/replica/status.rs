@@ -41,7 +41,7 @@ pub(super) struct Change {
 impl Change {
     /// How long the change can take before it is abandoned. The others must sync their promises too, each perhaps after a
     /// sync that was in progress, and only after the proposer. While its own disk hangs, this replica can promise nothing else.
-    pub(super) fn patience(&self, config: &Config, promise_time: Duration) -> Duration {
+    pub(super) fn timeout(&self, config: &Config, promise_time: Duration) -> Duration {
         let syncs = if self.proposal.is_some() { 3 } else { 2 };
         if self.durable { config.view_timeout + promise_time * syncs } else { config.ack_timeout }
     }
@@ -60,7 +60,7 @@ pub(super) struct Install {
 
 impl Status {
     /// The state of the view that this replica is a member of.
-    pub(super) fn membership(&self) -> Option<&Ring> {
+    pub(super) fn as_member(&self) -> Option<&Ring> {
         match self {
             Self::Member(ring) => Some(ring),
             _ => None,
@@ -70,7 +70,7 @@ impl Status {
     /// The same, for the code of `ring` and `repair`, which only members run.
     #[track_caller]
     pub(super) fn ring(&self) -> &Ring {
-        self.membership().expect("only members run the ring")
+        self.as_member().expect("only members run the ring")
     }
 
     /// The same, to change it.
@@ -88,7 +88,7 @@ impl Status {
 
     /// The view that this replica is a member of.
     pub(super) fn view(&self) -> Option<&View> {
-        self.membership().map(Ring::view)
+        self.as_member().map(Ring::view)
     }
 
     /// Its number; `NONE` for no member.

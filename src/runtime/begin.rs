@@ -50,7 +50,7 @@ pub(super) fn begin(
         }
     };
     // The cluster may have grown since --cluster was written.
-    let alone = alone && replica.report(Instant::default()).configuration.places.len() <= 1;
+    let alone = alone && replica.report(Instant::default()).configuration.slots.len() <= 1;
     match opened {
         Ok((_, recovered)) if alone && recovered.disk == DiskState::Lost => Err(Error::Damaged {
             path: directory.to_owned(),

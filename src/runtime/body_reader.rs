@@ -9,7 +9,7 @@ use tracing::warn;
 
 use super::handle::{Handle, Query};
 use crate::operation::work::Content;
-use crate::replica::Whereabouts;
+use crate::replica::BodyStatus;
 use crate::types::Stub;
 
 /// How many threads read for callers at a time.
@@ -34,14 +34,14 @@ impl Handle {
         WaitingAnswer(&self.shared.waiting_answers)
     }
 
-    /// The bodies of these stubs, as far as they come within `patience`. Each was checked against its stub.
-    pub(crate) async fn find_bodies(&self, stubs: &[Stub], patience: Duration) -> Vec<Whereabouts> {
-        let mut found = vec![Whereabouts::Coming; stubs.len()];
-        timeout_at(Instant::now() + patience, self.look_until_found(stubs, &mut found)).await.ok();
+    /// The bodies of these stubs, as far as they come within `timeout`. Each was checked against its stub.
+    pub(crate) async fn find_bodies(&self, stubs: &[Stub], timeout: Duration) -> Vec<BodyStatus> {
+        let mut found = vec![BodyStatus::Coming; stubs.len()];
+        timeout_at(Instant::now() + timeout, self.look_until_found(stubs, &mut found)).await.ok();
         found
     }
 
-    async fn look_until_found(&self, stubs: &[Stub], found: &mut [Whereabouts]) {
+    async fn look_until_found(&self, stubs: &[Stub], found: &mut [BodyStatus]) {
         let mut pause = FIRST_PAUSE;
         loop {
             let read = self.read_files(open(stubs, found)).await;
@@ -51,7 +51,7 @@ impl Handle {
                 let told = self.ask_in_turn(|answer| Query::Bodies(missing, answer)).await;
                 settle(found, told.unwrap_or_default());
             }
-            if !found.contains(&Whereabouts::Coming) {
+            if !found.contains(&BodyStatus::Coming) {
                 return;
             }
             sleep(pause).await;
@@ -59,27 +59,27 @@ impl Handle {
         }
     }
 
-    async fn read_files(&self, stubs: Vec<Stub>) -> Vec<Whereabouts> {
+    async fn read_files(&self, stubs: Vec<Stub>) -> Vec<BodyStatus> {
         let (permit, shared) = (READERS.acquire().await, self.shared.clone());
         let read = tokio::task::spawn_blocking(move || {
             let _permit = permit;
             let bodies = shared.files.read(&shared.bodies(), &stubs);
             let bodies = bodies.inspect_err(|error| warn!(%error, "cannot read bodies"));
             let contents = bodies.into_iter().flatten().map(|body| Content::share(body?).ok());
-            contents.map(|content| content.map_or(Whereabouts::Coming, Whereabouts::Here)).collect()
+            contents.map(|content| content.map_or(BodyStatus::Coming, BodyStatus::Here)).collect()
         });
         read.await.unwrap_or_default()
     }
 }
 
 /// The stubs that are still looked for.
-fn open(stubs: &[Stub], found: &[Whereabouts]) -> Vec<Stub> {
+fn open(stubs: &[Stub], found: &[BodyStatus]) -> Vec<Stub> {
     let both = stubs.iter().zip(found);
-    both.filter(|(_, found)| **found == Whereabouts::Coming).map(|(stub, _)| *stub).collect()
+    both.filter(|(_, found)| **found == BodyStatus::Coming).map(|(stub, _)| *stub).collect()
 }
 
 /// Notes what was learnt about those, in their order.
-fn settle(found: &mut [Whereabouts], learnt: Vec<Whereabouts>) {
-    let open = found.iter_mut().filter(|found| **found == Whereabouts::Coming);
+fn settle(found: &mut [BodyStatus], learnt: Vec<BodyStatus>) {
+    let open = found.iter_mut().filter(|found| **found == BodyStatus::Coming);
     open.zip(learnt).for_each(|(found, learnt)| *found = learnt);
 }

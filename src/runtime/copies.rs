@@ -12,10 +12,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tracing::{debug, info, warn};
 
 use super::shared::Shared;
-use crate::replica::{Copied, Event, Loan, Snapshot};
+use crate::replica::{Copied, Event, ReadRequest, Snapshot};
 use crate::storage::{self, COPY, Folder, Piece, keep_piece, read_piece};
 use crate::types::{ReplicaId, Stub};
-use crate::wire::{Chunk, CopyPlace, FragmentNack};
+use crate::wire::{Chunk, CopyPosition, FragmentNack};
 
 /// How many loans may wait: the requests of several full windows. A replica that is not served asks again.
 const WAITING: usize = 256;
@@ -27,11 +27,11 @@ const PAUSE_IF_FAILED: Duration = Duration::from_secs(1);
 /// What is to be done.
 pub(super) enum Job {
     /// Read pieces for another replica.
-    Lend { to: ReplicaId, loan: Loan },
+    ServeCopy { to: ReplicaId, request: ReadRequest },
     /// Read a body for another replica.
-    LendBody { to: ReplicaId, stub: Stub, nack: FragmentNack },
+    ServeBody { to: ReplicaId, stub: Stub, nack: FragmentNack },
     /// Add bytes to the files of a copy.
-    Keep { at: CopyPlace, bytes: Bytes },
+    Keep { at: CopyPosition, bytes: Bytes },
     /// Read those files.
     Read(Arc<Copied>),
     /// Remove them.
@@ -41,7 +41,7 @@ pub(super) enum Job {
 }
 
 /// What came of it.
-pub(super) enum Done {
+pub(super) enum CopyResult {
     Event(Event),
     /// A copy comes to this.
     Read(Box<Snapshot>),
@@ -51,7 +51,7 @@ pub(super) enum Done {
 pub(super) struct CopyThread {
     jobs: Sender<(Job, Option<OwnedSemaphorePermit>)>,
     loans: Arc<Semaphore>,
-    done: mpsc::Receiver<Done>,
+    done: mpsc::Receiver<CopyResult>,
     /// Whether there may be files of a copy.
     has_files: bool,
 }
@@ -77,7 +77,7 @@ impl CopyThread {
     pub(super) fn give(&mut self, job: Job) {
         self.has_files |= matches!(job, Job::Keep { .. });
         let permit = Arc::clone(&self.loans).try_acquire_owned().ok();
-        if permit.is_some() || !matches!(job, Job::Lend { .. } | Job::LendBody { .. }) {
+        if permit.is_some() || !matches!(job, Job::ServeCopy { .. } | Job::ServeBody { .. }) {
             // If the thread has ended, `done` tells.
             self.jobs.send((job, permit)).ok();
         }
@@ -91,13 +91,13 @@ impl CopyThread {
     }
 
     /// What was done next. May be dropped while it waits.
-    pub(super) async fn done(&mut self) -> Done {
+    pub(super) async fn done(&mut self) -> CopyResult {
         // A broken invariant ends the process, wherever it was found.
         self.done.recv().await.expect("the thread for copies has ended")
     }
 
     /// The same, if it is there already.
-    pub(super) fn try_done(&mut self) -> Option<Done> {
+    pub(super) fn try_done(&mut self) -> Option<CopyResult> {
         self.done.try_recv().ok()
     }
 }
@@ -107,7 +107,7 @@ struct Worker {
     shared: Shared,
     copy: Folder,
     most_loose: u64,
-    tell: mpsc::Sender<Done>,
+    tell: mpsc::Sender<CopyResult>,
     /// Whether the copy in progress could not be written.
     has_failed: bool,
     /// A long body is asked for in many requests.
@@ -122,8 +122,8 @@ impl Worker {
                 drop(state);
                 None
             }
-            Job::Lend { to, loan } => match lend(&self.shared.log(), loan) {
-                Ok(pieces) => Some(Event::Lent { to, pieces }),
+            Job::ServeCopy { to, request } => match serve(&self.shared.log(), request) {
+                Ok(pieces) => Some(Event::CopyRead { to, pieces }),
                 Err(error) => {
                     match error.kind() {
                         io::ErrorKind::NotFound => {
@@ -136,7 +136,7 @@ impl Worker {
                     None
                 }
             },
-            Job::LendBody { to, stub, nack } => {
+            Job::ServeBody { to, stub, nack } => {
                 let read = self.body(stub).inspect_err(|error| warn!(%error, "cannot read bodies"));
                 read.ok().map(|body| Event::BodyRead { to, nack, body })
             }
@@ -150,7 +150,7 @@ impl Worker {
                 None
             }
         };
-        event.map_or(Some(()), |event| self.tell.blocking_send(Done::Event(event)).ok())
+        event.map_or(Some(()), |event| self.tell.blocking_send(CopyResult::Event(event)).ok())
     }
 
     fn body(&mut self, stub: Stub) -> io::Result<Option<Bytes>> {
@@ -161,7 +161,7 @@ impl Worker {
         Ok(self.last_body.as_ref().map(|(_, body)| body.clone()))
     }
 
-    fn keep(&mut self, at: CopyPlace, bytes: &[u8]) -> Option<()> {
+    fn keep(&mut self, at: CopyPosition, bytes: &[u8]) -> Option<()> {
         // Each copy begins with the snapshot, or with the first segment if there is none.
         self.has_failed &= at.offset > 0 || at.segment > 1;
         if !self.has_failed
@@ -172,12 +172,12 @@ impl Worker {
             self.has_failed = true;
             self.discard();
             thread::sleep(PAUSE_IF_FAILED);
-            self.tell.blocking_send(Done::Event(Event::CopyUnreadable)).ok()?;
+            self.tell.blocking_send(CopyResult::Event(Event::CopyUnreadable)).ok()?;
         }
         Some(())
     }
 
-    fn read(&mut self, Copied { snapshot, segments }: &Copied) -> Done {
+    fn read(&mut self, Copied { snapshot, segments }: &Copied) -> CopyResult {
         let shared = self.shared.clone();
         let _folding = shared.begin_fold();
         let mut state = Box::new(shared.empty_state().keeping(self.most_loose));
@@ -187,12 +187,12 @@ impl Worker {
         match read {
             Ok(()) if !self.has_failed => {
                 state.encode_ahead();
-                Done::Read(state)
+                CopyResult::Read(state)
             }
-            Ok(()) => Done::Event(Event::CopyUnreadable),
+            Ok(()) => CopyResult::Event(Event::CopyUnreadable),
             Err(error) => {
                 info!(%error, "the copy from another replica cannot be read");
-                Done::Event(Event::CopyUnreadable)
+                CopyResult::Event(Event::CopyUnreadable)
             }
         }
     }
@@ -205,10 +205,10 @@ impl Worker {
 }
 
 /// Reads pieces that follow each other in a file.
-fn lend(disk: &Folder, loan: Loan) -> io::Result<Vec<Chunk>> {
-    let (at, most) = loan.span();
+fn serve(disk: &Folder, request: ReadRequest) -> io::Result<Vec<Chunk>> {
+    let (at, most) = request.span();
     let read = read_piece(disk, at.snapshot, (at.segment, at.offset), most)?;
     let Piece { snapshot, segment, offset, length: file, last_segment, bytes } = read;
-    let at = CopyPlace { snapshot, segment, offset };
-    Ok(loan.answer(at, (file, last_segment), bytes.into()))
+    let at = CopyPosition { snapshot, segment, offset };
+    Ok(request.answer(at, (file, last_segment), bytes.into()))
 }

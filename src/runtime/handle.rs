@@ -8,10 +8,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::counters::Counters;
 use super::shared::Shared;
-use crate::callers::{Held, Screen};
+use crate::callers::{AccessCheck, Blocked};
 use crate::operation::{Executed, Operation};
 use crate::queue::{Activity, QueueStats, Queues};
-use crate::replica::{Readiness, Refusal, Report, Unavailable, Whereabouts};
+use crate::replica::{BodyStatus, Readiness, Refusal, Report, Unavailable};
 use crate::types::Stub;
 use crate::wire::ClusterKey;
 
@@ -20,11 +20,11 @@ pub(crate) struct Submission {
     /// What is asked.
     pub operation: Operation,
     /// How long its caller waits, from now.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// A receive that may wait for items.
     pub wait: Option<Wait>,
     /// The check of its caller's rights, if that needs the state of the queues.
-    pub screen: Option<Screen>,
+    pub access_check: Option<AccessCheck>,
     /// Where the answer goes.
     pub answer: oneshot::Sender<Result<Executed, Stopped>>,
 }
@@ -35,7 +35,7 @@ pub(crate) enum Stopped {
     /// The replica refused it.
     Refused(Refusal),
     /// Its screen held it back, and it was not ordered.
-    Held(Box<(Operation, Held)>),
+    Blocked(Box<(Operation, Blocked)>),
 }
 
 impl Stopped {
@@ -43,7 +43,7 @@ impl Stopped {
     pub(crate) fn unscreened(self) -> Refusal {
         match self {
             Self::Refused(refusal) => refusal,
-            Self::Held(_) => unreachable!("only a screen holds an operation back"),
+            Self::Blocked(_) => unreachable!("only a screen holds an operation back"),
         }
     }
 }
@@ -100,7 +100,7 @@ pub(crate) enum Query {
     /// To give back the items of these leases: no caller has heard of them.
     GiveBack(Vec<u64>),
     /// What became of bodies that are not in the files.
-    Bodies(Vec<Stub>, oneshot::Sender<Vec<Whereabouts>>),
+    Bodies(Vec<Stub>, oneshot::Sender<Vec<BodyStatus>>),
     /// To begin a check of all body files; how many bytes it will read.
     CheckBodies(oneshot::Sender<u64>),
 }
@@ -263,9 +263,9 @@ impl Handle {
     pub(crate) async fn submit(
         &self,
         operation: Operation,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Executed, Refusal> {
-        self.submit_with(operation, patience, None, None).await.map_err(Stopped::unscreened)
+        self.submit_with(operation, timeout, None, None).await.map_err(Stopped::unscreened)
     }
 
     /// The same for a receive that may wait for items, or an operation that must pass a screen.
@@ -275,12 +275,12 @@ impl Handle {
     pub(crate) async fn submit_with(
         &self,
         operation: Operation,
-        patience: Duration,
+        timeout: Duration,
         wait: Option<Wait>,
-        screen: Option<Screen>,
+        access_check: Option<AccessCheck>,
     ) -> Result<Executed, Stopped> {
         let (answer, answered) = oneshot::channel();
-        let submission = Submission { operation, patience, wait, screen, answer };
+        let submission = Submission { operation, timeout, wait, access_check, answer };
         self.submissions.try_send(submission).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => {
                 Refusal::Overloaded { limit: self.submissions.max_capacity() }

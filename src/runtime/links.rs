@@ -21,7 +21,7 @@ use tracing::info;
 use super::offload;
 use super::socket::KERNEL_BUFFER;
 use crate::replica::Unreached;
-use crate::types::{Instant, MAX_PLACES, ReplicaId};
+use crate::types::{Instant, MAX_SLOTS, ReplicaId};
 use crate::wire::{MAX_DATAGRAM, MAX_RUN};
 
 /// How often the link to a peer that is not reached gets a new source port. Each port leaves an entry in the tables of NAT devices
@@ -33,7 +33,7 @@ pub(crate) struct Links {
     /// Where they are bound: what is sent comes from the address at which the ring listens, if that is one.
     from: IpAddr,
     /// By the peer's id; made when there is something to send.
-    links: [Option<Link>; MAX_PLACES],
+    links: [Option<Link>; MAX_SLOTS],
     /// Filled by the watchers; a peer that is refused now will be again, so what finds no room is not missed.
     refusals: mpsc::Receiver<ReplicaId>,
     report: mpsc::Sender<ReplicaId>,
@@ -72,7 +72,7 @@ pub(crate) enum NotSent {
 impl Links {
     /// Links from the ring's own address, none of them made yet.
     pub(crate) fn new(from: IpAddr) -> Self {
-        let (report, refusals) = mpsc::channel(MAX_PLACES);
+        let (report, refusals) = mpsc::channel(MAX_SLOTS);
         Self { from, links: Default::default(), refusals, report, next_renewal: Instant(0) }
     }
 

@@ -91,7 +91,7 @@ impl Log {
     }
 
     /// Passes on what became of a write. What a snapshot takes the place of may be all the room there is.
-    fn make_room(&mut self, written: Result<(), NotWritten>) -> Result<(), NotWritten> {
+    fn make_space(&mut self, written: Result<(), NotWritten>) -> Result<(), NotWritten> {
         if matches!(written, Err(NotWritten::Full)) {
             self.watch_snapshots().map_err(NotWritten::Failed)?;
         }
@@ -116,14 +116,14 @@ impl Store for Log {
         let checked = self.storage.check_last_length();
         checked.or_else(|error| self.note_damage(error)).map_err(NotWritten::Failed)?;
         let appended = self.storage.append(records);
-        self.make_room(written(appended))?;
+        self.make_space(written(appended))?;
         self.recovers |= records.contains(&Record::Recovered);
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), NotWritten> {
         let synced = self.storage.sync();
-        self.make_room(written(synced))?;
+        self.make_space(written(synced))?;
         if std::mem::take(&mut self.recovers) {
             // It is of no use any more, and the next loss would keep it instead of what there is then.
             let removed = remove_set_aside(self.storage.disk_mut());

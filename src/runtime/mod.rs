@@ -17,9 +17,9 @@ mod disk_space;
 mod disk_thread;
 mod durability;
 mod event_loop;
-mod fate;
+mod exit_reason;
 mod handle;
-mod life;
+mod incarnation;
 mod links;
 mod log_store;
 mod offload;
@@ -47,8 +47,8 @@ pub(crate) use event_loop::{DRAIN_TIME, EventLoop, Failure};
 #[cfg(test)]
 pub(crate) use handle::Submission;
 pub(crate) use handle::{Handle, Stopped, Wait, WaitsSince};
-pub(crate) use life::NextIncarnation;
-use life::{Life, Recipe};
+pub(crate) use incarnation::NextIncarnation;
+use incarnation::{Recipe, Running};
 use links::Links;
 use peers::Peers;
 use service_log::ServiceLog;
@@ -62,7 +62,7 @@ pub(crate) use crate::queue::{ItemEvents, QueueLength, QueueStats};
 pub(crate) use crate::replica::Counters as RingCounters;
 // What the API says to callers.
 pub(crate) use crate::replica::{
-    PeerReport, Readiness, Reason, Refusal, Report, Unavailable, View, Whereabouts,
+    BodyStatus, PeerReport, Readiness, Reason, Refusal, Report, Unavailable, View,
 };
 pub(crate) use crate::service::Usage;
 
@@ -185,7 +185,7 @@ pub(crate) async fn start(
         durability,
         shared: shared.clone(),
     };
-    let Life { replica, disk, copies, bodies, scrubber, threads } =
+    let Running { replica, disk, copies, bodies, scrubber, threads } =
         recipe.begin(incarnation, distrusted).await?;
     if durability == Durability::Async {
         warn!("--durability async: a power failure can undo calls that were answered");

@@ -11,7 +11,7 @@ use tracing::{debug, warn};
 
 use super::address::Address;
 use crate::replica::Unreached;
-use crate::types::{Instant, MAX_PLACES, ReplicaId};
+use crate::types::{Instant, MAX_SLOTS, ReplicaId};
 
 /// How often the name of a replica is resolved again that may not be reached.
 const UNREACHED_INTERVAL: Duration = Duration::from_secs(1);
@@ -71,7 +71,7 @@ pub(crate) struct LookUp {
 impl Peers {
     /// The other replicas, at these addresses.
     pub(crate) fn new(others: Vec<(ReplicaId, Address)>, family: Family, now: Instant) -> Self {
-        let (report, results) = mpsc::channel(MAX_PLACES);
+        let (report, results) = mpsc::channel(MAX_SLOTS);
         let (peers, never) = (BTreeMap::new(), Instant(u64::MAX));
         let mut peers =
             Self { family, peers, results, report, next_unreached: never, next_every: never };

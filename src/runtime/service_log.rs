@@ -9,7 +9,7 @@ use crate::replica::{Readiness, Replica, View};
 use crate::types::{Instant, Member, ReplicaId, in_words};
 
 /// How long calls are not answered before the reason is told, and then told again if it is another one.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What was told last.
 #[derive(Debug, Default)]
@@ -80,7 +80,7 @@ impl ServiceLog {
             }
             (Readiness::NotReady(_, why), _) => {
                 let stopped = self.view.take().is_some();
-                let waited = now.since(*self.since.get_or_insert(now)) >= PATIENCE;
+                let waited = now.since(*self.since.get_or_insert(now)) >= TIMEOUT;
                 if !stopped && (!waited || self.why.as_ref() == Some(why)) {
                     return Vec::new();
                 }
@@ -112,8 +112,10 @@ mod tests {
     }
 
     fn view(round: u64, members: &[(u8, u64)]) -> View {
-        let member =
-            |(id, life): &(u8, u64)| Member { id: ReplicaId(*id), incarnation: Incarnation(*life) };
+        let member = |(id, incarnation): &(u8, u64)| Member {
+            id: ReplicaId(*id),
+            incarnation: Incarnation(*incarnation),
+        };
         let number = ViewNumber { round, proposer: ReplicaId(0) };
         View {
             number,

@@ -2,7 +2,7 @@
 
 use super::Service;
 use crate::event::{CallId, Effect, Event};
-use crate::operation::{Action, Answer, Command, Executed, Operation, Reply};
+use crate::operation::{Answer, Command, Executed, IntegerOp, Operation, Reply};
 use crate::planted::planted;
 use crate::types::{LocalSeq, MessageName, Seq};
 
@@ -11,7 +11,7 @@ impl Service {
     pub(crate) fn plant_in_call(&self, event: &Event, effects: &mut Vec<Effect>) -> bool {
         if planted!(self, ReadLocally)
             && let Event::Call { call, operation, .. } = event
-            && matches!(operation.command, Command::Action(Action::Size { .. }))
+            && matches!(operation.command, Command::Integer(IntegerOp::Size { .. }))
         {
             effects.push(self.early_answer(*call, Answer::Size(0)));
             return true;
@@ -46,7 +46,7 @@ impl Service {
 
     fn early_answer(&self, call: CallId, answer: Answer) -> Effect {
         let sequence = self.state.sequence() + 1;
-        let executed = Executed { sequence, duplicate: false, result: Ok(Reply::Answer(answer)) };
+        let executed = Executed { sequence, duplicate: false, result: Ok(Reply::Integer(answer)) };
         Effect::Answer { call, result: Ok(executed), sent: None }
     }
 }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::Service;
 use crate::codec::Malformed;
 use crate::event::{CallId, Effect};
-use crate::operation::{Command, Executed, Objection, Operation, Upkeep, decode_message};
+use crate::operation::{Command, Executed, InternalOp, Objection, Operation, decode_message};
 use crate::types::{MessageName, Seq};
 
 /// The operations of one entry.
@@ -96,11 +96,11 @@ impl Service {
     fn note_executed(&mut self, message: &Message) {
         let is_own = message.name.member() == self.me;
         for operation in &message.operations {
-            let Command::Upkeep(upkeep) = &operation.command else { continue };
-            if matches!(**upkeep, Upkeep::Sweep { .. }) {
+            let Command::Internal(internal) = &operation.command else { continue };
+            if matches!(**internal, InternalOp::Sweep { .. }) {
                 self.swept();
             }
-            self.note_upkeep(upkeep, is_own);
+            self.note_internal(internal, is_own);
         }
         // Each event counts at one replica, so that those of all can be added up.
         let events = self.state.queues.take_events();

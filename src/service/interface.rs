@@ -13,7 +13,7 @@ use crate::codec::Malformed;
 use crate::event::{Effect, Event, Unavailable};
 use crate::operation::{Command, Objection};
 use crate::types::{Instant, LocalSeq, MessageName, ReplicaId, Seq};
-use crate::wire::Fill;
+use crate::wire::SpaceReport;
 
 /// What the service waits for.
 #[derive(Clone, Copy, Debug)]
@@ -56,7 +56,7 @@ impl Service {
     pub(crate) fn pending(&self) -> Pending {
         Pending {
             bytes: self.calls.unsent.bytes(),
-            least_message: self.calls.unsent.least_room(),
+            least_message: self.calls.unsent.least_message(),
             messages: self.calls.sent_messages(),
             is_called: self.calls.open() > self.parked.len(),
             needs_turn: self.freeing.needs_turn(),
@@ -206,7 +206,7 @@ impl Service {
 
     /// That snapshot came from another replica, which had executed this one's messages through `local`.
     pub(crate) fn on_copy(&mut self, local: LocalSeq, effects: &mut Vec<Effect>) {
-        self.fills.note_copy();
+        self.space_usage.note_copy();
         self.refuse_copied_calls(local, effects);
     }
 }
@@ -226,19 +226,23 @@ impl Service {
     }
 
     /// How full a replica is, this one or another. None for one that has told nothing.
-    pub(crate) fn fill_of(&self, cluster: &impl Cluster, id: ReplicaId) -> Option<Fill> {
-        self.known_fill(cluster, id)
+    pub(crate) fn space_report_of(
+        &self,
+        cluster: &impl Cluster,
+        id: ReplicaId,
+    ) -> Option<SpaceReport> {
+        self.known_space_report(cluster, id)
     }
 
     /// Another replica has told how full it is. None if its place has another machine, or none.
-    pub(crate) fn note_fill(
+    pub(crate) fn note_space_report(
         &mut self,
         cluster: &impl Cluster,
         now: Instant,
         from: ReplicaId,
-        fill: Option<Fill>,
+        fill: Option<SpaceReport>,
     ) {
-        self.fills.note(from, fill);
+        self.space_usage.note(from, fill);
         if fill.is_some() {
             // Before it asks for a copy that it cannot hold.
             self.consider_stepping_aside(cluster, now);

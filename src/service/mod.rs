@@ -51,7 +51,7 @@ use self::calls::parked::Parked;
 use self::calls::refills::Refills;
 use self::calls::ticks::Ticks;
 use self::freeing::Freeing;
-use self::space::Fills;
+use self::space::SpaceUsage;
 use crate::config::Config;
 use crate::queue::ItemEvents;
 use crate::types::{Level, Member};
@@ -70,7 +70,7 @@ pub struct Service {
     ticks: Ticks,
     refills: Refills,
     calendar: Calendar,
-    fills: Fills,
+    space_usage: SpaceUsage,
     freeing: Freeing,
     /// The level to which this replica has asked to raise the state.
     asked_level: Option<Level>,
@@ -102,7 +102,7 @@ impl Service {
             ticks: Ticks::default(),
             refills: Refills::default(),
             calendar: Calendar::default(),
-            fills: Fills::default(),
+            space_usage: SpaceUsage::default(),
             freeing: Freeing::default(),
             asked_level: None,
             refused: Refused::default(),

@@ -2,7 +2,7 @@
 //! replica of the release before takes part. Until then, calls that need the higher level are refused.
 
 use crate::event::Unavailable;
-use crate::operation::{Operation, Upkeep};
+use crate::operation::{InternalOp, Operation};
 use crate::planted::planted;
 use crate::service::{Cluster, Service};
 use crate::types::Level;
@@ -20,7 +20,7 @@ impl Service {
         let level = if planted!(self, WidenEarly) { self.config.level } else { of_all };
         if level > reached {
             self.asked_level = Some(level);
-            self.calls.unsent.add_upkeep(Upkeep::Raise { level });
+            self.calls.unsent.add_internal(InternalOp::Raise { level });
         }
     }
 

@@ -114,7 +114,7 @@ impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
     ///
     /// # Errors
     /// [`Error::Failed`].
-    pub fn accept(mut self, life: Incarnation) -> Result<S, Error> {
+    pub fn accept(mut self, incarnation: Incarnation) -> Result<S, Error> {
         let path = self.disk.path("");
         let failed = |source| {
             let path = path.clone();
@@ -129,7 +129,7 @@ impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
         }
         let (mut storage, _) =
             Storage::open(self.disk.clone(), self.owner, SEGMENT_LENGTH, &mut |_: Record| {})?;
-        self.held.promise_beyond_lost(life);
+        self.held.promise_beyond_lost(incarnation);
         if storage.replace(&self.held.to_replacement(DiskState::Accepted))? == Append::Full {
             return Err(failed(io::ErrorKind::StorageFull.into()));
         }

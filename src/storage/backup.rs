@@ -19,7 +19,7 @@ use super::segment::{Check, check};
 use super::version::{FORMAT, format_for, format_of, is_read, magic};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::MAX_PART;
-use crate::types::{Level, MAX_PLACES, ReplicaId};
+use crate::types::{Level, MAX_SLOTS, ReplicaId};
 
 const MAGIC: &[u8; 8] = &magic(*b"FTQBACK");
 const PART_HEADER_LEN: usize = 4 + 16;
@@ -63,7 +63,7 @@ impl BackupHeader {
         let cluster = str::from_utf8(reader.take(length)?)
             .map_err(|_| Malformed("the cluster's name is not UTF-8"))?;
         let replica = ReplicaId(reader.u8()?);
-        if cluster.contains(char::is_control) || replica.index() >= MAX_PLACES {
+        if cluster.contains(char::is_control) || replica.index() >= MAX_SLOTS {
             return Err(Malformed("no replica has such a name"));
         }
         let header = Self {

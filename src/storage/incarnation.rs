@@ -52,7 +52,7 @@ impl DataDirectory {
     /// # Errors
     /// [`Error::Foreign`] when the directory is another's or of another format, [`Error::Damaged`] when it lacks what a life
     /// leaves, [`Error::Failed`].
-    pub(crate) fn last_life(&self, owner: &Owner) -> Result<Incarnation, Error> {
+    pub(crate) fn last_incarnation(&self, owner: &Owner) -> Result<Incarnation, Error> {
         // The one file names whose the directory is; the log's files have only a hash of that.
         let known = self.read_owner();
         if let Ok(Some((stored, _))) = &known
@@ -122,7 +122,7 @@ impl DataDirectory {
     /// # Errors
     /// [`Error::Damaged`] where that cannot be told, [`Error::Foreign`] where the directory is of another format,
     /// [`Error::Failed`].
-    pub(crate) fn owner_and_last_life(&self) -> Result<(Owner, Incarnation), Error> {
+    pub(crate) fn owner_and_last_incarnation(&self) -> Result<(Owner, Incarnation), Error> {
         let missing = || {
             let detail = "it is missing".to_owned();
             Error::Damaged { path: self.path_of(FILE), detail }
@@ -150,19 +150,19 @@ impl DataDirectory {
     ///
     /// # Errors
     /// [`Error::Damaged`] where there is no further life, [`Error::Failed`].
-    pub(crate) fn begin_life(
+    pub(crate) fn begin_incarnation(
         &self,
         owner: &Owner,
         last: Incarnation,
         unix_milliseconds: u64,
     ) -> Result<Incarnation, Error> {
         let next = last.0.checked_add(1 + random_below(MOST_SKIPPED)?);
-        let next = next.filter(|next| Incarnation(*next).tenure() == last.tenure());
+        let next = next.filter(|next| Incarnation(*next).generation() == last.generation());
         let next = next.ok_or_else(|| Error::Damaged {
             path: self.path_of(FILE),
             detail: "its number has no next one".to_owned(),
         })?;
-        let by_clock = Incarnation::first_of(last.tenure()).0 + unix_milliseconds.min(LATEST);
+        let by_clock = Incarnation::first_of(last.generation()).0 + unix_milliseconds.min(LATEST);
         let incarnation = Incarnation(if by_clock > last.0 { by_clock } else { next });
         self.replace_sector(FILE, print(owner, incarnation).as_bytes())?;
         Ok(incarnation)
@@ -209,7 +209,7 @@ fn parse(bytes: &[u8]) -> Result<(Owner, Incarnation), Unusable> {
         Some(other) => return Err(Unusable::OfFormat(other.to_owned())),
         None => return Err(Unusable::Damaged("its first line is not its title")),
     }
-    owner_and_life(body).map_err(Unusable::Damaged)
+    owner_and_incarnation(body).map_err(Unusable::Damaged)
 }
 
 /// All but the checksum, which matches.
@@ -221,7 +221,7 @@ fn whole(bytes: &[u8]) -> Result<&str, &'static str> {
     if matches { Ok(body) } else { Err("its checksum does not match") }
 }
 
-fn owner_and_life(body: &str) -> Result<(Owner, Incarnation), &'static str> {
+fn owner_and_incarnation(body: &str) -> Result<(Owner, Incarnation), &'static str> {
     let mut lines = body.lines().skip(1);
     let mut value = |key: &str| lines.next()?.strip_prefix(key)?.strip_prefix(' ');
     let cluster = value("cluster").ok_or("its second line is not the cluster")?.to_owned();
@@ -249,7 +249,7 @@ mod tests {
     use crate::types::ViewNumber;
 
     fn begin(directory: &DataDirectory, owner: &Owner, now: u64) -> Result<Incarnation, Error> {
-        directory.begin_life(owner, directory.last_life(owner)?, now)
+        directory.begin_incarnation(owner, directory.last_incarnation(owner)?, now)
     }
 
     fn owner() -> Owner {
@@ -264,9 +264,12 @@ mod tests {
         let mut last = next(0);
         assert!(last > 0);
         for time in [1 << 21, 1 << 21, 10, 1 << 40] {
-            let life = next(time);
-            assert!(if time > last { life == time } else { life > last }, "{life} after {last}");
-            last = life;
+            let incarnation = next(time);
+            assert!(
+                if time > last { incarnation == time } else { incarnation > last },
+                "{incarnation} after {last}"
+            );
+            last = incarnation;
         }
     }
 
@@ -278,14 +281,17 @@ mod tests {
         begin(&directory, &owner(), 1 << 50).unwrap();
         let path = temporary.path().join(FILE);
         let copy = fs::read(&path).unwrap();
-        let lives: Vec<_> = (0..4)
+        let incarnations: Vec<_> = (0..4)
             .map(|_| {
                 fs::write(&path, &copy).unwrap();
                 begin(&directory, &owner(), 1 << 40).unwrap()
             })
             .collect();
         // All four are alike once in 10^18 runs.
-        assert!(lives.iter().any(|life| *life != lives[0]), "{lives:?}");
+        assert!(
+            incarnations.iter().any(|incarnation| *incarnation != incarnations[0]),
+            "{incarnations:?}"
+        );
     }
 
     #[test]
@@ -349,7 +355,7 @@ mod tests {
         let temporary = tempfile::tempdir().unwrap();
         let directory = DataDirectory::open(temporary.path()).unwrap();
         for last in [Incarnation::first_of(1).0 - 1, u64::MAX] {
-            let next = directory.begin_life(&owner(), Incarnation(last), 7);
+            let next = directory.begin_incarnation(&owner(), Incarnation(last), 7);
             assert!(matches!(next, Err(Error::Damaged { .. })));
         }
     }
@@ -358,11 +364,12 @@ mod tests {
     fn a_tenure_lasts_whatever_the_clock_says() {
         let temporary = tempfile::tempdir().unwrap();
         let directory = DataDirectory::open(temporary.path()).unwrap();
-        assert_eq!(begin(&directory, &owner(), u64::MAX).unwrap().tenure(), 0);
-        let first = directory.begin_life(&owner(), Incarnation::first_of(3), 1 << 40).unwrap();
-        assert_eq!((first.tenure(), first.within_tenure()), (3, 1 << 40));
+        assert_eq!(begin(&directory, &owner(), u64::MAX).unwrap().generation(), 0);
+        let first =
+            directory.begin_incarnation(&owner(), Incarnation::first_of(3), 1 << 40).unwrap();
+        assert_eq!((first.generation(), first.within_generation()), (3, 1 << 40));
         for now in [0, 1 << 41, u64::MAX, 0] {
-            assert_eq!(begin(&directory, &owner(), now).unwrap().tenure(), 3);
+            assert_eq!(begin(&directory, &owner(), now).unwrap().generation(), 3);
         }
     }
 

@@ -56,7 +56,11 @@ impl Restore {
         replacement: &Replacement,
     ) -> Result<(), Error> {
         let directory = self.begin()?;
-        directory.begin_life(owner, directory.last_life(owner)?, unix_milliseconds)?;
+        directory.begin_incarnation(
+            owner,
+            directory.last_incarnation(owner)?,
+            unix_milliseconds,
+        )?;
         let ignored = &mut |_: Record| {};
         let (mut storage, _) =
             Storage::open(directory.folder(), owner.hash(), SEGMENT_LENGTH, ignored)?;
@@ -197,7 +201,7 @@ mod tests {
         let path = temporary.path().join("deep/r1");
         restore(&path, &owner(), 70, &replacement()).unwrap();
         let directory = DataDirectory::open(&path).unwrap();
-        assert_eq!(directory.last_life(&owner()).unwrap().0, 70);
+        assert_eq!(directory.last_incarnation(&owner()).unwrap().0, 70);
         let mut read = Read::default();
         Storage::open(directory.folder(), owner().hash(), SEGMENT_LENGTH, &mut read).unwrap();
         assert_eq!((read.parts, read.records), (replacement().parts, 0));
@@ -231,7 +235,7 @@ mod tests {
         fs::write(&half, "half of it").unwrap();
         restore(temporary.path(), &owner(), 90, &replacement()).unwrap();
         let directory = DataDirectory::open(temporary.path()).unwrap();
-        assert_eq!(directory.last_life(&owner()).unwrap().0, 90);
+        assert_eq!(directory.last_incarnation(&owner()).unwrap().0, 90);
         assert!(!half.exists());
     }
 }

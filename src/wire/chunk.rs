@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
-use super::transfer::{Capacity, CopyPlace, Fragment, FragmentNack, Transfer};
+use super::transfer::{Capacity, CopyPosition, Fragment, FragmentNack, Transfer};
 use crate::entry::Entry;
 use crate::types::{
     Boundary, DiskId, Incarnation, LocalSeq, Member, MessageName, Quorum, ReplicaId, ReplicaSet,
@@ -77,7 +77,7 @@ pub struct LogEnd {
     pub held_from: Seq,
     /// Where the views of the last entries begin, numbers and views rising; at most `MAX_BOUNDARIES`, the last ones.
     pub boundaries: Vec<Boundary>,
-    /// Below which lives promises do not count, in id order; at most `MAX_PLACES`.
+    /// Below which lives promises do not count, in id order; at most `MAX_SLOTS`.
     pub fences: Vec<Member>,
     /// Who votes in the last entry's view; none for the replicas of the first start. `before` is empty once the view's first
     /// entry is delivered.
@@ -112,11 +112,11 @@ pub struct Attained {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Known {
     /// The other replica, and the last life of it that is known.
-    pub life: Member,
+    pub member: Member,
     /// The last view that it is known to have been in, or to be named in; `NONE` for none.
     pub view: ViewNumber,
     /// In which life that was; 0 for none.
-    pub in_life: Incarnation,
+    pub in_incarnation: Incarnation,
     /// What it is known to have acked in that view; 0 for nothing.
     pub acked: Seq,
     /// The highest view that it is known to have promised in its last life that promised one; `NONE` for none.
@@ -165,7 +165,7 @@ pub enum Chunk {
         delivered: Seq,
         /// Whether it wants a view without it: it is about to stop, has no room to write, or its disk is new or lost.
         leaving: bool,
-        /// Whom it hears, each at most once, in id order; at most `MAX_PLACES`.
+        /// Whom it hears, each at most once, in id order; at most `MAX_SLOTS`.
         heard: Vec<Heard>,
     },
     /// "Promise me to take no part in views below this one."
@@ -184,7 +184,7 @@ pub enum Chunk {
     NewView {
         /// Its number, not `NONE`.
         number: ViewNumber,
-        /// Its members in id order, each once; 1 to `MAX_PLACES`.
+        /// Its members in id order, each once; 1 to `MAX_SLOTS`.
         members: Vec<Member>,
         /// The entry number at which it starts, from 1: all below it is the chosen log.
         start: Seq,
@@ -221,12 +221,12 @@ pub enum Chunk {
     /// "Send me what your storage holds, from there on."
     CopyRequest {
         /// Of which file.
-        at: CopyPlace,
+        at: CopyPosition,
     },
     /// A piece of what the sender's storage holds.
     Copy {
         /// Where in which file it begins.
-        at: CopyPlace,
+        at: CopyPosition,
         /// How long the file is now, in bytes.
         length: u64,
         /// The last segment that there is now.
@@ -236,17 +236,17 @@ pub enum Chunk {
     },
     /// "This is what I know of what others must have on their disks."
     Known {
-        /// Of each replica of which something is known, in id order; at most `MAX_PLACES`.
-        lives: Vec<Known>,
+        /// Of each replica of which something is known, in id order; at most `MAX_SLOTS`.
+        incarnations: Vec<Known>,
     },
     /// "My disk is new, and these are the disks that I have heard of."
     NewDisks {
-        /// By replica, the sender's own included; 1 to `MAX_PLACES`, 0 for one that is not known.
+        /// By replica, the sender's own included; 1 to `MAX_SLOTS`, 0 for one that is not known.
         disks: Vec<DiskId>,
     },
     /// "The cluster was started with these disks."
     Formatted {
-        /// By replica; at most `MAX_PLACES`, none where that is not known any more.
+        /// By replica; at most `MAX_SLOTS`, none where that is not known any more.
         disks: Vec<DiskId>,
     },
     /// "I may lack what was on my disk; what do you know?"

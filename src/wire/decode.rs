@@ -18,12 +18,12 @@ use super::limits::{
 };
 use super::seal::MAX_DATAGRAM;
 use super::transfer::{
-    Capacity, Cause, CopyPlace, Fill, Fragment, FragmentNack, Subject, Transfer, block_of,
+    Capacity, Cause, CopyPosition, Fragment, FragmentNack, SpaceReport, Subject, Transfer, block_of,
 };
 use crate::codec::{Malformed, Reader};
 use crate::entry::{Body, decode_disks, decode_entry};
 use crate::types::{
-    Boundary, DiskId, Incarnation, Level, LocalSeq, MAX_PLACES, Member, MessageName, Quorum,
+    Boundary, DiskId, Incarnation, Level, LocalSeq, MAX_SLOTS, Member, MessageName, Quorum,
     ReplicaId, ReplicaSet, Seq, Stub, ViewNumber,
 };
 
@@ -92,9 +92,9 @@ impl<'a> Decoder<'a> {
                 let held_from = self.seq()?;
                 Ok(Chunk::Summary { through, held_from, boundaries: self.boundaries()? })
             }
-            COPY_REQUEST => Ok(Chunk::CopyRequest { at: self.copy_place()? }),
+            COPY_REQUEST => Ok(Chunk::CopyRequest { at: self.copy_position()? }),
             COPY => {
-                let at = self.copy_place()?;
+                let at = self.copy_position()?;
                 let (length, last_segment) = (self.number()?, self.number()?);
                 let count = self.reader.count(MAX_PAYLOAD)?;
                 let bytes = Bytes::copy_from_slice(self.reader.take(count)?);
@@ -121,10 +121,10 @@ impl<'a> Decoder<'a> {
             FRAGMENT_NACK => self.fragment_nack(),
             CAPACITY => Ok(Chunk::Capacity(Box::new(Capacity {
                 level: Level(self.reader.u8()?),
-                windows: self.list(MAX_PLACES, Self::amount)?,
+                windows: self.list(MAX_SLOTS, Self::amount)?,
                 unasked: self.amount()?,
-                brake: self.amount()?,
-                fill: Fill {
+                throttle: self.amount()?,
+                fill: SpaceReport {
                     memory: self.number()?,
                     state: self.number()?,
                     bodies: self.number()?,
@@ -204,7 +204,7 @@ impl<'a> Decoder<'a> {
                 view: self.proposed()?,
                 name: self.message_name()?,
             },
-            COPY => Subject::File(self.copy_place()?),
+            COPY => Subject::File(self.copy_position()?),
             NO_BODY => Subject::Body { stub: self.stub()?, block: self.reader.u8()? },
             _ => return Err(Malformed("a transfer's subject is unknown")),
         };
@@ -340,20 +340,20 @@ impl<'a> Decoder<'a> {
     }
 
     fn known(&mut self) -> Result<Chunk, Malformed> {
-        let lives = self.list(self.replicas, |decoder| {
+        let incarnations = self.list(self.replicas, |decoder| {
             Ok(Known {
-                life: decoder.member()?,
+                member: decoder.member()?,
                 view: decoder.view_number()?,
-                in_life: decoder.incarnation()?,
+                in_incarnation: decoder.incarnation()?,
                 acked: Seq(decoder.number()?),
                 promised: decoder.view_number()?,
                 promised_in: decoder.incarnation()?,
             })
         })?;
-        if !lives.is_sorted_by(|a, b| a.life.id < b.life.id) {
+        if !incarnations.is_sorted_by(|a, b| a.member.id < b.member.id) {
             return Err(Malformed("lives are out of order"));
         }
-        Ok(Chunk::Known { lives })
+        Ok(Chunk::Known { incarnations })
     }
 
     fn disks(&mut self) -> Result<Vec<DiskId>, Malformed> {
@@ -484,8 +484,12 @@ impl<'a> Decoder<'a> {
         Ok(Incarnation(self.number()?))
     }
 
-    fn copy_place(&mut self) -> Result<CopyPlace, Malformed> {
-        Ok(CopyPlace { snapshot: self.number()?, segment: self.number()?, offset: self.number()? })
+    fn copy_position(&mut self) -> Result<CopyPosition, Malformed> {
+        Ok(CopyPosition {
+            snapshot: self.number()?,
+            segment: self.number()?,
+            offset: self.number()?,
+        })
     }
 
     fn seq(&mut self) -> Result<Seq, Malformed> {

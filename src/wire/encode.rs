@@ -5,11 +5,11 @@
 
 use super::chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::limits::{MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES};
-use super::transfer::{Capacity, Cause, CopyPlace, Fragment, Subject, Transfer};
+use super::transfer::{Capacity, Cause, CopyPosition, Fragment, Subject, Transfer};
 use crate::codec::Writer;
 use crate::entry::{Entry, encode_disks, encode_entry};
 use crate::types::{
-    Boundary, Incarnation, LocalSeq, MAX_PLACES, Member, MessageName, ReplicaId, Seq, ViewNumber,
+    Boundary, Incarnation, LocalSeq, MAX_SLOTS, Member, MessageName, ReplicaId, Seq, ViewNumber,
 };
 
 pub(super) const DATA: u8 = 1;
@@ -105,25 +105,25 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
         }
         Chunk::CopyRequest { at } => {
             writer.u8(COPY_REQUEST);
-            copy_place(*at, writer);
+            copy_position(*at, writer);
         }
         Chunk::Copy { at, length, last_segment, bytes } => {
             assert!(bytes.len() <= MAX_PAYLOAD, "a piece of a copy has {} bytes", bytes.len());
             writer.u8(COPY);
-            copy_place(*at, writer);
+            copy_position(*at, writer);
             number(*length, writer);
             number(*last_segment, writer);
             writer.count(bytes.len());
             writer.bytes(bytes);
         }
-        Chunk::Known { lives } => known(lives, writer),
+        Chunk::Known { incarnations } => known(incarnations, writer),
         Chunk::NewDisks { disks } => {
-            assert!((1..=MAX_PLACES).contains(&disks.len()), "{} disks", disks.len());
+            assert!((1..=MAX_SLOTS).contains(&disks.len()), "{} disks", disks.len());
             writer.u8(NEW_DISKS);
             encode_disks(disks, writer);
         }
         Chunk::Formatted { disks } => {
-            assert!(disks.len() <= MAX_PLACES, "{} disks", disks.len());
+            assert!(disks.len() <= MAX_SLOTS, "{} disks", disks.len());
             writer.u8(FORMATTED);
             encode_disks(disks, writer);
         }
@@ -180,11 +180,11 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
 }
 
 fn capacity(capacity: &Capacity, writer: &mut Writer<'_>) {
-    let Capacity { level, windows, unasked, brake, fill, clock } = capacity;
+    let Capacity { level, windows, unasked, throttle, fill, clock } = capacity;
     writer.u8(CAPACITY);
     writer.u8(level.0);
     writer.count(windows.len());
-    windows.iter().chain([unasked, brake]).for_each(|value| writer.varint((*value).into()));
+    windows.iter().chain([unasked, throttle]).for_each(|value| writer.varint((*value).into()));
     for bytes in [fill.memory, fill.state, fill.bodies] {
         number(bytes.min(MAX_NUMBER), writer);
     }
@@ -225,7 +225,7 @@ fn transfer(transfer: &Transfer, writer: &mut Writer<'_>) {
         }
         Subject::File(at) => {
             writer.u8(COPY);
-            copy_place(at, writer);
+            copy_position(at, writer);
         }
         Subject::Body { stub, block } => {
             writer.u8(NO_BODY);
@@ -241,16 +241,16 @@ fn index(index: usize, writer: &mut Writer<'_>) {
     writer.u8(u8::try_from(index).expect("a transfer has at most 256 fragments"));
 }
 
-fn known(lives: &[Known], writer: &mut Writer<'_>) {
-    assert!(lives.len() <= MAX_PLACES, "{} lives", lives.len());
-    assert!(lives.is_sorted_by(|a, b| a.life.id < b.life.id), "lives are out of order");
+fn known(incarnations: &[Known], writer: &mut Writer<'_>) {
+    assert!(incarnations.len() <= MAX_SLOTS, "{} lives", incarnations.len());
+    assert!(incarnations.is_sorted_by(|a, b| a.member.id < b.member.id), "lives are out of order");
     writer.u8(KNOWN);
-    writer.count(lives.len());
-    for one in lives {
-        replica(one.life.id, writer);
-        incarnation(one.life.incarnation, writer);
+    writer.count(incarnations.len());
+    for one in incarnations {
+        replica(one.member.id, writer);
+        incarnation(one.member.incarnation, writer);
         view_number(one.view, writer);
-        incarnation(one.in_life, writer);
+        incarnation(one.in_incarnation, writer);
         number(one.acked.0, writer);
         view_number(one.promised, writer);
         incarnation(one.promised_in, writer);
@@ -259,7 +259,7 @@ fn known(lives: &[Known], writer: &mut Writer<'_>) {
 
 /// A count, and members in id order.
 fn members(members: &[Member], writer: &mut Writer<'_>) {
-    assert!(members.len() <= MAX_PLACES, "{} members", members.len());
+    assert!(members.len() <= MAX_SLOTS, "{} members", members.len());
     assert!(members.is_sorted_by(|a, b| a.id < b.id), "members are out of order");
     writer.count(members.len());
     for member in members {
@@ -317,7 +317,7 @@ fn heartbeat(
     heard: &[Heard],
     writer: &mut Writer<'_>,
 ) {
-    assert!(heard.len() <= MAX_PLACES, "a HEARTBEAT has heard {} replicas", heard.len());
+    assert!(heard.len() <= MAX_SLOTS, "a HEARTBEAT has heard {} replicas", heard.len());
     assert!(heard.is_sorted_by(|a, b| a.replica < b.replica), "heard replicas are out of order");
     writer.u8(HEARTBEAT);
     writer.u32(sent_at);
@@ -397,7 +397,7 @@ fn view_number(view: ViewNumber, writer: &mut Writer<'_>) {
 }
 
 fn replica(id: ReplicaId, writer: &mut Writer<'_>) {
-    assert!(id.index() < MAX_PLACES, "there is no replica {id}");
+    assert!(id.index() < MAX_SLOTS, "there is no replica {id}");
     writer.u8(id.0);
 }
 
@@ -405,7 +405,7 @@ fn incarnation(incarnation: Incarnation, writer: &mut Writer<'_>) {
     number(incarnation.0, writer);
 }
 
-fn copy_place(at: CopyPlace, writer: &mut Writer<'_>) {
+fn copy_position(at: CopyPosition, writer: &mut Writer<'_>) {
     number(at.snapshot, writer);
     number(at.segment, writer);
     number(at.offset, writer);

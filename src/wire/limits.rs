@@ -3,7 +3,7 @@
 use super::seal::{MAX_DATAGRAM, SEAL_LEN};
 use crate::codec::varint_len;
 use crate::entry::MAX_MESSAGE;
-use crate::types::{MAX_ADDRESSES, MAX_PLACES};
+use crate::types::{MAX_ADDRESSES, MAX_SLOTS};
 
 /// The least that "the largest datagram" may be set to: IPv6 carries 1,280 bytes over every path, headers included,
 /// and QUIC asks for the same.
@@ -71,16 +71,16 @@ const SEQUENCE_LEN: usize = TAG_LEN + NUMBER_LEN + COUNT_LEN + MAX_NAMES * NAME_
 const ACK_LEN: usize = TAG_LEN + NUMBER_LEN + 1;
 const NACK_LEN: usize = TAG_LEN + 2 * COUNT_LEN + MAX_RANGES * (ID_LEN + 3 * NUMBER_LEN);
 const HEARTBEAT_LEN: usize =
-    TAG_LEN + 4 + NUMBER_LEN + 1 + COUNT_LEN + MAX_PLACES * (ID_LEN + NUMBER_LEN + 4 + 4);
-const MEMBERS_LEN: usize = COUNT_LEN + MAX_PLACES * (ID_LEN + NUMBER_LEN);
+    TAG_LEN + 4 + NUMBER_LEN + 1 + COUNT_LEN + MAX_SLOTS * (ID_LEN + NUMBER_LEN + 4 + 4);
+const MEMBERS_LEN: usize = COUNT_LEN + MAX_SLOTS * (ID_LEN + NUMBER_LEN);
 const BOUNDARIES_LEN: usize = COUNT_LEN + MAX_BOUNDARIES * (VIEW_NUMBER_LEN + NUMBER_LEN);
 const NEW_VIEW_LEN: usize =
     TAG_LEN + VIEW_NUMBER_LEN + MEMBERS_LEN + NUMBER_LEN + ID_LEN + BOUNDARIES_LEN + QUORUM_LEN;
 const PROMISE_LEN: usize =
     TAG_LEN + 2 * VIEW_NUMBER_LEN + 4 * NUMBER_LEN + BOUNDARIES_LEN + MEMBERS_LEN + 1 + QUORUM_LEN;
-const KNOWN_LEN: usize = TAG_LEN + MEMBERS_LEN + MAX_PLACES * (VIEW_NUMBER_LEN + 2 * NUMBER_LEN);
+const KNOWN_LEN: usize = TAG_LEN + MEMBERS_LEN + MAX_SLOTS * (VIEW_NUMBER_LEN + 2 * NUMBER_LEN);
 const CONFIGURATION_LEN: usize =
-    TAG_LEN + 2 * NUMBER_LEN + 1 + VIEW_NUMBER_LEN + 6 * SET_LEN + MAX_PLACES * 4 + MAX_ADDRESSES;
+    TAG_LEN + 2 * NUMBER_LEN + 1 + VIEW_NUMBER_LEN + 6 * SET_LEN + MAX_SLOTS * 4 + MAX_ADDRESSES;
 const SUMMARY_LEN: usize = TAG_LEN + 2 * NUMBER_LEN + BOUNDARIES_LEN;
 const COPY_LEN: usize = TAG_LEN + 5 * NUMBER_LEN + 3;
 const TRANSFER_LEN: usize = TAG_LEN + NUMBER_LEN + VIEW_NUMBER_LEN + NAME_LEN + 3 + 3;
@@ -102,4 +102,4 @@ const _: () = assert!(CONFIGURATION_LEN <= ROOM);
 const _: () = assert!(max_payload(MIN_MAX_DATAGRAM) >= MIN_MAX_DATAGRAM * 3 / 4);
 // Counts take one byte.
 const _: () =
-    assert!(MAX_NAMES < 0x80 && MAX_RANGES < 0x80 && MAX_PLACES < 0x80 && MAX_BOUNDARIES < 0x80);
+    assert!(MAX_NAMES < 0x80 && MAX_RANGES < 0x80 && MAX_SLOTS < 0x80 && MAX_BOUNDARIES < 0x80);

@@ -38,7 +38,7 @@ pub use notice::{NOTICE_LEN, Notice, NoticeFrom, is_notice, open_notice, seal_no
 pub use path::{MAX_RUN, MIN_PATH, Part, PathNotice, ProbeId, split};
 pub use seal::{ClusterId, ClusterKey, MAX_DATAGRAM, Opened, Opener, Sealer};
 pub use transfer::{
-    Capacity, Cause, CopyPlace, Fill, Fragment, FragmentNack, Subject, Transfer, block_of,
+    Capacity, Cause, CopyPosition, Fragment, FragmentNack, SpaceReport, Subject, Transfer, block_of,
 };
 
 #[cfg(test)]

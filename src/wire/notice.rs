@@ -170,11 +170,11 @@ mod tests {
     use super::*;
     use crate::wire::{ClusterId, ClusterKey, open};
 
-    const LIFE: Incarnation = Incarnation(7);
+    const INCARNATION: Incarnation = Incarnation(7);
 
     fn pair() -> (Sealer, Opener) {
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
-        (Sealer::new(&key, ReplicaId(1), LIFE), Opener::new(&key, ReplicaId(0), 3))
+        (Sealer::new(&key, ReplicaId(1), INCARNATION), Opener::new(&key, ReplicaId(0), 3))
     }
 
     #[test]
@@ -191,7 +191,8 @@ mod tests {
             let sealed = seal_notice(&mut sealer, &notice);
             assert_eq!(sealed.len(), NOTICE_LEN);
             assert!(is_notice(&sealed));
-            let from = NoticeFrom { sender: ReplicaId(1), incarnation: LIFE, number, notice };
+            let from =
+                NoticeFrom { sender: ReplicaId(1), incarnation: INCARNATION, number, notice };
             assert_eq!(open_notice(&opener, &sealed), Ok(from));
         }
     }

@@ -9,7 +9,7 @@ use crate::types::{Level, MessageName, Seq, Stub, ViewNumber};
 
 /// A place in what a replica's storage holds: its newest snapshot and the segments that follow it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct CopyPlace {
+pub struct CopyPosition {
     /// Which snapshot: the first segment that it does not cover; 1 where there is none, 0 for whichever is newest.
     pub snapshot: u64,
     /// Which segment; 0 for the snapshot's own file.
@@ -33,7 +33,7 @@ pub enum Subject {
         name: MessageName,
     },
     /// The bytes of one of the holder's files, from this place on.
-    File(CopyPlace),
+    File(CopyPosition),
     /// A block of a long body.
     Body {
         /// Which body.
@@ -99,16 +99,16 @@ pub struct Capacity {
     /// How many unasked fragments its receive buffer holds for each peer.
     pub unasked: u32,
     /// While it catches up: how fast the log can grow so that it does, in bytes a second. Otherwise 0.
-    pub brake: u32,
+    pub throttle: u32,
     /// How full it is.
-    pub fill: Fill,
+    pub fill: SpaceReport,
     /// Its wall clock, in milliseconds since 1970; 0 if it has none.
     pub clock: u64,
 }
 
 /// How full a replica is. All amounts are in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Fill {
+pub struct SpaceReport {
     /// The memory that it can use.
     pub memory: u64,
     /// What its state takes of that.

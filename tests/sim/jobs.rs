@@ -1,7 +1,8 @@
 //! What producers, workers and operators ask in runs with times, priorities, groups and keys.
 
 use ftqueue::testing::work::{
-    Batch, By, Content, ItemOptions, Occurrence, Riders, Schedule, SettingChanges, Which, Work,
+    Batch, By, Content, ItemOptions, JobOp, Occurrence, ReceiveExtras, Schedule, SettingChanges,
+    Which,
 };
 
 use crate::random::Random;
@@ -72,34 +73,34 @@ fn schedule(random: &mut Random) -> Schedule {
 }
 
 /// What a producer does next.
-pub(crate) fn produce(random: &mut Random, time: u64) -> Work {
+pub(crate) fn produce(random: &mut Random, time: u64) -> JobOp {
     let queue = random.pick(&QUEUES).into();
     match random.below(40) {
-        0..3 => Work::Set { queue, changes: policy(random) },
-        3..7 => Work::SetSchedule { queue, schedule: schedule(random) },
-        7 => Work::DeleteSchedule { queue, name: "two".into() },
-        8 => Work::ListSchedules { queue, after: "".into(), most: 10 },
-        9 => Work::GetItem { queue, by: By::Key("a".into()) },
-        10 => Work::Remove { queue, which: Which::Key("b".into()) },
-        11..14 => Work::Commit {
+        0..3 => JobOp::Set { queue, changes: policy(random) },
+        3..7 => JobOp::SetSchedule { queue, schedule: schedule(random) },
+        7 => JobOp::DeleteSchedule { queue, name: "two".into() },
+        8 => JobOp::ListSchedules { queue, after: "".into(), most: 10 },
+        9 => JobOp::GetItem { queue, by: By::Key("a".into()) },
+        10 => JobOp::Remove { queue, which: Which::Key("b".into()) },
+        11..14 => JobOp::Commit {
             acks: Vec::new(),
             pushes: vec![batch(random, time), batch(random, time)],
         },
         _ => {
             let Batch { queue, items } = batch(random, time);
-            Work::Push { queue, items }
+            JobOp::Push { queue, items }
         }
     }
 }
 
 /// A worker acks, and pushes a follow-up.
-pub(crate) fn commit(random: &mut Random, time: u64, acks: Vec<u64>) -> Work {
+pub(crate) fn commit(random: &mut Random, time: u64, acks: Vec<u64>) -> JobOp {
     let Batch { queue, mut items } = batch(random, time);
     items.truncate(1);
-    Work::Commit { acks, pushes: vec![Batch { queue, items }] }
+    JobOp::Commit { acks, pushes: vec![Batch { queue, items }] }
 }
 
 /// Each receive has a worker's name of its own, by which its operations are found in the order.
-pub(crate) fn riders(call: usize, acks: Vec<u64>) -> Riders {
-    Riders { acks, worker: Some(format!("call {call}").into()) }
+pub(crate) fn extras(call: usize, acks: Vec<u64>) -> ReceiveExtras {
+    ReceiveExtras { acks, worker: Some(format!("call {call}").into()) }
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ftqueue::testing::work::{
-    Batch, By, Content, Done, ItemOptions, Occurrence, Released, Riders, Schedule, SettingChanges,
-    State, Which, Work,
+    Batch, By, Content, ItemOptions, JobOp, JobReply, Occurrence, ReceiveExtras, Released,
+    Schedule, SettingChanges, State, Which,
 };
 use ftqueue::testing::{
-    Action, Command, Incarnation, Level, Limits, Member, Name, Operation, Queues, ReplicaId, Reply,
-    RequestName, SlotBatch, Upkeep, decode_operations,
+    Command, Incarnation, IntegerOp, InternalOp, Level, Limits, Member, Name, Operation, Queues,
+    ReplicaId, Reply, RequestName, SlotBatch, decode_operations,
 };
 
 use crate::check::Model;
@@ -125,23 +125,24 @@ impl Run {
         let (id, lease) =
             (self.random.below(self.leases.len() as u64 + 5), self.maybe(700, &[1, 2]));
         let work = match self.random.below(100) {
-            0..12 => Work::Push { queue, items: self.batch().items },
-            12..20 => Work::Commit {
+            0..12 => JobOp::Push { queue, items: self.batch().items },
+            12..20 => JobOp::Commit {
                 acks: self.leases(0),
                 pushes: (0..=self.random.below(2)).map(|_| self.batch()).collect(),
             },
             20..42 => {
                 let acks = if self.random.per_mille(400) { self.leases(1) } else { Vec::new() };
-                let riders = Riders { acks, worker: self.maybe(500, &["w1", "w2"]).map(Arc::from) };
-                Work::Receive {
+                let extras =
+                    ReceiveExtras { acks, worker: self.maybe(500, &["w1", "w2"]).map(Arc::from) };
+                JobOp::Receive {
                     queues: vec![queue, self.queue()],
                     most: self.random.pick(&[1, 1, 3]),
                     lease,
-                    riders,
+                    extras,
                 }
             }
-            42..47 => Work::Ack { leases: self.leases(1) },
-            47..52 => Work::Renew { leases: self.leases(1), lease },
+            42..47 => JobOp::Ack { leases: self.leases(1) },
+            47..52 => JobOp::Renew { leases: self.leases(1), lease },
             52..60 => {
                 use Released::{Dead, Failed, Untried};
                 let as_what = self.random.pick(&[
@@ -152,27 +153,28 @@ impl Run {
                     Untried(1),
                     Dead,
                 ]);
-                Work::Release {
+                JobOp::Release {
                     leases: self.leases(1),
                     as_what,
                     error: self.random.pick(&["", "broken"]).into(),
                 }
             }
-            60..63 => Work::Set { queue, changes: self.changes() },
-            63 if self.random.per_mille(100) => Work::Delete { queue },
+            60..63 => JobOp::Set { queue, changes: self.changes() },
+            63 if self.random.per_mille(100) => JobOp::Delete { queue },
             63..65 => {
-                Work::ListItems { queue, state: self.maybe(500, &STATES), after: 0, most: 1_000 }
+                JobOp::ListItems { queue, state: self.maybe(500, &STATES), after: 0, most: 1_000 }
             }
-            65 => Work::ListQueues { prefix: "".into(), after: None, most: 9 },
-            66..68 => {
-                Work::GetItem { queue, by: if lease.is_some() { By::Key(key) } else { By::Id(id) } }
-            }
-            68 => Work::Remove { queue, which: Which::State(self.random.pick(&STATES)) },
-            69 => Work::Remove {
+            65 => JobOp::ListQueues { prefix: "".into(), after: None, most: 9 },
+            66..68 => JobOp::GetItem {
+                queue,
+                by: if lease.is_some() { By::Key(key) } else { By::Id(id) },
+            },
+            68 => JobOp::Remove { queue, which: Which::State(self.random.pick(&STATES)) },
+            69 => JobOp::Remove {
                 queue,
                 which: if lease.is_some() { Which::Key(key) } else { Which::Ids(vec![id]) },
             },
-            70..72 => Work::Retry { queue, ids: Vec::new() },
+            70..72 => JobOp::Retry { queue, ids: Vec::new() },
             72 => {
                 let (cron, next) = (self.random.pick(&["a", "b"]).into(), self.occurrence());
                 let schedule = Schedule {
@@ -184,21 +186,21 @@ impl Run {
                     last: 0,
                     skips: Default::default(),
                 };
-                Work::SetSchedule { queue, schedule }
+                JobOp::SetSchedule { queue, schedule }
             }
-            73 if lease.is_none() => Work::DeleteSchedule { queue, name: key },
-            73 => Work::ListSchedules { queue, after: "".into(), most: 1 },
+            73 if lease.is_none() => JobOp::DeleteSchedule { queue, name: key },
+            73 => JobOp::ListSchedules { queue, after: "".into(), most: 1 },
             74..80 => {
                 let queue = self.random.between(1, 3).cast_signed();
                 let actions = [
-                    Action::Push { queue, item: 5 },
-                    Action::Pop { queue },
-                    Action::Pop { queue },
-                    Action::Top { queue },
+                    IntegerOp::Push { queue, item: 5 },
+                    IntegerOp::Pop { queue },
+                    IntegerOp::Pop { queue },
+                    IntegerOp::Top { queue },
                 ];
                 return self.random.pick(&actions).into();
             }
-            _ => return self.upkeep().into(),
+            _ => return self.internal().into(),
         };
         work.into()
     }
@@ -207,24 +209,24 @@ impl Run {
         Occurrence { time: self.now + self.random.between(1, 200), local: self.random.below(999) }
     }
 
-    fn upkeep(&mut self) -> Upkeep {
+    fn internal(&mut self) -> InternalOp {
         self.now += self.random.below(40);
         // The members' calendars differ a little.
         let now = self.now - self.random.below(30);
         match self.random.below(26) {
-            0..9 => Upkeep::Tick { from: self.clock },
-            9 => Upkeep::Sweep { at: self.clock },
-            10..17 => Upkeep::Due { now },
+            0..9 => InternalOp::Tick { from: self.clock },
+            9 => InternalOp::Sweep { at: self.clock },
+            10..17 => InternalOp::Due { now },
             17..23 if self.unbroken.level() >= Level::RATES => {
                 let (queue, is_fraction) = (self.random.pick(&[1, 2]), self.random.per_mille(300));
                 let batch =
                     SlotBatch { queue, is_fraction, until: self.clock + self.random.below(5) };
-                Upkeep::Refill { batch, count: self.random.between(1, 2) }
+                InternalOp::Refill { batch, count: self.random.between(1, 2) }
             }
             _ => {
                 let version = self.unbroken.firings().next().map_or(1, |(_, version, _)| version)
                     - self.random.below(2);
-                Upkeep::Fire {
+                InternalOp::Fire {
                     version,
                     now,
                     at: now - self.random.below(500),
@@ -235,9 +237,9 @@ impl Run {
     }
 
     /// Executes a command everywhere, and compares all that follows from it.
-    fn execute(&mut self, command: Command) -> Option<Done> {
+    fn execute(&mut self, command: Command) -> Option<JobReply> {
         let can_be_named =
-            matches!(&command, Command::Work(work) if work.batches().next().is_some());
+            matches!(&command, Command::Job(work) if work.batches().next().is_some());
         let request = (can_be_named && self.random.per_mille(500)).then(|| {
             self.requests += 1;
             RequestName { client: "me".into(), number: self.requests }
@@ -258,22 +260,22 @@ impl Run {
             Command::Configure(_) | Command::InForce(_) => {
                 unreachable!("the queues know nothing of the list")
             }
-            Command::Work(work) => Some(self.model.work(work).map(Reply::Done)),
-            Command::Action(action) => Some(self.model.act(*action).map(Reply::Answer)),
-            Command::Upkeep(upkeep) => {
-                self.clock += u64::from(matches!(**upkeep, Upkeep::Tick { .. }));
-                self.model.upkeep(upkeep);
+            Command::Job(work) => Some(self.model.work(work).map(Reply::Job)),
+            Command::Integer(action) => Some(self.model.act(*action).map(Reply::Integer)),
+            Command::Internal(internal) => {
+                self.clock += u64::from(matches!(**internal, InternalOp::Tick { .. }));
+                self.model.internal(internal);
                 None
             }
         };
         assert_eq!(answer.map(|answer| answer.result), expected, "{operation:?}");
 
-        let stirred = self.unbroken.take_stirred();
+        let woken = self.unbroken.take_woken();
         for (name, before) in QUEUES.into_iter().zip(before) {
             let available = self.unbroken.available(&Name::from(name));
             assert_eq!(available, self.model.available(name), "{name} after {operation:?}");
             assert!(
-                available <= before || stirred.contains(&Name::from(name)),
+                available <= before || woken.contains(&Name::from(name)),
                 "{name} wakes nobody: {operation:?}"
             );
         }
@@ -291,7 +293,7 @@ impl Run {
             .seen
             .entry(kind.chars().take_while(char::is_ascii_alphabetic).collect())
             .or_default() += 1;
-        let Some(Ok(Reply::Done(done))) = expected else { return None };
+        let Some(Ok(Reply::Job(done))) = expected else { return None };
         self.leases.extend(done.handed_out().iter().map(|item| item.lease));
         Some(done)
     }
@@ -312,20 +314,20 @@ impl Run {
         for queue in queues() {
             let changes =
                 SettingChanges { paused: Some(false), keep_dead: Some(1), ..Default::default() };
-            self.execute(Work::Set { queue: queue.clone(), changes }.into());
+            self.execute(JobOp::Set { queue: queue.clone(), changes }.into());
             for name in ["k", "l"] {
                 self.execute(
-                    Work::DeleteSchedule { queue: queue.clone(), name: name.into() }.into(),
+                    JobOp::DeleteSchedule { queue: queue.clone(), name: name.into() }.into(),
                 );
             }
         }
-        self.execute(Upkeep::Due { now: self.now + 10_000 }.into());
+        self.execute(InternalOp::Due { now: self.now + 10_000 }.into());
         for _ in 0..2_000 {
-            let receive = Work::Receive {
+            let receive = JobOp::Receive {
                 queues: queues(),
                 most: 100,
                 lease: None,
-                riders: Riders::default(),
+                extras: ReceiveExtras::default(),
             };
             let leases: Vec<_> = self
                 .execute(receive.into())
@@ -335,9 +337,9 @@ impl Run {
                 .map(|it| it.lease)
                 .collect();
             if !leases.is_empty() {
-                assert_eq!(self.execute(Work::Ack { leases }.into()), Some(Done::Lost(0)));
+                assert_eq!(self.execute(JobOp::Ack { leases }.into()), Some(JobReply::Lost(0)));
             } else if self.unbroken.needs_clock() {
-                self.execute(Upkeep::Tick { from: self.clock }.into());
+                self.execute(InternalOp::Tick { from: self.clock }.into());
             } else {
                 break;
             }
@@ -346,7 +348,7 @@ impl Run {
         let mut empty = Queues::new(Limits::DEFAULT);
         for queue in queues() {
             empty.apply(&Operation::new(
-                Work::Set { queue, changes: SettingChanges::default() },
+                JobOp::Set { queue, changes: SettingChanges::default() },
                 None,
             ));
         }
@@ -364,7 +366,7 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         let upgrade = run.random.pick(&[0, 100, 200, 400]);
         for step in 0..400 {
             if step == upgrade {
-                run.execute(Upkeep::Raise { level: Level::RATES }.into());
+                run.execute(InternalOp::Raise { level: Level::RATES }.into());
             }
             let command = run.command();
             run.execute(command);

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    ClusterKey, MAX_PLACES, MAX_TRANSFER, MIN_PATH, Notice, NoticeFrom, Opener, PathNotice,
+    ClusterKey, MAX_SLOTS, MAX_TRANSFER, MIN_PATH, Notice, NoticeFrom, Opener, PathNotice,
     ReplicaId, is_notice, open_notice,
 };
 
@@ -88,7 +88,7 @@ impl Carrier {
         Self {
             changes: options.paths.changes.clone(),
             runs: vec![vec![(0, 0, 0); options.replicas]; options.replicas],
-            opener: Opener::new(key, ReplicaId(u8::MAX), MAX_PLACES),
+            opener: Opener::new(key, ReplicaId(u8::MAX), MAX_SLOTS),
             parts: Default::default(),
         }
     }

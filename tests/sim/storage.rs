@@ -2,9 +2,9 @@
 //! nothing that was not written.
 
 use ftqueue::testing::{
-    Action, Append, Body, Disk, Entry, Fold, Incarnation, Level, LocalSeq, Made, Member,
-    MessageName, Operation, Record, Replay as _, ReplicaId, Seq, Snapshot, Storage, StorageError,
-    Upkeep, ViewNumber, make_snapshot,
+    Append, Body, Disk, Entry, Fold, Incarnation, IntegerOp, InternalOp, Level, LocalSeq, Made,
+    Member, MessageName, Operation, Record, Replay as _, ReplicaId, Seq, Snapshot, Storage,
+    StorageError, ViewNumber, make_snapshot,
 };
 
 use crate::disk::SimDisk;
@@ -45,7 +45,7 @@ impl Writer {
                 let length = 1 + random.below(300) as usize;
                 // Operations that can be read, and are about so long.
                 let queue = random.below(255) as i64;
-                let operation = Operation::new(Action::Size { queue }, None);
+                let operation = Operation::new(IntegerOp::Size { queue }, None);
                 let mut payload = Vec::new();
                 while payload.is_empty() || payload.len() < length {
                     operation.encode(&mut payload);
@@ -160,9 +160,9 @@ fn what_was_synced_is_read_back_after_any_crash() {
     println!("{seen:?}");
     let Seen { lost, full, full_at_sync, .. } = seen;
     assert!(lost > 100 && full > 100 && full_at_sync > 100, "{seen:?}");
-    let Seen { recoveries_cut_short, snapshots, snapshots_cut_short, no_room, .. } = seen;
+    let Seen { recoveries_cut_short, snapshots, snapshots_cut_short, no_space, .. } = seen;
     assert!(recoveries_cut_short > 100, "{seen:?}");
-    assert!(snapshots > 100 && snapshots_cut_short > 100 && no_room > 20, "{seen:?}");
+    assert!(snapshots > 100 && snapshots_cut_short > 100 && no_space > 20, "{seen:?}");
 }
 
 /// What the lives met.
@@ -175,7 +175,7 @@ struct Seen {
     snapshots: usize,
     snapshots_cut_short: usize,
     /// For a snapshot.
-    no_room: usize,
+    no_space: usize,
 }
 
 /// A process ends, mostly with the power.
@@ -226,7 +226,7 @@ fn live(
                 match snapshot(&mut storage, disk) {
                     Ok(None) => {}
                     Ok(Some(Made::Snapshot { .. })) => seen.snapshots += 1,
-                    Ok(Some(Made::Full)) => seen.no_room += 1,
+                    Ok(Some(Made::Full)) => seen.no_space += 1,
                     Err(StorageError::Failed { .. }) => {
                         seen.snapshots_cut_short += 1;
                         break;
@@ -377,9 +377,9 @@ fn a_changed_bit_is_found() {
 /// format, which the release before refuses.
 #[test]
 fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
-    let before = Operation::new(Action::Create { label: 1 }, None);
+    let before = Operation::new(IntegerOp::Create { label: 1 }, None);
     assert_eq!(formats_after_crashes(before, Level::WIDE), [(3, 2), (4, 2), (4, 3)]);
-    let before = Operation::new(Upkeep::Raise { level: Level::WIDE }, None);
+    let before = Operation::new(InternalOp::Raise { level: Level::WIDE }, None);
     assert_eq!(formats_after_crashes(before, Level::RATES), [(4, 2), (5, 2), (5, 3)]);
 }
 
@@ -400,7 +400,7 @@ fn formats_after_crashes(before: Operation, level: Level) -> Vec<(u8, usize)> {
     let records = [
         Record::Promise(view),
         entry(1, before),
-        entry(2, Operation::new(Upkeep::Raise { level }, None)),
+        entry(2, Operation::new(InternalOp::Raise { level }, None)),
     ];
     let mut outcomes = std::collections::BTreeSet::new();
     for seed in 0..200 {

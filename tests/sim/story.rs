@@ -46,8 +46,8 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use ftqueue::testing::work::{Content, Work};
-use ftqueue::testing::{Action, Chunk, Datagram, MAX_PLACES, MAX_TRANSFER, PlantedBug, Subject};
+use ftqueue::testing::work::{Content, JobOp};
+use ftqueue::testing::{Chunk, Datagram, IntegerOp, MAX_SLOTS, MAX_TRANSFER, PlantedBug, Subject};
 
 use crate::options::{AMPLE_MEMORY, Loss, MILLISECOND, Options};
 use crate::trace::{describe, kind};
@@ -73,7 +73,7 @@ pub(crate) enum Fate {
 }
 
 /// The machine in each place of a list.
-pub(crate) type Places = [Option<u8>; MAX_PLACES];
+pub(crate) type Places = [Option<u8>; MAX_SLOTS];
 
 /// What else a script does.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -118,8 +118,8 @@ pub(crate) struct Story {
 /// What a script has somebody ask of a replica: one of the seven calls, or one of producers and workers with how long it waits.
 #[derive(Default)]
 pub(crate) struct Asked {
-    pub(crate) calls: Vec<(u64, usize, Action)>,
-    pub(crate) work: Vec<(u64, usize, Work, Option<u64>)>,
+    pub(crate) calls: Vec<(u64, usize, IntegerOp)>,
+    pub(crate) work: Vec<(u64, usize, JobOp, Option<u64>)>,
 }
 
 impl Story {
@@ -223,18 +223,18 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
             ["call", at, node, action, arguments @ ..] => {
                 let argument = |index: usize| item(arguments[index]);
                 let action = match *action {
-                    "create" => Action::Create { label: argument(0) },
-                    "push" => Action::Push { queue: argument(0), item: argument(1) },
-                    "pop" => Action::Pop { queue: argument(0) },
-                    "top" => Action::Top { queue: argument(0) },
-                    "size" => Action::Size { queue: argument(0) },
+                    "create" => IntegerOp::Create { label: argument(0) },
+                    "push" => IntegerOp::Push { queue: argument(0), item: argument(1) },
+                    "pop" => IntegerOp::Pop { queue: argument(0) },
+                    "top" => IntegerOp::Top { queue: argument(0) },
+                    "size" => IntegerOp::Size { queue: argument(0) },
                     other => panic!("{other} is no operation"),
                 };
                 asked.calls.push((time(at), replica(node), action));
             }
             ["load", at, node, queue, count] => {
                 for (place, at) in (0..number(count)).map(|place| (place, number(at) + place)) {
-                    let action = Action::Push { queue: item(queue), item: place as i64 };
+                    let action = IntegerOp::Push { queue: item(queue), item: place as i64 };
                     asked.calls.push((at * MILLISECOND, replica(node), action));
                 }
             }
@@ -312,26 +312,26 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
 }
 
 /// What a producer or worker asks, and how long it waits.
-fn work(what: &str, arguments: &[&str]) -> (Work, Option<u64>) {
+fn work(what: &str, arguments: &[&str]) -> (JobOp, Option<u64>) {
     let number = |word: &str| word.parse::<u64>().unwrap_or_else(|_| panic!("{word} is no number"));
     match (what, arguments) {
         ("push", [queue, count]) => {
             let job = |place: u64| Content::new(0, Vec::new(), place.to_string().as_bytes());
             let items = (1..=number(count)).map(job).collect();
-            (Work::Push { queue: (*queue).into(), items }, None)
+            (JobOp::Push { queue: (*queue).into(), items }, None)
         }
         ("receive", [queue, lease, wait]) => {
             let lease = u32::try_from(number(lease)).ok();
-            let work = Work::Receive {
+            let work = JobOp::Receive {
                 queues: vec![(*queue).into()],
                 most: 1,
                 lease,
-                riders: Default::default(),
+                extras: Default::default(),
             };
             (work, Some(number(wait) * MILLISECOND))
         }
-        ("ack", [lease]) => (Work::Ack { leases: vec![number(lease)] }, None),
-        ("renew", [lease]) => (Work::Renew { leases: vec![number(lease)], lease: None }, None),
+        ("ack", [lease]) => (JobOp::Ack { leases: vec![number(lease)] }, None),
+        ("renew", [lease]) => (JobOp::Renew { leases: vec![number(lease)], lease: None }, None),
         other => panic!("nobody can ask {other:?}"),
     }
 }

@@ -1,6 +1,6 @@
 //! How stories tell what replicas send, and what workers ask and are answered.
 
-use ftqueue::testing::work::{Done, Item, Work};
+use ftqueue::testing::work::{Item, JobOp, JobReply};
 use ftqueue::testing::{Chunk, DiskId, MessageName, Subject};
 
 /// A chunk's kind, as scripts name it.
@@ -87,8 +87,9 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
         }
         Chunk::GarbageRequest { from } => format!("from {from}"),
         Chunk::Garbage { runs } => format!("{runs:?}"),
-        Chunk::Known { lives } => {
-            let known = lives.iter().map(|known| format!("{} {}", known.life.id, known.view));
+        Chunk::Known { incarnations } => {
+            let known =
+                incarnations.iter().map(|known| format!("{} {}", known.member.id, known.view));
             known.collect::<Vec<_>>().join(", ")
         }
         Chunk::NewDisks { disks } | Chunk::Formatted { disks } => {
@@ -128,31 +129,31 @@ fn numbers(leases: &[u64]) -> String {
 }
 
 /// What a worker or producer asks.
-pub(crate) fn describe_work(work: &Work) -> String {
+pub(crate) fn describe_work(work: &JobOp) -> String {
     match work {
-        Work::Push { queue, items } => format!("to push {} to {queue}", items.len()),
-        Work::Receive { queues, most, lease, .. } => {
+        JobOp::Push { queue, items } => format!("to push {} to {queue}", items.len()),
+        JobOp::Receive { queues, most, lease, .. } => {
             let seconds = lease.map(|seconds| format!(" for {seconds} s")).unwrap_or_default();
             format!("to lease {most} of {}{seconds}", queues.join(", "))
         }
-        Work::Ack { leases } => format!("to ack {}", numbers(leases)),
-        Work::Renew { leases, .. } => format!("to renew {}", numbers(leases)),
+        JobOp::Ack { leases } => format!("to ack {}", numbers(leases)),
+        JobOp::Renew { leases, .. } => format!("to renew {}", numbers(leases)),
         other => format!("{other:?}"),
     }
 }
 
 /// What it is answered.
-pub(crate) fn describe_done(done: &Done) -> String {
+pub(crate) fn describe_done(done: &JobReply) -> String {
     let item = |item: &Item| {
         let Item { queue, id, lease, attempts, .. } = item;
         format!("item {id} of {queue} by lease {lease}, attempt {attempts}")
     };
     match done {
-        Done::Pushed { first } => format!("that it has items from {first} on"),
-        Done::Received(items) if items.is_empty() => "that there is nothing".to_owned(),
-        Done::Received(items) => items.iter().map(item).collect::<Vec<_>>().join(", "),
-        Done::Lost(0) => "that it counts".to_owned(),
-        Done::Lost(_) => "that it is lost".to_owned(),
+        JobReply::Pushed { first } => format!("that it has items from {first} on"),
+        JobReply::Received(items) if items.is_empty() => "that there is nothing".to_owned(),
+        JobReply::Received(items) => items.iter().map(item).collect::<Vec<_>>().join(", "),
+        JobReply::Lost(0) => "that it counts".to_owned(),
+        JobReply::Lost(_) => "that it is lost".to_owned(),
         other => format!("{other:?}"),
     }
 }

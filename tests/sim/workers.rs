@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ftqueue::testing::work::{
-    Content, Done, Item, Released, SettingChanges, State, Which, Work, limits,
+    Content, Item, JobOp, JobReply, Released, SettingChanges, State, Which, limits,
 };
 use ftqueue::testing::{Executed, Reply, RequestName};
 
@@ -28,13 +28,13 @@ pub(crate) const QUEUES: [&str; 2] = ["mail", "7"];
 pub(crate) struct WorkCall {
     pub(crate) actor: usize,
     pub(crate) node: usize,
-    pub(crate) work: Work,
+    pub(crate) work: JobOp,
     pub(crate) name: Option<RequestName>,
     pub(crate) invoked: u64,
     /// When its replica sent the operation, as far as it says: leases last as long from then on.
     pub(crate) sent: u64,
     pub(crate) returned: u64,
-    pub(crate) patience: u64,
+    pub(crate) timeout: u64,
     pub(crate) wait: Option<u64>,
     pub(crate) outcome: Outcome,
     /// Whether its caller went before it was answered.
@@ -49,7 +49,7 @@ impl WorkCall {
         let Outcome::Executed(Executed { result, .. }) = &self.outcome else {
             return false;
         };
-        !matches!(result, Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items))) if items.is_empty())
+        !matches!(result, Ok(Reply::Job(JobReply::Received(items) | JobReply::Exchanged(_, items))) if items.is_empty())
     }
 }
 
@@ -59,7 +59,7 @@ const NOBODY: usize = usize::MAX;
 /// What somebody does next.
 enum Next {
     /// Push other items, or the same again while that may not have worked.
-    Push(Option<Work>),
+    Push(Option<JobOp>),
     Receive,
     /// Say what became of these leases.
     Finish(Vec<u64>),
@@ -72,7 +72,7 @@ struct Actor {
     next: Next,
     /// Of a producer: its last request's number, and which of its names this is.
     number: u64,
-    life: u64,
+    incarnation: u64,
 }
 
 /// All of them.
@@ -97,7 +97,7 @@ impl Workers {
         let actor = |index: usize| Actor {
             next: if index < PRODUCERS { Next::Push(None) } else { Next::Receive },
             number: 0,
-            life: 0,
+            incarnation: 0,
         };
         let actors = (0..PRODUCERS + WORKERS).map(actor).collect();
         let random = Random::new(seed ^ 0x776f_726b_6572_7300);
@@ -133,7 +133,7 @@ impl Workers {
     }
 
     /// A call of a story, to be asked later.
-    pub(crate) fn tell(&mut self, node: usize, work: Work, wait: Option<u64>) -> usize {
+    pub(crate) fn tell(&mut self, node: usize, work: JobOp, wait: Option<u64>) -> usize {
         self.add(NOBODY, node, (work, None), 0, (wait.unwrap_or(0) + 10 * SECOND, wait))
     }
 
@@ -141,9 +141,9 @@ impl Workers {
         &mut self,
         actor: usize,
         node: usize,
-        (work, name): (Work, Option<RequestName>),
+        (work, name): (JobOp, Option<RequestName>),
         invoked: u64,
-        (patience, wait): (u64, Option<u64>),
+        (timeout, wait): (u64, Option<u64>),
     ) -> usize {
         let (returned, outcome, gone) = (u64::MAX, Outcome::Unknown, false);
         self.calls.push(WorkCall {
@@ -154,7 +154,7 @@ impl Workers {
             invoked,
             sent: invoked,
             returned,
-            patience,
+            timeout,
             wait,
             outcome,
             gone,
@@ -207,7 +207,7 @@ impl Workers {
                     actor.number += u64::from(work.batches().next().is_some());
                     work
                 });
-                let client = format!("producer {index}.{}", actor.life).into();
+                let client = format!("producer {index}.{}", actor.incarnation).into();
                 name = work.batches().next().map(|_| RequestName { client, number: actor.number });
                 actor.next = Next::Push(Some(work.clone()));
                 work
@@ -220,35 +220,35 @@ impl Workers {
             Next::Finish(leases) if self.has_options && random.per_mille(400) => {
                 wait = Some(if healed.is_some() { 0 } else { random.below(SECOND) });
                 let (queues, most) = (QUEUES.map(Into::into).to_vec(), 1 + random.below(3) as u32);
-                let riders = jobs::riders(self.calls.len(), leases.clone());
-                Work::Receive { queues, most, lease: Some(1), riders }
+                let extras = jobs::extras(self.calls.len(), leases.clone());
+                JobOp::Receive { queues, most, lease: Some(1), extras }
             }
             Next::Receive => {
                 wait = Some(if healed.is_some() { 0 } else { random.below(2 * SECOND) });
                 let lease = Some(1 + random.below(3) as u32);
                 let most = 1 + random.below(5) as u32;
-                let riders = self.has_options.then(|| jobs::riders(self.calls.len(), Vec::new()));
-                Work::Receive {
+                let extras = self.has_options.then(|| jobs::extras(self.calls.len(), Vec::new()));
+                JobOp::Receive {
                     queues: QUEUES.map(Into::into).to_vec(),
                     most,
                     lease,
-                    riders: riders.unwrap_or_default(),
+                    extras: extras.unwrap_or_default(),
                 }
             }
             Next::Finish(leases) if self.backlog.is_some_and(|it| random.per_mille(it.dead)) => {
                 let (leases, error) = (leases.clone(), "hopeless".into());
-                Work::Release { leases, as_what: Released::Dead, error }
+                JobOp::Release { leases, as_what: Released::Dead, error }
             }
             Next::Finish(leases) => finish(random, leases.clone(), healed.is_some()),
             Next::Count(queue) => {
-                Work::Set { queue: QUEUES[*queue].into(), changes: SettingChanges::default() }
+                JobOp::Set { queue: QUEUES[*queue].into(), changes: SettingChanges::default() }
             }
         };
         let all: Vec<usize> = (0..self.replicas).collect();
         let node = random.pick(healed.unwrap_or(&all));
         // A disk can stay so slow that a sync takes 3 s, and the jobs must still end.
-        let patience = if self.has_options && healed.is_some() { 15 } else { 3 } * SECOND;
-        Some(self.add(index, node, (work, name), now, (patience, wait)))
+        let timeout = if self.has_options && healed.is_some() { 15 } else { 3 } * SECOND;
+        Some(self.add(index, node, (work, name), now, (timeout, wait)))
     }
 
     /// A call has ended. Gives after how long its caller goes on, if that one does by himself.
@@ -270,16 +270,16 @@ impl Workers {
         let none_left = |counts: [u64; 4]| counts[..3] == [0; 3];
         actor.next = match (result, std::mem::replace(&mut actor.next, Next::Rest)) {
             (_, Next::Push(_)) => Next::Push(None),
-            (Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items))), _)
+            (Ok(Reply::Job(JobReply::Received(items) | JobReply::Exchanged(_, items))), _)
                 if items.len() > call.withheld.len() =>
             {
                 let leases = items.iter().map(|item: &Item| item.lease);
                 Next::Finish(leases.filter(|lease| !call.withheld.contains(lease)).collect())
             }
-            (Ok(Reply::Done(Done::Received(_) | Done::Exchanged(..))), _) if healed => {
+            (Ok(Reply::Job(JobReply::Received(_) | JobReply::Exchanged(..))), _) if healed => {
                 Next::Count(0)
             }
-            (Ok(Reply::Done(Done::Settings(queue))), Next::Count(place)) => {
+            (Ok(Reply::Job(JobReply::Settings(queue))), Next::Count(place)) => {
                 match none_left(queue.counts) {
                     true if place + 1 == QUEUES.len() => Next::Rest,
                     true => Next::Count(place + 1),
@@ -292,7 +292,7 @@ impl Workers {
         let pause = match (self.backlog, &actor.next) {
             (Some(backlog), Next::Push(_)) => backlog.push_pause,
             (Some(backlog), Next::Receive) if !healed => backlog.work_pause,
-            (Some(_), _) if matches!(call.work, Work::Receive { .. } | Work::Ack { .. }) => {
+            (Some(_), _) if matches!(call.work, JobOp::Receive { .. } | JobOp::Ack { .. }) => {
                 5 * MILLISECOND
             }
             _ if healed => 200 * MILLISECOND,
@@ -303,7 +303,7 @@ impl Workers {
     }
 }
 
-fn push(random: &mut Random, now: u64) -> Work {
+fn push(random: &mut Random, now: u64) -> JobOp {
     let queue = random.pick(&QUEUES).into();
     let item = |random: &mut Random| {
         // Some are longer than a datagram, and a few than a window.
@@ -315,11 +315,11 @@ fn push(random: &mut Random, now: u64) -> Work {
         let body: Vec<u8> = (0..length).map(|_| random.below(256) as u8).collect();
         Content::new(now, vec![("k", "v")], &body)
     };
-    Work::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
+    JobOp::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
 }
 
 /// Most of these bodies get stubs.
-fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> Work {
+fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> JobOp {
     let queue = random.pick(&QUEUES).into();
     let item = |random: &mut Random| {
         let length = match random.below(10) {
@@ -333,40 +333,40 @@ fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> Work {
         body.iter_mut().step_by(64).for_each(|byte| *byte = random.next() as u8);
         Content::new(now, vec![("k", "v")], &body[..length as usize])
     };
-    Work::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
+    JobOp::Push { queue, items: (0..1 + random.below(3)).map(|_| item(random)).collect() }
 }
 
 /// What becomes of received items. A worker that has died says nothing: then its leases end.
-fn finish(random: &mut Random, leases: Vec<u64>, healed: bool) -> Work {
+fn finish(random: &mut Random, leases: Vec<u64>, healed: bool) -> JobOp {
     let error: Box<str> = "broken".into();
     match random.below(20) {
-        _ if healed => Work::Ack { leases },
-        0 => Work::Renew { leases, lease: Some(2) },
-        1 => Work::Release { leases, as_what: Released::Failed(None), error },
-        2 => Work::Release { leases, as_what: Released::Failed(Some(0)), error },
-        3 => Work::Release { leases, as_what: Released::Untried(0), error: "".into() },
-        4 => Work::Release { leases, as_what: Released::Dead, error },
+        _ if healed => JobOp::Ack { leases },
+        0 => JobOp::Renew { leases, lease: Some(2) },
+        1 => JobOp::Release { leases, as_what: Released::Failed(None), error },
+        2 => JobOp::Release { leases, as_what: Released::Failed(Some(0)), error },
+        3 => JobOp::Release { leases, as_what: Released::Untried(0), error: "".into() },
+        4 => JobOp::Release { leases, as_what: Released::Dead, error },
         // It does something else: as if it had died.
         5..8 => operate(random),
-        _ => Work::Ack { leases },
+        _ => JobOp::Ack { leases },
     }
 }
 
 /// What an operator does at any time.
-fn operate(random: &mut Random) -> Work {
+fn operate(random: &mut Random) -> JobOp {
     let queue: Box<str> = random.pick(&QUEUES).into();
     let most = limits::MAX_TOUCHED as u32;
     match random.below(20) {
         0..4 => {
             let ids = (0..3).map(|_| 1 + random.below(60)).collect();
-            Work::Remove { queue, which: Which::Ids(ids) }
+            JobOp::Remove { queue, which: Which::Ids(ids) }
         }
-        4..6 => Work::Remove { queue, which: Which::State(State::Dead) },
-        6..10 => Work::Retry { queue, ids: Vec::new() },
-        10..13 => Work::ListQueues { prefix: "".into(), after: None, most },
-        13..16 => Work::ListItems { queue, state: None, after: random.below(20), most },
-        16 => Work::Delete { queue: "mail".into() },
-        _ => Work::Set { queue, changes: SettingChanges::default() },
+        4..6 => JobOp::Remove { queue, which: Which::State(State::Dead) },
+        6..10 => JobOp::Retry { queue, ids: Vec::new() },
+        10..13 => JobOp::ListQueues { prefix: "".into(), after: None, most },
+        13..16 => JobOp::ListItems { queue, state: None, after: random.below(20), most },
+        16 => JobOp::Delete { queue: "mail".into() },
+        _ => JobOp::Set { queue, changes: SettingChanges::default() },
     }
 }
 
@@ -381,13 +381,14 @@ pub(crate) fn check_leases(calls: &[WorkCall]) {
                 _,
                 Outcome::Executed(Executed {
                     sequence,
-                    result: Ok(Reply::Done(Done::Received(items) | Done::Exchanged(_, items))),
+                    result:
+                        Ok(Reply::Job(JobReply::Received(items) | JobReply::Exchanged(_, items))),
                     ..
                 }),
             ) => {
                 handed.extend(items.iter().map(|item| (*sequence, call, item)));
             }
-            (Work::Release { leases, .. } | Work::Renew { leases, .. }, outcome)
+            (JobOp::Release { leases, .. } | JobOp::Renew { leases, .. }, outcome)
                 if !matches!(outcome, Outcome::NotExecuted) =>
             {
                 other_ends.extend(leases);

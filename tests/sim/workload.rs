@@ -1,7 +1,7 @@
 //! Simulated clients: each asks some operations at a time, at any replica, and waits for the answers; where its requests
 //! have names it may ask again.
 
-use ftqueue::testing::{Action, Executed, Rejection, Reply, RequestName};
+use ftqueue::testing::{Executed, IntegerOp, Rejection, Reply, RequestName};
 
 use crate::options::{MILLISECOND, Names, Options, SECOND};
 use crate::random::Random;
@@ -21,9 +21,9 @@ impl Outcome {
     pub(crate) fn told(&self) -> String {
         match self {
             Self::Executed(executed) => match &executed.result {
-                Ok(Reply::Answer(answer)) => format!("{answer:?}, sequence {}", executed.sequence),
+                Ok(Reply::Integer(answer)) => format!("{answer:?}, sequence {}", executed.sequence),
                 Ok(Reply::Configured(outcome)) => format!("{outcome:?}"),
-                Ok(Reply::Done(done)) => {
+                Ok(Reply::Job(done)) => {
                     format!("{}, sequence {}", describe_done(done), executed.sequence)
                 }
                 Err(rejection) => format!("{rejection:?}, sequence {}", executed.sequence),
@@ -51,18 +51,18 @@ pub(crate) struct Call {
     /// Who waits for it: one of a client's callers, each of which waits for one call; `usize::MAX` for nobody.
     pub(crate) caller: usize,
     pub(crate) node: usize,
-    pub(crate) action: Action,
+    pub(crate) action: IntegerOp,
     pub(crate) name: Option<RequestName>,
     pub(crate) invoked: u64,
     pub(crate) returned: u64,
-    pub(crate) patience: u64,
+    pub(crate) timeout: u64,
     pub(crate) outcome: Outcome,
 }
 
 /// A client that names its requests. When it is refused as forgotten, or gives up its first request, it begins anew.
 #[derive(Clone, Default)]
 struct Client {
-    life: u64,
+    incarnation: u64,
     /// The number of its last request.
     last: u64,
     /// Whether its first request is answered: until then it has no other.
@@ -118,16 +118,16 @@ impl Workload {
         self.waiting += 1;
         let action = self.draw_action();
         let impatient = self.random.per_mille(self.impatient);
-        let patience =
+        let timeout =
             if impatient { self.random.below(5 * MILLISECOND) + 1 } else { 3_600 * SECOND };
-        let patience = if self.retries { self.patience(patience) } else { patience };
+        let timeout = if self.retries { self.timeout(timeout) } else { timeout };
         let node = self.random.below(self.replicas as u64) as usize;
         let name = self.next_name(caller / self.pipeline);
-        Some(self.add(caller, node, action, name, now, patience))
+        Some(self.add(caller, node, action, name, now, timeout))
     }
 
     /// A call of a story, to be asked later.
-    pub(crate) fn tell(&mut self, node: usize, action: Action) -> usize {
+    pub(crate) fn tell(&mut self, node: usize, action: IntegerOp) -> usize {
         self.waiting += 1;
         self.add(usize::MAX, node, action, None, 0, 3_600 * SECOND)
     }
@@ -152,12 +152,12 @@ impl Workload {
         let caller = if again == Again::Unanswered { caller } else { usize::MAX };
         let action = if again == Again::Other { self.draw_action() } else { action };
         let node = self.retry_random.pick(nodes);
-        let patience = self.patience(3_600 * SECOND);
-        Some(self.add(caller, node, action, name, now, patience))
+        let timeout = self.timeout(3_600 * SECOND);
+        Some(self.add(caller, node, action, name, now, timeout))
     }
 
     /// How a client that tries again waits: often not for long.
-    fn patience(&mut self, otherwise: u64) -> u64 {
+    fn timeout(&mut self, otherwise: u64) -> u64 {
         if self.retry_random.per_mille(200) {
             self.retry_random.below(100 * MILLISECOND) + 1
         } else {
@@ -169,20 +169,20 @@ impl Workload {
         &mut self,
         caller: usize,
         node: usize,
-        action: Action,
+        action: IntegerOp,
         name: Option<RequestName>,
         invoked: u64,
-        patience: u64,
+        timeout: u64,
     ) -> usize {
         let (returned, outcome) = (u64::MAX, Outcome::Unknown);
-        self.calls.push(Call { caller, node, action, name, invoked, returned, patience, outcome });
+        self.calls.push(Call { caller, node, action, name, invoked, returned, timeout, outcome });
         self.calls.len() - 1
     }
 
     fn next_name(&mut self, index: usize) -> Option<RequestName> {
         let client = &mut self.clients[index];
         client.last += 1;
-        let name = format!("{index}.{}", client.life);
+        let name = format!("{index}.{}", client.incarnation);
         let name = match self.names {
             Names::None => return None,
             Names::Short => name,
@@ -201,10 +201,10 @@ impl Workload {
             outcome,
             Outcome::Executed(Executed { result: Err(Rejection::RequestForgotten { .. }), .. })
         );
-        if !name.client.ends_with(&format!(".{}", client.life)) {
+        if !name.client.ends_with(&format!(".{}", client.incarnation)) {
             // It is of an earlier life.
         } else if forgotten || name.number == 1 && !matches!(outcome, Outcome::Executed(_)) {
-            *client = Client { life: client.life + 1, last: 0, begun: false };
+            *client = Client { incarnation: client.incarnation + 1, last: 0, begun: false };
         } else if name.number == 1 {
             client.begun = true;
         }
@@ -240,19 +240,19 @@ impl Workload {
         (asks && random.per_mille(often)).then(|| random.below(longest))
     }
 
-    fn draw_action(&mut self) -> Action {
+    fn draw_action(&mut self) -> IntegerOp {
         let random = &mut self.random;
         // One more than there are: some calls name a queue that is not there.
         let queue = random.between(1, self.queues as u64 + 1) as i64;
         let item = self.calls.len() as i64 - 1_000;
         match random.below(100) {
-            0..8 => Action::Create { label: queue },
-            8..12 => Action::Id { label: queue },
-            12 => Action::Destroy { queue: random.between(1, 40) as i64 },
-            13..55 => Action::Push { queue, item },
-            55..85 => Action::Pop { queue },
-            85..93 => Action::Top { queue },
-            _ => Action::Size { queue },
+            0..8 => IntegerOp::Create { label: queue },
+            8..12 => IntegerOp::Id { label: queue },
+            12 => IntegerOp::Destroy { queue: random.between(1, 40) as i64 },
+            13..55 => IntegerOp::Push { queue, item },
+            55..85 => IntegerOp::Pop { queue },
+            85..93 => IntegerOp::Top { queue },
+            _ => IntegerOp::Size { queue },
         }
     }
 }

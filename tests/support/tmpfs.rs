@@ -55,7 +55,7 @@ impl Tmpfs {
     }
 
     /// Gives back what [`Self::fill`] took.
-    pub(crate) fn make_room(&self) {
+    pub(crate) fn make_space(&self) {
         fs::remove_file(self.ballast()).unwrap();
     }
 

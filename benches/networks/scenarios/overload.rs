@@ -18,7 +18,7 @@ use crate::options::{Options, Pushes};
 
 const CONNECTIONS: usize = 16 * NODES;
 /// Twice the deadline that a replica gives a call without one.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
     heading("network | answer | pushes of 200 kB | after, ms");
@@ -37,7 +37,7 @@ pub(super) async fn measure(options: &Options, zones: &Zones) -> Result {
             let request = load.queue.push_request(jobs.clone(), &load.ledger);
             pushes.spawn_local(async move {
                 let begun = Instant::now();
-                (jobs, timeout(PATIENCE, service.push(request)).await, begun.elapsed())
+                (jobs, timeout(TIMEOUT, service.push(request)).await, begun.elapsed())
             });
         }
         let always_shown = ["confirmed", "`OVERLOADED`", "deadline expired"];

@@ -32,11 +32,11 @@ struct Refusals {
     /// Since the start, by reason.
     totals: BTreeMap<&'static str, u64>,
     /// The keys that had a line within the interval, and their next line.
-    recent: BTreeMap<Key, Option<Line>>,
+    recent: BTreeMap<Key, Option<FirstRefusal>>,
 }
 
 /// The first of `count` refusals.
-struct Line {
+struct FirstRefusal {
     address: SocketAddr,
     call: String,
     why: String,
@@ -49,7 +49,7 @@ impl Audit {
         let key = (denial.caller().map(str::to_owned), denial.reason());
         let line = |count| {
             let call = beginning(call.as_bytes(), MAX_CALL);
-            Line { address, call, why: denial.to_string(), count }
+            FirstRefusal { address, call, why: denial.to_string(), count }
         };
         let mut refusals = self.lock();
         *refusals.totals.entry(denial.reason()).or_default() += 1;
@@ -83,7 +83,7 @@ impl Audit {
     }
 }
 
-fn log((caller, reason): &Key, Line { address, call, why, count }: &Line) {
+fn log((caller, reason): &Key, FirstRefusal { address, call, why, count }: &FirstRefusal) {
     // Strings are logged in quotes, so a queue's name cannot pass for another field.
     warn!(target: TARGET, caller, %address, call, reason, count, why, "audit: refused");
 }

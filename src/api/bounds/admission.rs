@@ -40,15 +40,15 @@ const KEPT_FOR_LOOKS: usize = 64;
 /// Admits calls as long as there are places.
 #[derive(Clone)]
 pub(in crate::api) struct Admission {
-    calls: Places,
-    streams: Places,
+    calls: Permits,
+    streams: Permits,
     /// A stream of reflection needs one of these too.
-    reflections: Places,
-    looks: Places,
+    reflections: Permits,
+    looks: Permits,
 }
 
 #[derive(Clone)]
-struct Places {
+struct Permits {
     free: Arc<Semaphore>,
     limit: usize,
 }
@@ -56,12 +56,12 @@ struct Places {
 impl Admission {
     /// With so many places for calls, and so many for streams, of which only some can be of reflection.
     pub(in crate::api) fn new(calls: usize, streams: usize, reflections: usize) -> Self {
-        let places = |limit| Places { free: Arc::new(Semaphore::new(limit)), limit };
+        let permits = |limit| Permits { free: Arc::new(Semaphore::new(limit)), limit };
         Self {
-            calls: places(calls),
-            streams: places(streams),
-            reflections: places(reflections),
-            looks: places(KEPT_FOR_LOOKS),
+            calls: permits(calls),
+            streams: permits(streams),
+            reflections: permits(reflections),
+            looks: permits(KEPT_FOR_LOOKS),
         }
     }
 }
@@ -108,7 +108,7 @@ where
             let failure = Failure::TooManyStreams { limit: reflections.limit };
             return Box::pin(async { Ok(Status::from(failure).into_http()) });
         };
-        let Places { free, limit } = if is_stream { streams } else { calls };
+        let Permits { free, limit } = if is_stream { streams } else { calls };
         let place = Arc::clone(free).try_acquire_owned();
         let place = match place {
             Err(_) if LOOKS.contains(&path) => Arc::clone(&looks.free).try_acquire_owned(),

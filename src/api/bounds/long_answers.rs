@@ -29,7 +29,7 @@ pub(in crate::api) struct Share(OnceLock<Arc<Semaphore>>);
 
 /// The room that one answer has taken. It goes into the extensions of the response, for [`hold`].
 #[derive(Clone)]
-pub(in crate::api) struct Room {
+pub(in crate::api) struct Budget {
     _taken: Arc<[OwnedSemaphorePermit; 2]>,
     unread: Arc<Unread>,
 }
@@ -52,19 +52,19 @@ impl LongAnswers {
         bytes: usize,
         share: &Share,
         unread: &Arc<Unread>,
-    ) -> Room {
+    ) -> Budget {
         let bytes = u32::try_from(bytes.min(self.share)).expect("a share is small");
         let share = share.0.get_or_init(|| Arc::new(Semaphore::new(self.share)));
         let of_share = Arc::clone(share).acquire_many_owned(bytes).await;
         let of_all = Arc::clone(&self.free).acquire_many_owned(bytes).await;
         let taken = [of_share, of_all].map(|taken| taken.expect("a room is never closed"));
-        Room { _taken: Arc::new(taken), unread: Arc::clone(unread) }
+        Budget { _taken: Arc::new(taken), unread: Arc::clone(unread) }
     }
 }
 
 /// Ties an answer's room to its bytes: HTTP/2 keeps them until the caller reads, long after the body is dropped.
 pub(in crate::api) fn hold(mut response: Response<Body>) -> Response<Body> {
-    let Some(room) = response.extensions_mut().remove::<Room>() else {
+    let Some(room) = response.extensions_mut().remove::<Budget>() else {
         return response;
     };
     response.map(|body| {
@@ -76,15 +76,15 @@ pub(in crate::api) fn hold(mut response: Response<Body>) -> Response<Body> {
 
 /// The same bytes, which keep `held` until the last of them is dropped.
 pub(in crate::api) fn owning(bytes: Bytes, held: impl Send + 'static) -> Bytes {
-    Bytes::from_owner(Held { bytes, _held: held })
+    Bytes::from_owner(Charged { bytes, _held: held })
 }
 
-struct Held<T> {
+struct Charged<T> {
     bytes: Bytes,
     _held: T,
 }
 
-impl<T> AsRef<[u8]> for Held<T> {
+impl<T> AsRef<[u8]> for Charged<T> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

@@ -26,12 +26,12 @@ const PREFIX: usize = 5;
 /// The room for the long requests of all connections.
 #[derive(Clone)]
 pub(in crate::api) struct LongRequests {
-    medium: Room,
-    long: Room,
+    medium: Budget,
+    long: Budget,
 }
 
 #[derive(Clone)]
-struct Room {
+struct Budget {
     free: Arc<Semaphore>,
     /// Its size, in bytes.
     limit: usize,
@@ -42,7 +42,7 @@ pub(in crate::api) type Taken = Arc<OnceLock<OwnedSemaphorePermit>>;
 
 impl LongRequests {
     pub(in crate::api) fn new(capacity: &Capacity) -> Self {
-        let room = |limit| Room { free: Arc::new(Semaphore::new(limit)), limit };
+        let room = |limit| Budget { free: Arc::new(Semaphore::new(limit)), limit };
         Self { medium: room(capacity.medium_requests), long: room(capacity.long_requests) }
     }
 

@@ -22,7 +22,7 @@ use tower::util::BoxCloneSyncService;
 use super::answer::Json;
 use super::json::from_json;
 use super::refusal::Refusal;
-use super::request::{LONGEST_OTHER, LONGEST_PUSH, Room, malformed};
+use super::request::{Budget, LONGEST_OTHER, LONGEST_PUSH, malformed};
 use crate::api::bounds::capacity::Capacity;
 use crate::api::bounds::long_answers::owning;
 use crate::api::deadline;
@@ -42,7 +42,7 @@ pub(in crate::api) struct Bridge {
     grpc: Grpc,
     /// The unary methods, by path.
     methods: BTreeMap<String, MethodDescriptor>,
-    room: Room,
+    room: Budget,
 }
 
 /// How an answer is written.
@@ -65,7 +65,7 @@ impl Bridge {
                 methods.insert(format!("/{}/{}", service.full_name(), method.name()), method);
             }
         }
-        Ok(Self { grpc, methods, room: Room::new(capacity) })
+        Ok(Self { grpc, methods, room: Budget::new(capacity) })
     }
 
     /// The unary method at this path.

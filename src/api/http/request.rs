@@ -26,7 +26,7 @@ const QUOTED: usize = 400;
 
 /// The room for the long bodies that are being read.
 #[derive(Clone)]
-pub(super) struct Room {
+pub(super) struct Budget {
     free: Arc<Semaphore>,
     /// Its size, in bytes.
     limit: usize,
@@ -34,7 +34,7 @@ pub(super) struct Room {
     inflating: Arc<Mutex<()>>,
 }
 
-impl Room {
+impl Budget {
     pub(super) fn new(capacity: &Capacity) -> Self {
         let limit = capacity.long_requests.max(LONGEST_PUSH);
         Self { free: Arc::new(Semaphore::new(limit)), limit, inflating: Arc::default() }
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn bodies_are_inflated_in_steps_and_one_at_a_time() {
-        let (room, zipped) = (Room::new(&Capacity::of(0)), gzip(&vec![0; LONGEST_OTHER]));
+        let (room, zipped) = (Budget::new(&Capacity::of(0)), gzip(&vec![0; LONGEST_OTHER]));
         let read = || Box::pin(room.read(zipped.clone().into(), LONGEST_OTHER, true));
         let (mut first, mut second) = (read(), read());
         assert!(poll(first.as_mut()).is_pending());
@@ -177,7 +177,7 @@ mod tests {
 
     #[tokio::test]
     async fn long_bodies_share_a_room_and_short_ones_need_none() {
-        let room = Room::new(&Capacity::of(0));
+        let room = Budget::new(&Capacity::of(0));
         let read = async |length| room.read(vec![0; length].into(), LONGEST_PUSH, false).await;
         let others = room.free.try_acquire_many(room.limit as u32).unwrap();
         assert!(read(SHORT).await.is_ok());

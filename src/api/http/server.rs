@@ -109,7 +109,7 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
-    use crate::api::transport::connections::Places;
+    use crate::api::transport::connections::Permits;
     use crate::tls::Protocol;
 
     /// A connection that has had a request, and has then been idle for so long. Time stands still afterwards.
@@ -121,7 +121,7 @@ mod tests {
         let mut caller = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         caller.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         let incoming =
-            connections::accept(listener, Protocol::Http, Arc::default(), Places::up_to(1));
+            connections::accept(listener, Protocol::Http, Arc::default(), Permits::up_to(1));
         let (stop, stopping) = watch::channel(false);
         tokio::spawn(serve(incoming, Router::new().route("/", get(async || "fine")), stopping));
         assert!(request(&mut caller).await.unwrap().ends_with("fine"));

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use crate::api::errors::Failure;
 use crate::operation::Operation;
-use crate::operation::work::{Item, Released, Work};
-use crate::runtime::{Handle, Whereabouts};
+use crate::operation::work::{Item, JobOp, Released};
+use crate::runtime::{BodyStatus, Handle};
 
 /// How long an answer waits for its bodies at most.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// For how many seconds an item without its body is not handed out again, so that the others go on.
 const DELAY: u32 = 10;
 /// The last error of an item whose body no replica has.
 const BODY_LOST: &str = "body lost";
 /// How long its release may take. Otherwise its lease ends by itself.
-const RELEASE_PATIENCE: Duration = Duration::from_secs(10);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Puts bodies in the place of stubs, as far as they come within the time that is `left`. Says what became of each
 /// stub that remains, in their order.
@@ -22,16 +22,16 @@ pub(super) async fn complete(
     replica: &Handle,
     items: &mut [Item],
     left: Duration,
-) -> Vec<Whereabouts> {
+) -> Vec<BodyStatus> {
     let stubs: Vec<_> = items.iter().filter_map(|item| item.content.stub()).collect();
     let mut remaining = Vec::new();
     if stubs.is_empty() {
         return remaining;
     }
-    let found = replica.find_bodies(&stubs, left.min(PATIENCE)).await;
+    let found = replica.find_bodies(&stubs, left.min(TIMEOUT)).await;
     for (item, found) in items.iter_mut().filter(|item| item.content.stub().is_some()).zip(found) {
         match found {
-            Whereabouts::Here(content) => item.content = content,
+            BodyStatus::Here(content) => item.content = content,
             other => remaining.push(other),
         }
     }
@@ -48,13 +48,12 @@ pub(super) async fn complete_page(
     left: Duration,
 ) -> Result<(), Failure> {
     let remaining = complete(replica, items, left).await;
-    if remaining.contains(&Whereabouts::Coming) {
+    if remaining.contains(&BodyStatus::Coming) {
         return Err(Failure::BodyUnavailable { is_late: true });
     }
     let mut remaining = remaining.into_iter();
-    items.retain(|item| {
-        item.content.stub().is_none() || remaining.next() == Some(Whereabouts::Lost)
-    });
+    items
+        .retain(|item| item.content.stub().is_none() || remaining.next() == Some(BodyStatus::Lost));
     Ok(())
 }
 
@@ -66,12 +65,12 @@ pub(super) async fn complete_page(
 pub(super) fn release_incomplete(
     replica: &Handle,
     items: &mut Vec<Item>,
-    remaining: Vec<Whereabouts>,
+    remaining: Vec<BodyStatus>,
 ) -> Result<(), Failure> {
     let incomplete = items.extract_if(.., |item| item.content.stub().is_some());
     let (mut leases, mut lost) = (Vec::new(), Vec::new());
     for (item, found) in incomplete.zip(&remaining) {
-        if *found == Whereabouts::Lost { &mut lost } else { &mut leases }.push(item.lease);
+        if *found == BodyStatus::Lost { &mut lost } else { &mut leases }.push(item.lease);
     }
     if remaining.is_empty() {
         return Ok(());
@@ -82,9 +81,9 @@ pub(super) fn release_incomplete(
     {
         if !leases.is_empty() {
             let release =
-                Operation::new(Work::Release { leases, as_what, error: error.into() }, None);
+                Operation::new(JobOp::Release { leases, as_what, error: error.into() }, None);
             let replica = replica.clone();
-            tokio::spawn(async move { replica.submit(release, RELEASE_PATIENCE).await.ok() });
+            tokio::spawn(async move { replica.submit(release, RELEASE_TIMEOUT).await.ok() });
         }
     }
     if items.is_empty() { Err(Failure::BodyUnavailable { is_late }) } else { Ok(()) }

@@ -14,7 +14,7 @@ use tower::Service;
 
 use super::{QueuesService, bodies};
 use crate::api::bounds::capacity::Capacity;
-use crate::api::bounds::long_answers::{self, LongAnswers, Room};
+use crate::api::bounds::long_answers::{self, Budget, LongAnswers};
 use crate::api::bounds::long_requests::LongRequests;
 use crate::api::bounds::push_fields::PushFields;
 use crate::api::errors::Failure;
@@ -80,19 +80,15 @@ pub(super) struct Reservation<'a> {
     answers: &'a LongAnswers,
     origin: Arc<Origin>,
     begun: Instant,
-    patience: Duration,
-    room: Option<Room>,
+    timeout: Duration,
+    room: Option<Budget>,
 }
 
 impl<'a> Reservation<'a> {
-    /// No room yet, for a call that may take `patience` from now on.
-    pub(super) fn of<T>(
-        request: &Request<T>,
-        patience: Duration,
-        answers: &'a LongAnswers,
-    ) -> Self {
+    /// No room yet, for a call that may take `timeout` from now on.
+    pub(super) fn of<T>(request: &Request<T>, timeout: Duration, answers: &'a LongAnswers) -> Self {
         let origin = Arc::clone(request.extensions().get().expect("each connection has one"));
-        Self { answers, origin, begun: Instant::now(), patience, room: None }
+        Self { answers, origin, begun: Instant::now(), timeout, room: None }
     }
 
     /// Waits for room for a page of so many queues, before the call is executed. Gives the time that is left for the call.
@@ -124,7 +120,7 @@ impl<'a> Reservation<'a> {
         let begun = Instant::now();
         let shortest = items.iter().map(|item| item.time_left).min().unwrap_or_default();
         // A lease of 1 s that took long to commit must still leave time to read.
-        self.patience = self.patience.min(begun - self.begun + (shortest / 2).max(LEAST_WAIT));
+        self.timeout = self.timeout.min(begun - self.begun + (shortest / 2).max(LEAST_WAIT));
         let unheard = Unheard { items, executor };
         let waiting = executor.replica().waiting_answer();
         self.take(bytes, true).await?;
@@ -148,7 +144,7 @@ impl<'a> Reservation<'a> {
 
     /// The time that the call still has.
     pub(super) fn left(&self) -> Duration {
-        self.patience.saturating_sub(self.begun.elapsed())
+        self.timeout.saturating_sub(self.begun.elapsed())
     }
 
     /// `sent`: whether the call was executed.

@@ -20,7 +20,7 @@ use super::bounds::capacity::Capacity;
 use super::bounds::long_answers::LongAnswers;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
-use crate::operation::work::{Done, Work};
+use crate::operation::work::{JobOp, JobReply};
 use crate::operation::{Command, Executed, Rejection, Reply};
 use crate::proto::queues_server::Queues;
 use crate::proto::{
@@ -45,8 +45,8 @@ pub(super) struct QueuesService {
 
 /// What came of a call.
 struct Answered {
-    work: Arc<Work>,
-    done: Done,
+    work: Arc<JobOp>,
+    done: JobReply,
     sequence: u64,
     duplicate: bool,
 }
@@ -58,13 +58,13 @@ impl QueuesService {
         Self { executor, receives: Semaphore::new(max_receives), max_receives, answers }
     }
 
-    async fn execute(&self, call: Call, check: Check, work: Work) -> Result<Answered, Status> {
+    async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {
         check.finish().map_err(Failure::Invalid)?;
         let work = Arc::new(work);
-        let executed = self.executor.execute(call, Command::Work(Arc::clone(&work))).await?;
+        let executed = self.executor.execute(call, Command::Job(Arc::clone(&work))).await?;
         let Executed { sequence, duplicate, result } = executed;
         match result {
-            Ok(Reply::Done(done)) => Ok(Answered { work, done, sequence, duplicate }),
+            Ok(Reply::Job(done)) => Ok(Answered { work, done, sequence, duplicate }),
             Ok(reply) => panic!("a call of Queues was answered {reply:?}"),
             Err(rejection) => {
                 let subject = subject(&work, rejection);
@@ -83,9 +83,11 @@ impl Answered {
 
     /// The leases of the call that do not count any more.
     fn lost(&self) -> Vec<u64> {
-        let (Done::Lost(lost) | Done::Exchanged(lost, _)) = self.done else { return Vec::new() };
-        let places = self.work.leases().iter().enumerate();
-        places.filter(|(place, _)| lost & 1 << place != 0).map(|(_, lease)| *lease).collect()
+        let (JobReply::Lost(lost) | JobReply::Exchanged(lost, _)) = self.done else {
+            return Vec::new();
+        };
+        let permits = self.work.leases().iter().enumerate();
+        permits.filter(|(place, _)| lost & 1 << place != 0).map(|(_, lease)| *lease).collect()
     }
 }
 
@@ -99,7 +101,7 @@ impl Queues for QueuesService {
         let queue = check.name("queue", queue);
         let contents = check.items("items", &items);
         drop(items);
-        let answered = self.execute(call, check, Work::Push { queue, items: contents }).await?;
+        let answered = self.execute(call, check, JobOp::Push { queue, items: contents }).await?;
         let Answered { sequence, duplicate, .. } = answered;
         Ok(Response::new(PushResponse { ids: answered.ids(), sequence, duplicate }))
     }
@@ -128,22 +130,22 @@ impl Queues for QueuesService {
         };
         let mut check = Check::default();
         let wait = check.wait(request.get_ref().wait.as_ref());
-        let (patience, most) = wait_of(&request, wait);
+        let (timeout, most) = wait_of(&request, wait);
         let since = request.extensions().get::<WaitsSince>().cloned().unwrap_or_default();
         let mut call = Call::of(&request);
-        (call.patience, call.wait) = (patience, Some(Wait { most, since }));
-        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        (call.timeout, call.wait) = (timeout, Some(Wait { most, since }));
+        let mut room = Reservation::of(&request, call.timeout, &self.answers);
         let ReceiveRequest { queues, max_items, lease_duration, wait: _, acks, worker, as_text } =
             request.into_inner();
         let queues = check.queues(queues);
         let most = check.most_items(max_items);
         let lease = check.lease(lease_duration);
-        let riders = check.riders(acks, worker);
+        let extras = check.extras(acks, worker);
         let answered =
-            self.execute(call, check, Work::Receive { queues, most, lease, riders }).await?;
-        let (lost, acks_done) = (answered.lost(), matches!(answered.done, Done::Exchanged(..)));
+            self.execute(call, check, JobOp::Receive { queues, most, lease, extras }).await?;
+        let (lost, acks_done) = (answered.lost(), matches!(answered.done, JobReply::Exchanged(..)));
         let Answered {
-            done: Done::Received(mut items) | Done::Exchanged(_, mut items),
+            done: JobReply::Received(mut items) | JobReply::Exchanged(_, mut items),
             sequence,
             ..
         } = answered
@@ -161,7 +163,7 @@ impl Queues for QueuesService {
         let AckRequest { leases, request } = request.into_inner();
         call.request = check.request(request);
         check.ids("leases", &leases);
-        let answered = self.execute(call, check, Work::Ack { leases }).await?;
+        let answered = self.execute(call, check, JobOp::Ack { leases }).await?;
         let lost = answered.lost();
         let Answered { sequence, duplicate, .. } = answered;
         Ok(Response::new(AckResponse { lost, sequence, duplicate }))
@@ -176,7 +178,7 @@ impl Queues for QueuesService {
         let RenewRequest { leases, lease_duration } = request.into_inner();
         check.ids("leases", &leases);
         let lease = check.lease(lease_duration);
-        let work = Work::Renew { leases, lease };
+        let work = JobOp::Renew { leases, lease };
         let answered = self.execute(call, check, work).await?;
         let lost = answered.lost();
         Ok(Response::new(RenewResponse { lost, sequence: answered.sequence }))
@@ -192,7 +194,7 @@ impl Queues for QueuesService {
         check.ids("leases", &leases);
         let as_what = check.released(delay, untried, dead);
         let error = request::cut(error);
-        let work = Work::Release { leases, as_what, error };
+        let work = JobOp::Release { leases, as_what, error };
         let answered = self.execute(call, check, work).await?;
         let lost = answered.lost();
         Ok(Response::new(ReleaseResponse { lost, sequence: answered.sequence }))
@@ -206,7 +208,7 @@ impl Queues for QueuesService {
         let mut check = Check::default();
         let work = check.set(request.into_inner());
         let answered = self.execute(call, check, work).await?;
-        let Answered { done: Done::Settings(queue), sequence, .. } = answered else {
+        let Answered { done: JobReply::Settings(queue), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
         let queue = Some(settings::queue(&queue));
@@ -220,7 +222,7 @@ impl Queues for QueuesService {
         let call = Call::of(&request);
         let mut check = Check::default();
         let queue = check.name("queue", request.into_inner().queue);
-        let answered = self.execute(call, check, Work::Delete { queue }).await?;
+        let answered = self.execute(call, check, JobOp::Delete { queue }).await?;
         Ok(Response::new(DeleteQueueResponse { sequence: answered.sequence }))
     }
 
@@ -229,16 +231,16 @@ impl Queues for QueuesService {
         request: Request<ListQueuesRequest>,
     ) -> Result<Response<ListQueuesResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut room = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let ListQueuesRequest { prefix, page_size, page_token } = request.into_inner();
         let prefix = check.prefix(prefix);
         let most = check.page_size(page_size);
         let after = check.name_token(page_token);
-        call.patience = room.for_queues(most).await?;
-        let work = Work::ListQueues { prefix, after, most };
+        call.timeout = room.for_queues(most).await?;
+        let work = JobOp::ListQueues { prefix, after, most };
         let answered = self.execute(call, check, work).await?;
-        let Answered { done: Done::Queues(queues, next), sequence, .. } = answered else {
+        let Answered { done: JobReply::Queues(queues, next), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
         let queues = queues.iter().map(settings::queue).collect();
@@ -251,7 +253,7 @@ impl Queues for QueuesService {
         request: Request<ListItemsRequest>,
     ) -> Result<Response<ListItemsResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut room = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let ListItemsRequest { queue, state, page_size, page_token, as_text } =
             request.into_inner();
@@ -259,10 +261,10 @@ impl Queues for QueuesService {
         let state = check.state(state);
         let most = check.page_size(page_size);
         let after = check.id_token(&page_token);
-        call.patience = room.for_items(most).await?;
-        let work = Work::ListItems { queue, state, after, most };
+        call.timeout = room.for_items(most).await?;
+        let work = JobOp::ListItems { queue, state, after, most };
         let answered = self.execute(call, check, work).await?;
-        let Answered { done: Done::Items(mut items, next), sequence, .. } = answered else {
+        let Answered { done: JobReply::Items(mut items, next), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
         bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
@@ -274,13 +276,14 @@ impl Queues for QueuesService {
         request: Request<GetItemRequest>,
     ) -> Result<Response<GetItemResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut room = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let GetItemRequest { queue, by, as_text } = request.into_inner();
-        let work = Work::GetItem { queue: check.name("queue", queue), by: check.by(by) };
-        call.patience = room.for_items(1).await?;
+        let work = JobOp::GetItem { queue: check.name("queue", queue), by: check.by(by) };
+        call.timeout = room.for_items(1).await?;
         let answered = self.execute(call, check, work).await?;
-        let Answered { done: Done::Items(mut items, _), sequence, duplicate, .. } = answered else {
+        let Answered { done: JobReply::Items(mut items, _), sequence, duplicate, .. } = answered
+        else {
             unanswerable(&answered.done)
         };
         bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
@@ -299,8 +302,8 @@ impl Queues for QueuesService {
         let RemoveItemsRequest { queue, ids, state, key } = request.into_inner();
         let queue = check.name("queue", queue);
         let which = check.which(ids, state, key);
-        let answered = self.execute(call, check, Work::Remove { queue, which }).await?;
-        let Answered { done: Done::Changed(removed), sequence, .. } = answered else {
+        let answered = self.execute(call, check, JobOp::Remove { queue, which }).await?;
+        let Answered { done: JobReply::Changed(removed), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
         Ok(Response::new(RemoveItemsResponse { removed, sequence }))
@@ -315,8 +318,8 @@ impl Queues for QueuesService {
         let RetryItemsRequest { queue, ids } = request.into_inner();
         let queue = check.name("queue", queue);
         check.any_ids("ids", &ids);
-        let answered = self.execute(call, check, Work::Retry { queue, ids }).await?;
-        let Answered { done: Done::Changed(retried), sequence, .. } = answered else {
+        let answered = self.execute(call, check, JobOp::Retry { queue, ids }).await?;
+        let Answered { done: JobReply::Changed(retried), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
         Ok(Response::new(RetryItemsResponse { retried, sequence }))
@@ -327,15 +330,15 @@ impl Queues for QueuesService {
         request: Request<SetScheduleRequest>,
     ) -> Result<Response<SetScheduleResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut room = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let schedule = request.into_inner().schedule.unwrap_or_default();
         let queue = schedule.queue.clone();
         let as_text = schedule.item.as_ref().is_some_and(|item| !item.text.is_empty());
         let work = check.schedule(schedule);
-        call.patience = room.for_schedules(1).await?;
+        call.timeout = room.for_schedules(1).await?;
         let answered = self.execute(call, check, work).await?;
-        let Done::Schedules(set, _) = &answered.done else { unanswerable(&answered.done) };
+        let JobReply::Schedules(set, _) = &answered.done else { unanswerable(&answered.done) };
         let schedule = set.first().map(|schedule| response::schedule(&queue, schedule, as_text));
         Ok(room.respond(SetScheduleResponse { schedule, sequence: answered.sequence }))
     }
@@ -347,7 +350,7 @@ impl Queues for QueuesService {
         let call = Call::of(&request);
         let mut check = Check::default();
         let DeleteScheduleRequest { queue, name } = request.into_inner();
-        let work = Work::DeleteSchedule {
+        let work = JobOp::DeleteSchedule {
             queue: check.name("queue", queue),
             name: check.name("name", name),
         };
@@ -360,17 +363,17 @@ impl Queues for QueuesService {
         request: Request<ListSchedulesRequest>,
     ) -> Result<Response<ListSchedulesResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.patience, &self.answers);
+        let mut room = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let ListSchedulesRequest { queue: name, page_size, page_token, as_text } =
             request.into_inner();
         let queue = check.name("queue", name.clone());
         let most = check.page_size(page_size);
         let after = check.name_token(page_token).unwrap_or_default();
-        call.patience = room.for_schedules(most).await?;
+        call.timeout = room.for_schedules(most).await?;
         let answered =
-            self.execute(call, check, Work::ListSchedules { queue, after, most }).await?;
-        let Answered { done: Done::Schedules(page, is_more), sequence, .. } = answered else {
+            self.execute(call, check, JobOp::ListSchedules { queue, after, most }).await?;
+        let Answered { done: JobReply::Schedules(page, is_more), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
         let last = page.last().filter(|_| is_more);
@@ -382,7 +385,7 @@ impl Queues for QueuesService {
 }
 
 /// The queue or the lease that a rejection is about. The state machine tells only its place in the call.
-fn subject(work: &Work, rejection: Rejection) -> Option<(&'static str, String)> {
+fn subject(work: &JobOp, rejection: Rejection) -> Option<(&'static str, String)> {
     match rejection {
         Rejection::QueueAtLimit { batch, .. } => {
             Some(("queue", work.batches().nth(batch.into())?.0.to_owned()))
@@ -395,6 +398,6 @@ fn subject(work: &Work, rejection: Rejection) -> Option<(&'static str, String)> 
 }
 
 /// The state machine answers each call with its own kind of answer.
-fn unanswerable(done: &Done) -> ! {
+fn unanswerable(done: &JobReply) -> ! {
     panic!("a call was answered {done:?}")
 }

@@ -7,7 +7,7 @@ use super::times::{self, now};
 use crate::operation::work::limits::{
     MAX_AHEAD, MAX_BODY, MAX_HEADER_BYTES, MAX_HEADERS, MAX_ITEMS, MAX_NAMES, MAX_SCHEDULED,
 };
-use crate::operation::work::{Batch, Content, ItemOptions, Occurrence, Schedule, Work};
+use crate::operation::work::{Batch, Content, ItemOptions, JobOp, Occurrence, Schedule};
 use crate::proto;
 
 impl Check {
@@ -22,7 +22,7 @@ impl Check {
             .collect()
     }
 
-    pub(super) fn commit(&mut self, acks: Vec<u64>, pushes: Vec<proto::Batch>) -> Work {
+    pub(super) fn commit(&mut self, acks: Vec<u64>, pushes: Vec<proto::Batch>) -> JobOp {
         self.any_ids("acks", &acks);
         let items: usize = pushes.iter().map(|batch| batch.items.len()).sum();
         if acks.is_empty() && pushes.is_empty() {
@@ -42,13 +42,13 @@ impl Check {
             queue: self.name(&format!("pushes[{place}].queue"), batch.queue),
             items: self.items(&format!("pushes[{place}].items"), &batch.items),
         };
-        Work::Commit {
+        JobOp::Commit {
             acks,
             pushes: pushes.into_iter().enumerate().take(MAX_NAMES).map(batch).collect(),
         }
     }
 
-    pub(super) fn schedule(&mut self, schedule: proto::Schedule) -> Work {
+    pub(super) fn schedule(&mut self, schedule: proto::Schedule) -> JobOp {
         let proto::Schedule { queue, name, cron, time_zone, item, .. } = schedule;
         let (queue, name) = (self.name("schedule.queue", queue), self.name("schedule.name", name));
         let (cron, zone) = crate::cron::normalize(&cron, &time_zone).unwrap_or_else(|invalid| {
@@ -75,7 +75,7 @@ impl Check {
             (name.into(), cron.into(), zone.into(), Occurrence::default());
         let schedule =
             Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
-        Work::SetSchedule { queue, schedule }
+        JobOp::SetSchedule { queue, schedule }
     }
 
     fn item(

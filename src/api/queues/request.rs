@@ -12,7 +12,7 @@ use crate::operation::options::Options;
 use crate::operation::work::limits::{
     LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
-use crate::operation::work::{By, Released, Riders, State, Which};
+use crate::operation::work::{By, ReceiveExtras, Released, State, Which};
 use crate::proto;
 
 /// How many queues or items a page has where nobody says.
@@ -215,9 +215,12 @@ impl Check {
     }
 
     /// What comes with a receive.
-    pub(super) fn riders(&mut self, acks: Vec<u64>, worker: String) -> Riders {
+    pub(super) fn extras(&mut self, acks: Vec<u64>, worker: String) -> ReceiveExtras {
         self.any_ids("acks", &acks);
-        Riders { acks, worker: (!worker.is_empty()).then(|| self.name("worker", worker).into()) }
+        ReceiveExtras {
+            acks,
+            worker: (!worker.is_empty()).then(|| self.name("worker", worker).into()),
+        }
     }
 
     /// Gives what is wrong, if anything.
@@ -232,13 +235,13 @@ impl Check {
 pub(super) fn wait_of<T>(request: &Request<T>, wait: Option<Duration>) -> (Duration, Duration) {
     let header = request.metadata().get(deadline::HEADER).and_then(|value| value.to_str().ok());
     let since = request.extensions().get::<Arrived>().map_or(Duration::ZERO, |at| at.elapsed());
-    let patience = match (header, wait) {
+    let timeout = match (header, wait) {
         (None, Some(wait)) => (wait + BESIDES_WAIT).min(deadline::LONGEST),
-        _ => deadline::patience(header),
+        _ => deadline::timeout(header),
     };
-    let patience = patience.saturating_sub(since);
-    let most = patience * 9 / 10;
-    (patience, wait.map_or(most, |wait| wait.min(most)))
+    let timeout = timeout.saturating_sub(since);
+    let most = timeout * 9 / 10;
+    (timeout, wait.map_or(most, |wait| wait.min(most)))
 }
 
 /// An error of a worker: what is too long is cut, for who reports a failure must not fail at that.

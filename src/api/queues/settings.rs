@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::request::{Check, seconds};
 use super::times::duration;
 use crate::operation::work::limits::HOUR;
-use crate::operation::work::{QueueSummary, SettingChanges, State, Work};
+use crate::operation::work::{JobOp, QueueSummary, SettingChanges, State};
 use crate::proto;
 
 impl Check {
     /// Changes to a queue's settings.
-    pub(super) fn set(&mut self, request: proto::SetQueueRequest) -> Work {
+    pub(super) fn set(&mut self, request: proto::SetQueueRequest) -> JobOp {
         let proto::SetQueueRequest { queue, paused, lease_duration, max_attempts, policy } =
             request;
         let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
@@ -34,7 +34,7 @@ impl Check {
             keep_dead: seconds(policy.keep_dead),
         };
         self.in_range(&changes, str::to_owned);
-        Work::Set { queue, changes }
+        JobOp::Set { queue, changes }
     }
 
     /// The count and the period. An hour is left out, so that such a rate can be set during an upgrade.

@@ -10,7 +10,7 @@ use crate::api::Origin;
 use crate::api::access::audit;
 use crate::api::access::gate::Pass;
 use crate::api::access::security::Security;
-use crate::api::deadline::patience_of;
+use crate::api::deadline::timeout_of;
 use crate::api::errors::Failure;
 use crate::monitor::own_status;
 use crate::proto::ft_queue_admin_server::FtQueueAdmin;
@@ -57,7 +57,7 @@ impl FtQueueAdmin for Admin {
         &self,
         request: Request<BackupRequest>,
     ) -> Result<Response<BackupStream>, Status> {
-        let pieces = backup::begin(&self.replica, &self.backups, patience_of(&request)).await?;
+        let pieces = backup::begin(&self.replica, &self.backups, timeout_of(&request)).await?;
         Ok(Response::new(backup::stream(pieces)))
     }
 
@@ -77,7 +77,7 @@ impl FtQueueAdmin for Admin {
         let caller = request.extensions().get::<Pass>().and_then(|pass| pass.caller.as_deref());
         let address = request.extensions().get::<Arc<Origin>>().map(|origin| origin.address);
         let answer =
-            replicas::set(&self.replica, number, list.clone(), patience_of(&request)).await?;
+            replicas::set(&self.replica, number, list.clone(), timeout_of(&request)).await?;
         audit::listed(caller, address, answer.number, &list);
         Ok(Response::new(answer))
     }

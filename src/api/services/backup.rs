@@ -9,7 +9,7 @@ use tonic::Status;
 
 use crate::api::deadline::no_time;
 use crate::api::errors::Failure;
-use crate::operation::{Action, Operation};
+use crate::operation::{IntegerOp, Operation};
 use crate::proto::BackupResponse;
 use crate::runtime::{Backups, Handle, Piece, Pieces};
 
@@ -25,15 +25,15 @@ pub(in crate::api) type BackupStream =
 pub(in crate::api) async fn begin(
     replica: &Handle,
     backups: &Backups,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Pieces, Failure> {
     let place = backups.take_place().ok_or(Failure::BackupUnderWay)?;
-    if patience.is_zero() {
+    if timeout.is_zero() {
         return Err(Failure::Refused(no_time()));
     }
     // Its answer does not matter, only its place.
-    let read = Operation::new(Action::Id { label: 0 }, None);
-    let executed = replica.submit(read, patience).await.map_err(Failure::Refused)?;
+    let read = Operation::new(IntegerOp::Id { label: 0 }, None);
+    let executed = replica.submit(read, timeout).await.map_err(Failure::Refused)?;
     let usage = replica.report().await.map(|report| report.service.usage).unwrap_or_default();
     if usage.missing_bodies > usage.lost_bodies + FEW_MISSING {
         let why = "it is still fetching bodies from the other replicas".to_owned();

@@ -5,7 +5,7 @@ use tonic::{Request, Response, Status};
 use crate::api::errors::Failure;
 use crate::api::executor::{Call, Executor};
 use crate::api::request::Check;
-use crate::operation::{Action, Answer, Executed, Reply, RequestName};
+use crate::operation::{Answer, Executed, IntegerOp, Reply, RequestName};
 use crate::proto::ft_queue_server::FtQueue;
 use crate::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
@@ -22,7 +22,7 @@ pub(in crate::api) struct Service {
 }
 
 /// What came of an operation that could be done.
-struct Done {
+struct IntegerReply {
     answer: Answer,
     sequence: u64,
     duplicate: bool,
@@ -38,15 +38,15 @@ impl Service {
         &self,
         mut call: Call,
         check: Check,
-        action: Action,
+        action: IntegerOp,
         request: Option<RequestName>,
-    ) -> Result<Done, Status> {
+    ) -> Result<IntegerReply, Status> {
         check.finish().map_err(Failure::Invalid)?;
         call.request = request;
         let executed = self.executor.execute(call, action.into()).await?;
         let Executed { sequence, duplicate, result } = executed;
         match result {
-            Ok(Reply::Answer(answer)) => Ok(Done { answer, sequence, duplicate }),
+            Ok(Reply::Integer(answer)) => Ok(IntegerReply { answer, sequence, duplicate }),
             Ok(reply) => panic!("{action:?} was answered {reply:?}"),
             Err(rejection) => Err(Failure::Rejected { rejection, sequence, duplicate }.into()),
         }
@@ -63,9 +63,9 @@ impl FtQueue for Service {
         let QCreateRequest { label, request } = request.into_inner();
         let mut check = Check::default();
         let name = check.name(request);
-        let action = Action::Create { label };
+        let action = IntegerOp::Create { label };
         match self.execute(call, check, action, name).await? {
-            Done { answer: Answer::Queue(queue_id), sequence, duplicate } => {
+            IntegerReply { answer: Answer::Queue(queue_id), sequence, duplicate } => {
                 Ok(Response::new(QCreateResponse { queue_id, sequence, duplicate }))
             }
             done => unanswerable(action, done.answer),
@@ -79,10 +79,10 @@ impl FtQueue for Service {
         let call = Call::of(&request);
         let QDestroyRequest { queue_id, request } = request.into_inner();
         let mut check = Check::default();
-        let action = Action::Destroy { queue: check.queue(queue_id) };
+        let action = IntegerOp::Destroy { queue: check.queue(queue_id) };
         let name = check.name(request);
         match self.execute(call, check, action, name).await? {
-            Done { answer: Answer::Destroyed, sequence, duplicate } => {
+            IntegerReply { answer: Answer::Destroyed, sequence, duplicate } => {
                 Ok(Response::new(QDestroyResponse { sequence, duplicate }))
             }
             done => unanswerable(action, done.answer),
@@ -92,9 +92,9 @@ impl FtQueue for Service {
     async fn q_id(&self, request: Request<QIdRequest>) -> Result<Response<QIdResponse>, Status> {
         let call = Call::of(&request);
         let QIdRequest { label } = request.into_inner();
-        let action = Action::Id { label };
+        let action = IntegerOp::Id { label };
         match self.execute(call, Check::default(), action, None).await? {
-            Done { answer: Answer::Label(queue), sequence, .. } => {
+            IntegerReply { answer: Answer::Label(queue), sequence, .. } => {
                 let queue_id = queue.unwrap_or(NO_QUEUE);
                 Ok(Response::new(QIdResponse { queue_id, sequence }))
             }
@@ -109,10 +109,10 @@ impl FtQueue for Service {
         let call = Call::of(&request);
         let QPushRequest { queue_id, item, request } = request.into_inner();
         let mut check = Check::default();
-        let action = Action::Push { queue: check.queue(queue_id), item };
+        let action = IntegerOp::Push { queue: check.queue(queue_id), item };
         let name = check.name(request);
         match self.execute(call, check, action, name).await? {
-            Done { answer: Answer::Pushed, sequence, duplicate } => {
+            IntegerReply { answer: Answer::Pushed, sequence, duplicate } => {
                 Ok(Response::new(QPushResponse { sequence, duplicate }))
             }
             done => unanswerable(action, done.answer),
@@ -123,10 +123,10 @@ impl FtQueue for Service {
         let call = Call::of(&request);
         let QPopRequest { queue_id, request } = request.into_inner();
         let mut check = Check::default();
-        let action = Action::Pop { queue: check.queue(queue_id) };
+        let action = IntegerOp::Pop { queue: check.queue(queue_id) };
         let name = check.name(request);
         match self.execute(call, check, action, name).await? {
-            Done { answer: Answer::Item(item), sequence, duplicate } => {
+            IntegerReply { answer: Answer::Item(item), sequence, duplicate } => {
                 let empty = item.is_none();
                 Ok(Response::new(QPopResponse { item, empty, sequence, duplicate }))
             }
@@ -138,9 +138,9 @@ impl FtQueue for Service {
         let call = Call::of(&request);
         let QTopRequest { queue_id } = request.into_inner();
         let mut check = Check::default();
-        let action = Action::Top { queue: check.queue(queue_id) };
+        let action = IntegerOp::Top { queue: check.queue(queue_id) };
         match self.execute(call, check, action, None).await? {
-            Done { answer: Answer::Item(item), sequence, .. } => {
+            IntegerReply { answer: Answer::Item(item), sequence, .. } => {
                 let empty = item.is_none();
                 Ok(Response::new(QTopResponse { item, empty, sequence }))
             }
@@ -155,9 +155,9 @@ impl FtQueue for Service {
         let call = Call::of(&request);
         let QSizeRequest { queue_id } = request.into_inner();
         let mut check = Check::default();
-        let action = Action::Size { queue: check.queue(queue_id) };
+        let action = IntegerOp::Size { queue: check.queue(queue_id) };
         match self.execute(call, check, action, None).await? {
-            Done { answer: Answer::Size(size), sequence, .. } => {
+            IntegerReply { answer: Answer::Size(size), sequence, .. } => {
                 Ok(Response::new(QSizeResponse { size: Some(size), sequence }))
             }
             done => unanswerable(action, done.answer),
@@ -166,6 +166,6 @@ impl FtQueue for Service {
 }
 
 /// The state machine answers each action with its own kind of answer.
-fn unanswerable(action: Action, answer: Answer) -> ! {
+fn unanswerable(action: IntegerOp, answer: Answer) -> ! {
     panic!("{action:?} was answered {answer:?}")
 }

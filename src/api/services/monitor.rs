@@ -10,7 +10,7 @@ use crate::api::access::gate::Pass;
 use crate::api::access::security::Security;
 use crate::api::bounds::capacity::Capacity;
 use crate::api::bounds::long_answers::LongAnswers;
-use crate::api::deadline::patience_of;
+use crate::api::deadline::timeout_of;
 use crate::api::errors::Failure;
 use crate::api::request::Violation;
 use crate::api::transport::origin::Origin;
@@ -57,7 +57,7 @@ impl Service {
             response.extensions_mut().insert(room);
             Ok(response)
         };
-        let waited = patience_of(request);
+        let waited = timeout_of(request);
         let late = |_| {
             let waiting_for = "other reads of the monitor".to_owned();
             Err(Refusal::DeadlineExceeded { sent: false, waited, waiting_for })

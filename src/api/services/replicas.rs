@@ -7,7 +7,7 @@ use crate::api::errors::Failure;
 use crate::operation::{Configure, Operation, Reply};
 use crate::proto::{ReplicaAddress, SetReplicasRequest, SetReplicasResponse};
 use crate::runtime::{Address, Handle};
-use crate::types::{MAX_PLACES, ReplicaId};
+use crate::types::{MAX_SLOTS, ReplicaId};
 
 /// Checks a request. Its addresses get the spelling that `--cluster` gives them, since they are compared as text.
 ///
@@ -15,9 +15,9 @@ use crate::types::{MAX_PLACES, ReplicaId};
 /// [`Failure::ListInvalid`].
 pub(super) fn list(request: &SetReplicasRequest) -> Result<Vec<(ReplicaId, String)>, Failure> {
     let one = |ReplicaAddress { replica, address }: &ReplicaAddress| {
-        let id = u8::try_from(*replica).ok().filter(|id| usize::from(*id) < MAX_PLACES);
+        let id = u8::try_from(*replica).ok().filter(|id| usize::from(*id) < MAX_SLOTS);
         let id =
-            id.ok_or_else(|| format!("replica ids are 0 to {}, not {replica}", MAX_PLACES - 1))?;
+            id.ok_or_else(|| format!("replica ids are 0 to {}, not {replica}", MAX_SLOTS - 1))?;
         Ok((ReplicaId(id), Address::of_replica(ReplicaId(id), address)?.to_string()))
     };
     let list: Result<_, String> = request.replicas.iter().map(one).collect();
@@ -32,14 +32,14 @@ pub(super) async fn set(
     replica: &Handle,
     number: u64,
     list: Vec<(ReplicaId, String)>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<SetReplicasResponse, Failure> {
     let configure = Configure::new(number, list).map_err(|why| Failure::ListInvalid { why })?;
-    if patience.is_zero() {
+    if timeout.is_zero() {
         return Err(Failure::Refused(no_time()));
     }
     let operation = Operation::new(configure, None);
-    let executed = replica.submit(operation, patience).await.map_err(Failure::Refused)?;
+    let executed = replica.submit(operation, timeout).await.map_err(Failure::Refused)?;
     match executed.result {
         Ok(Reply::Configured(Ok(number))) => Ok(SetReplicasResponse { number }),
         Ok(Reply::Configured(Err(objection))) => Err(Failure::Objected { objection }),

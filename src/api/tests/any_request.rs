@@ -32,28 +32,28 @@ fn random_request(random: &mut Random) -> Vec<u8> {
 
 /// Executes what arrives, and checks that it keeps the rules.
 async fn execute(mut submissions: mpsc::Receiver<Submission>) {
-    use crate::operation::Action;
+    use crate::operation::IntegerOp;
     while let Some(Submission { operation, answer, .. }) = submissions.recv().await {
-        let Command::Action(action) = operation.command else { panic!("{operation:?}") };
+        let Command::Integer(action) = operation.command else { panic!("{operation:?}") };
         let result = match action {
-            Action::Create { .. } => Answer::Queue(1),
-            Action::Destroy { .. } => Answer::Destroyed,
-            Action::Id { .. } => Answer::Label(None),
-            Action::Push { .. } => Answer::Pushed,
-            Action::Pop { .. } | Action::Top { .. } => Answer::Item(None),
-            Action::Size { .. } => Answer::Size(0),
+            IntegerOp::Create { .. } => Answer::Queue(1),
+            IntegerOp::Destroy { .. } => Answer::Destroyed,
+            IntegerOp::Id { .. } => Answer::Label(None),
+            IntegerOp::Push { .. } => Answer::Pushed,
+            IntegerOp::Pop { .. } | IntegerOp::Top { .. } => Answer::Item(None),
+            IntegerOp::Size { .. } => Answer::Size(0),
         };
-        if let Action::Destroy { queue }
-        | Action::Push { queue, .. }
-        | Action::Pop { queue }
-        | Action::Top { queue }
-        | Action::Size { queue } = action
+        if let IntegerOp::Destroy { queue }
+        | IntegerOp::Push { queue, .. }
+        | IntegerOp::Pop { queue }
+        | IntegerOp::Top { queue }
+        | IntegerOp::Size { queue } = action
         {
             assert!(queue > 0, "{operation:?}");
         }
         assert!(operation.request.as_ref().is_none_or(|name| name.is_valid()), "{operation:?}");
         let executed =
-            Executed { sequence: 1, duplicate: false, result: Ok(Reply::Answer(result)) };
+            Executed { sequence: 1, duplicate: false, result: Ok(Reply::Integer(result)) };
         answer.send(Ok(executed)).ok();
     }
 }

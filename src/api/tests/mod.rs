@@ -21,7 +21,7 @@ use tonic_types::StatusExt as _;
 use super::executor::{Call, Executor};
 use super::services::integers::Service;
 use crate::monitor::Monitor;
-use crate::operation::work::Work;
+use crate::operation::work::JobOp;
 use crate::operation::{Answer, Executed, Reply};
 use crate::proto::ft_queue_admin_client::FtQueueAdminClient;
 use crate::proto::ft_queue_client::FtQueueClient;
@@ -108,12 +108,12 @@ pub(super) fn reason_and_outcome(status: &Status) -> (String, String) {
 
 /// Answers every call at its deadline, as the real replica does: nobody else is there to answer with.
 async fn refuse_at_the_deadline(mut submissions: mpsc::Receiver<Submission>) {
-    while let Some(Submission { patience, answer, .. }) = submissions.recv().await {
+    while let Some(Submission { timeout, answer, .. }) = submissions.recv().await {
         tokio::spawn(async move {
-            tokio::time::sleep(patience).await;
+            tokio::time::sleep(timeout).await;
             let refusal = Refusal::DeadlineExceeded {
                 sent: true,
-                waited: patience,
+                waited: timeout,
                 waiting_for: "a majority".to_owned(),
             };
             answer.send(Err(refusal.into())).ok();
@@ -262,7 +262,7 @@ async fn a_stopping_replica_says_whether_the_call_was_taken() {
 
 /// Answers the read that a backup begins with, at this place. That of the empty log is 0, which no cluster answers.
 fn answer_read(submission: Submission, sequence: u64) {
-    let result = Ok(Reply::Answer(Answer::Label(None)));
+    let result = Ok(Reply::Integer(Answer::Label(None)));
     submission.answer.send(Ok(Executed { sequence, duplicate: false, result })).unwrap();
 }
 
@@ -386,12 +386,12 @@ async fn a_call_that_waits_for_an_upgrade_is_told_so_before_its_deadline() {
         }
     });
     let executor = Executor::new(replica, Default::default());
-    for patience in [20, 520, 5_000].map(Duration::from_millis) {
+    for timeout in [20, 520, 5_000].map(Duration::from_millis) {
         let (mut call, begun) = (Call::of(&Request::new(())), tokio::time::Instant::now());
-        call.patience = patience;
-        let refused = executor.execute(call, Work::Ack { leases: vec![1] }.into()).await;
+        call.timeout = timeout;
+        let refused = executor.execute(call, JobOp::Ack { leases: vec![1] }.into()).await;
         let info = Status::from(refused.unwrap_err()).get_details_error_info().unwrap();
         assert_eq!(info.reason, "UPGRADE_UNDER_WAY");
-        assert!(begun.elapsed() < patience, "{patience:?}");
+        assert!(begun.elapsed() < timeout, "{timeout:?}");
     }
 }

@@ -44,9 +44,9 @@ const HINT_EVERY: Duration = Duration::from_secs(60);
 
 /// The places for connections. The gRPC port and the HTTP port share them.
 #[derive(Clone)]
-pub(in crate::api) struct Places(Arc<Semaphore>);
+pub(in crate::api) struct Permits(Arc<Semaphore>);
 
-impl Places {
+impl Permits {
     /// So many, or as many as the limit on open files allows.
     pub(in crate::api) fn up_to(most: usize) -> Self {
         Self(Arc::new(Semaphore::new(room(most))))
@@ -82,24 +82,24 @@ pub(in crate::api) fn accept(
     listener: TcpListener,
     protocol: Protocol,
     gate: Arc<Gate>,
-    places: Places,
+    permits: Permits,
 ) -> Incoming {
     let limits = Limits { protocol, begin_within: BEGIN_WITHIN, read_within: READ_WITHIN };
-    accept_within(limits, listener, gate, places)
+    accept_within(limits, listener, gate, permits)
 }
 
 fn accept_within(
     limits: Limits,
     listener: TcpListener,
     gate: Arc<Gate>,
-    Places(places): Places,
+    Permits(permits): Permits,
 ) -> Incoming {
     let (ready, incoming) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         loop {
             let (stream, peer, place) = tokio::select! {
                 () = ready.closed() => return,
-                admitted = admit(&listener, &places) => admitted,
+                admitted = admit(&listener, &permits) => admitted,
             };
             let (gate, ready) = (Arc::clone(&gate), ready.clone());
             // A task for each, so that a slow handshake holds up nobody else.
@@ -117,11 +117,11 @@ fn accept_within(
 /// The next connection for which there is a place.
 async fn admit(
     listener: &TcpListener,
-    places: &Arc<Semaphore>,
+    permits: &Arc<Semaphore>,
 ) -> (TcpStream, SocketAddr, OwnedSemaphorePermit) {
     loop {
         match listener.accept().await {
-            Ok((stream, peer)) => match Arc::clone(places).try_acquire_owned() {
+            Ok((stream, peer)) => match Arc::clone(permits).try_acquire_owned() {
                 Ok(place) => return (stream, peer, place),
                 Err(_) => debug!(%peer, "connection refused: the limit is reached"),
             },
@@ -295,7 +295,7 @@ mod tests {
 
     fn accept_one(listener: TcpListener) -> Incoming {
         let limits = Limits { protocol: Protocol::Grpc, begin_within: SOON, read_within: SOON };
-        accept_within(limits, listener, Arc::default(), Places::up_to(1))
+        accept_within(limits, listener, Arc::default(), Permits::up_to(1))
     }
 
     /// A caller, and his connection, which has begun.

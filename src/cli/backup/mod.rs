@@ -217,14 +217,14 @@ fn must_be_free(file: &Path, replace: bool) -> Result<(), NotMade> {
 async fn call(
     endpoint: &Endpoint,
     credentials: &Credentials,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Answers, Failure> {
     let asking = async {
-        let link = Link::connect(endpoint, credentials, patience).await?;
+        let link = Link::connect(endpoint, credentials, timeout).await?;
         let request = BackupRequest {}.encode_to_vec();
-        link.stream("/ftqueue.v1.FTQueueAdmin/Backup", request, patience).await
+        link.stream("/ftqueue.v1.FTQueueAdmin/Backup", request, timeout).await
     };
-    tokio::time::timeout(patience, asking).await.unwrap_or_else(|_| Err(Failure::no_answer()))
+    tokio::time::timeout(timeout, asking).await.unwrap_or_else(|_| Err(Failure::no_answer()))
 }
 
 /// Writes the pieces as they come, and makes them durable.
@@ -262,7 +262,7 @@ impl NotMade {
 
 fn text(not_made: &NotMade, arguments: &BackupArguments, endpoint: &Endpoint) -> String {
     let file = arguments.file.display();
-    let fate = match is_stream(&arguments.file) {
+    let outcome = match is_stream(&arguments.file) {
         true => "output   what was written is not a complete backup".to_owned(),
         false => format!("file     {file} was not written"),
     };
@@ -271,7 +271,7 @@ fn text(not_made: &NotMade, arguments: &BackupArguments, endpoint: &Endpoint) ->
         NotMade::Call(Failure { message, reason, code, .. }) => {
             let code = code_name(*code);
             format!(
-                "backup failed: {message}\n  reason   {reason} ({code}), {endpoint} was called\n  {fate}"
+                "backup failed: {message}\n  reason   {reason} ({code}), {endpoint} was called\n  {outcome}"
             )
         }
     }

@@ -6,7 +6,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::history::{Entry, Recorder};
 use crate::client::{Answered, Connection, Failure};
-use crate::operation::Action;
+use crate::operation::IntegerOp;
 
 /// A caller.
 pub(super) struct Caller {
@@ -32,7 +32,7 @@ pub(super) struct Call {
 
 impl Caller {
     /// Calls once.
-    pub(super) async fn call(&mut self, action: Action) -> Call {
+    pub(super) async fn call(&mut self, action: IntegerOp) -> Call {
         let invoked_ns = monotonic_ns();
         let result = self.connection.call(action, None, self.timeout).await;
         let returned_ns = monotonic_ns();

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::client::{Answered, Failure};
-use crate::operation::{Action, Answer, QueueId};
+use crate::operation::{Answer, IntegerOp, QueueId};
 
 /// The queues that may hold items still.
 #[derive(Default)]
@@ -16,7 +16,7 @@ pub(super) struct Drain {
 }
 
 /// How long no pop may be answered before the queues are given up.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Drain {
     /// All of them.
@@ -25,14 +25,14 @@ impl Drain {
     }
 
     /// The next queue and its pop; none when all queues are empty, or nobody answers.
-    pub(super) fn next(&mut self) -> Option<(QueueId, Action)> {
+    pub(super) fn next(&mut self) -> Option<(QueueId, IntegerOp)> {
         let progress = *self.progress.get_or_insert_with(Instant::now);
-        if self.queues.is_empty() || progress.elapsed() > PATIENCE {
+        if self.queues.is_empty() || progress.elapsed() > TIMEOUT {
             return None;
         }
         self.next = (self.next + 1) % self.queues.len();
         let queue = self.queues[self.next];
-        Some((queue, Action::Pop { queue }))
+        Some((queue, IntegerOp::Pop { queue }))
     }
 
     /// Learns what came of a pop.

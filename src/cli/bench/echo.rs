@@ -16,7 +16,7 @@ pub(super) struct EchoServers {
 }
 
 /// How long a server may take to say where it listens.
-const START_PATIENCE: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest line it may say it in.
 const MAX_LINE: u64 = 128;
 
@@ -34,7 +34,7 @@ impl EchoServers {
                 .stdout(Stdio::piped())
                 .kill_on_drop(true)
                 .spawn()?;
-            endpoints.push(tokio::time::timeout(START_PATIENCE, address(&mut process)).await??);
+            endpoints.push(tokio::time::timeout(START_TIMEOUT, address(&mut process)).await??);
             processes.push(process);
         }
         Ok(Self { endpoints, _processes: processes })

@@ -11,7 +11,7 @@ use crate::cli::flags::arguments::is_stream;
 use crate::cli::output::record::{error, sequence};
 use crate::client::{Answered, Endpoint, Failure, FailureCause};
 use crate::history::{Record, op_name};
-use crate::operation::Action;
+use crate::operation::IntegerOp;
 
 /// A call that ended.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(super) struct Entry {
     /// The client that called: a number of the run.
     pub client: u32,
     /// What it asked.
-    pub action: Action,
+    pub action: IntegerOp,
     /// When the call began, in nanoseconds of the machine's monotonic clock.
     pub invoked_ns: u64,
     /// When it ended, likewise.
@@ -145,7 +145,7 @@ mod tests {
     use crate::operation::Answer;
 
     fn entry(result: Result<Answered, Failure>) -> Entry {
-        let action = Action::Push { queue: 1, item: 17 };
+        let action = IntegerOp::Push { queue: 1, item: 17 };
         Entry { client: 3, action, invoked_ns: 123, returned_ns: 456, result, endpoint: 1 }
     }
 

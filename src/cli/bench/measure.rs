@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::client::{Answered, Failure};
 use crate::history::op_name;
-use crate::operation::Action;
+use crate::operation::IntegerOp;
 
 /// The calls of a load that ended while it was measured.
 #[derive(Default)]
@@ -26,7 +26,7 @@ impl Measurements {
     /// Counts a call.
     pub(super) fn add(
         &mut self,
-        action: Action,
+        action: IntegerOp,
         nanoseconds: u64,
         result: &Result<Answered, Failure>,
     ) {
@@ -147,12 +147,12 @@ mod tests {
         let mut measurements = Measurements::default();
         let ok = Ok(Answered { answer: Answer::Pushed, sequence: 1, duplicate: false });
         for microseconds in 1..=1_000 {
-            let push = Action::Push { queue: 1, item: 1 };
+            let push = IntegerOp::Push { queue: 1, item: 1 };
             measurements.add(push, microseconds * 1_000, &ok);
         }
-        measurements.add(Action::Pop { queue: 1 }, 5_000_000, &ok);
+        measurements.add(IntegerOp::Pop { queue: 1 }, 5_000_000, &ok);
         for _ in 0..3 {
-            measurements.add(Action::Pop { queue: 1 }, 9_000_000, &Err(Failure::no_answer()));
+            measurements.add(IntegerOp::Pop { queue: 1 }, 9_000_000, &Err(Failure::no_answer()));
         }
         assert_eq!(measurements.answered(), 1_001);
         let summary = measurements.summary(Duration::from_secs(2));

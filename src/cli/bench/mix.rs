@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::ser::SerializeMap as _;
 
 use crate::cli::flags::settings::list;
-use crate::operation::{Action, QueueId};
+use crate::operation::{IntegerOp, QueueId};
 
 /// The operations that a load may have, each with its weight: `push=50,pop=50`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -20,7 +20,7 @@ const NAMES: [&str; 4] = ["push", "pop", "top", "size"];
 
 impl Mix {
     /// Draws an operation on `queue`; `item` is pushed if it is a push.
-    pub(super) fn draw(&self, random: &mut Random, queue: QueueId, item: i64) -> Action {
+    pub(super) fn draw(&self, random: &mut Random, queue: QueueId, item: i64) -> IntegerOp {
         let mut left = random.below(self.weights.iter().sum());
         let mut chosen = 0;
         while left >= self.weights[chosen] {
@@ -28,10 +28,10 @@ impl Mix {
             chosen += 1;
         }
         match chosen {
-            0 => Action::Push { queue, item },
-            1 => Action::Pop { queue },
-            2 => Action::Top { queue },
-            _ => Action::Size { queue },
+            0 => IntegerOp::Push { queue, item },
+            1 => IntegerOp::Pop { queue },
+            2 => IntegerOp::Top { queue },
+            _ => IntegerOp::Size { queue },
         }
     }
 
@@ -138,9 +138,9 @@ mod tests {
         let mut counts = [0; 4];
         for _ in 0..10_000 {
             match mix.draw(&mut random, 1, 2) {
-                Action::Push { queue: 1, item: 2 } => counts[0] += 1,
-                Action::Pop { queue: 1 } => counts[1] += 1,
-                Action::Top { queue: 1 } => counts[2] += 1,
+                IntegerOp::Push { queue: 1, item: 2 } => counts[0] += 1,
+                IntegerOp::Pop { queue: 1 } => counts[1] += 1,
+                IntegerOp::Top { queue: 1 } => counts[2] += 1,
                 _ => counts[3] += 1,
             }
         }

@@ -9,7 +9,7 @@ use super::caller::Caller;
 use super::history::Recorder;
 use super::plan::Load;
 use crate::client::{Answered, Connection, Failure, Outcome};
-use crate::operation::{Action, Answer, QueueId};
+use crate::operation::{Answer, IntegerOp, QueueId};
 
 /// Makes and destroys a load's queues, at any endpoint.
 pub(super) struct Setup {
@@ -50,7 +50,7 @@ impl Setup {
         for queue in 0..self.queues {
             let label = first_label.wrapping_add(i64::from(queue));
             // Making a queue twice gives the same queue, so an unknown outcome is no obstacle.
-            let answered = self.call(Action::Create { label }, |_| true).await?;
+            let answered = self.call(IntegerOp::Create { label }, |_| true).await?;
             match answered.answer {
                 Answer::Queue(queue) => queues.push(queue),
                 _ => {
@@ -65,14 +65,14 @@ impl Setup {
     pub(super) async fn destroy_queues(&mut self, queues: &[QueueId]) {
         for &queue in queues {
             let again = |failure: &Failure| failure.outcome == Outcome::NotExecuted;
-            drop(self.call(Action::Destroy { queue }, again).await);
+            drop(self.call(IntegerOp::Destroy { queue }, again).await);
         }
     }
 
     /// Calls one endpoint after the other until one answers, or fails in a way that forbids another try.
     async fn call(
         &mut self,
-        action: Action,
+        action: IntegerOp,
         again: impl Fn(&Failure) -> bool,
     ) -> Result<Answered, Failure> {
         let count = self.callers.len();

@@ -9,14 +9,14 @@ use tokio::time::timeout;
 use crate::client::Endpoint;
 
 /// How long a name may take to be resolved, and each of its addresses to take a connection.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The endpoints, with the addresses of its replicas in place of each name that has several: all clients would else call
 /// the first of them.
 pub(super) async fn spread(endpoints: Vec<Endpoint>) -> Vec<Endpoint> {
     let mut spread = Vec::new();
     for endpoint in endpoints {
-        let found = timeout(PATIENCE, lookup_host(endpoint.as_str())).await;
+        let found = timeout(TIMEOUT, lookup_host(endpoint.as_str())).await;
         let addresses = found.ok().and_then(Result::ok).into_iter().flatten().collect();
         match listening(addresses).await {
             several if several.len() > 1 => {
@@ -32,7 +32,7 @@ pub(super) async fn spread(endpoints: Vec<Endpoint>) -> Vec<Endpoint> {
 async fn listening(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut listening = Vec::new();
     for address in addresses {
-        let connected = timeout(PATIENCE, TcpStream::connect(address)).await;
+        let connected = timeout(TIMEOUT, TcpStream::connect(address)).await;
         if connected.is_ok_and(|connected| connected.is_ok()) && !listening.contains(&address) {
             listening.push(address);
         }

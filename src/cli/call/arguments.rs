@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 use super::numbers::{item, label, queue_id};
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::operation::{Action, QueueId, RequestName};
+use crate::operation::{IntegerOp, QueueId, RequestName};
 
 /// What is asked of the queues, with further arguments: those of the command line, none at the shell's prompt.
 #[derive(Subcommand, Debug)]
@@ -132,7 +132,7 @@ Example:
 
 impl<Further: Args> Call<Further> {
     /// The operations to execute, in order, and their names where the caller gives them.
-    pub(crate) fn requests(&self) -> Vec<(Action, Option<RequestName>)> {
+    pub(crate) fn requests(&self) -> Vec<(IntegerOp, Option<RequestName>)> {
         let first = match self {
             Self::Create { name, .. }
             | Self::Destroy { name, .. }
@@ -148,17 +148,17 @@ impl<Further: Args> Call<Further> {
     }
 
     /// The operations alone.
-    pub(crate) fn actions(&self) -> Vec<Action> {
+    pub(crate) fn actions(&self) -> Vec<IntegerOp> {
         match *self {
-            Self::Create { label, .. } => vec![Action::Create { label }],
-            Self::Destroy { queue, .. } => vec![Action::Destroy { queue }],
-            Self::Id { label, .. } => vec![Action::Id { label }],
+            Self::Create { label, .. } => vec![IntegerOp::Create { label }],
+            Self::Destroy { queue, .. } => vec![IntegerOp::Destroy { queue }],
+            Self::Id { label, .. } => vec![IntegerOp::Id { label }],
             Self::Push { queue, ref items, .. } => {
-                items.iter().map(|&item| Action::Push { queue, item }).collect()
+                items.iter().map(|&item| IntegerOp::Push { queue, item }).collect()
             }
-            Self::Pop { queue, .. } => vec![Action::Pop { queue }],
-            Self::Top { queue, .. } => vec![Action::Top { queue }],
-            Self::Size { queue, .. } => vec![Action::Size { queue }],
+            Self::Pop { queue, .. } => vec![IntegerOp::Pop { queue }],
+            Self::Top { queue, .. } => vec![IntegerOp::Top { queue }],
+            Self::Size { queue, .. } => vec![IntegerOp::Size { queue }],
         }
     }
 

@@ -21,7 +21,7 @@ use super::output::record::CallRecord;
 use super::stop::signals::Signals;
 use crate::client::{Called, Client};
 use crate::history::op_name;
-use crate::operation::{Action, Answer, RequestName};
+use crate::operation::{Answer, IntegerOp, RequestName};
 use crate::text::shown_json;
 
 /// Runs the command. A signal ends it with what is known by then.
@@ -48,7 +48,7 @@ pub(crate) async fn run(call: Call<CallArguments>) -> io::Result<Exit> {
 
 /// One object a line for each call, whatever came of it, up to the first that failed.
 async fn call_for_machines(
-    requests: &[(Action, Option<RequestName>)],
+    requests: &[(IntegerOp, Option<RequestName>)],
     client: &Client,
     mut stop: Pin<&mut impl Future<Output = ()>>,
     line: impl Fn(&str) -> String,
@@ -87,7 +87,7 @@ async fn call_for_machines(
 fn judge(
     resumed: &mut Resumed<Answer>,
     called: Called,
-    requests: &[(Action, Option<RequestName>)],
+    requests: &[(IntegerOp, Option<RequestName>)],
 ) -> Option<Called> {
     let last = requests.last().and_then(|(_, name)| name.as_ref()).map(|name| name.number);
     let forgotten = called.result.as_ref().err().and_then(forgotten_through);
@@ -96,7 +96,7 @@ fn judge(
 
 /// An operation was executed, and nobody will read its answer.
 fn answer_unwritten(
-    request: &(Action, Option<RequestName>),
+    request: &(IntegerOp, Option<RequestName>),
     called: &Called,
     error: io::Error,
     line: impl Fn(&str) -> String,
@@ -110,7 +110,7 @@ fn answer_unwritten(
         return Ok(Exit::Unknown);
     }
     match request.0 {
-        Action::Push { .. } | Action::Destroy { .. } => {
+        IntegerOp::Push { .. } | IntegerOp::Destroy { .. } => {
             // The exit code says it.
             tell(err, &format!("{op} was executed, but that could not be written: {error}"));
             Ok(Exit::Ok)
@@ -127,7 +127,7 @@ fn tell(err: &mut impl Write, text: &str) {
 /// The value alone, so that it can be used by another command; what went wrong goes to `err`. `line` makes a whole
 /// command of a command's words.
 async fn call_for_people(
-    requests: &[(Action, Option<RequestName>)],
+    requests: &[(IntegerOp, Option<RequestName>)],
     client: &Client,
     mut stop: Pin<&mut impl Future<Output = ()>>,
     line: impl Fn(&str) -> String,

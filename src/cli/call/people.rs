@@ -13,7 +13,7 @@ use crate::client::{
     Answered, Called, Client, Failure, FailureCause, Location, Outcome, code_name,
 };
 use crate::history::op_name;
-use crate::operation::{Action, Answer, QueueId, RequestName};
+use crate::operation::{Answer, IntegerOp, QueueId, RequestName};
 use crate::text::shown;
 
 /// How long a person waits at most for something that he did not ask for.
@@ -22,21 +22,21 @@ const ASIDE: Duration = Duration::from_secs(1);
 /// Has one operation executed, under its name where it has one. Gives the answer's value, or what went wrong, in words.
 /// Says at once if no replica can be reached, and how many items went with a queue: to `err`, since scripts read the value.
 pub(crate) async fn execute_for_people(
-    request: &(Action, Option<RequestName>),
+    request: &(IntegerOp, Option<RequestName>),
     client: &Client,
     stop: impl Future<Output = ()>,
     err: &mut impl Write,
 ) -> (Called, String) {
     let action = request.0;
     let held = match action {
-        Action::Destroy { queue } => size(queue, client).await,
+        IntegerOp::Destroy { queue } => size(queue, client).await,
         _ => None,
     };
     let unreached = |why: &Failure| tell(err, &still_trying(&why.message, client));
     let called = client.call_until(action, request.1.clone(), stop, unreached).await;
     let text = match &called.result {
         Ok(answered) => {
-            if let (Action::Destroy { queue }, Some(held)) = (action, held) {
+            if let (IntegerOp::Destroy { queue }, Some(held)) = (action, held) {
                 tell(err, &destroyed(queue, held, answered));
             }
             value(answered.answer)
@@ -55,7 +55,7 @@ pub(crate) async fn execute_for_people(
 }
 
 /// A read that makes the answer to another call clearer; nothing where it is not answered soon.
-async fn ask(client: &Client, action: Action) -> Option<Answered> {
+async fn ask(client: &Client, action: IntegerOp) -> Option<Answered> {
     let nobody = Notify::new();
     let asking = client.call_until(action, None, nobody.notified(), |_| nobody.notify_one());
     timeout(ASIDE, asking).await.ok()?.result.ok()
@@ -63,7 +63,7 @@ async fn ask(client: &Client, action: Action) -> Option<Answered> {
 
 /// The number of items in a queue.
 async fn size(queue: QueueId, client: &Client) -> Option<Answered<u64>> {
-    let Answered { answer, sequence, duplicate } = ask(client, Action::Size { queue }).await?;
+    let Answered { answer, sequence, duplicate } = ask(client, IntegerOp::Size { queue }).await?;
     match answer {
         Answer::Size(answer) => Some(Answered { answer, sequence, duplicate }),
         _ => None,
@@ -72,21 +72,21 @@ async fn size(queue: QueueId, client: &Client) -> Option<Answered<u64>> {
 
 /// The queue that has this number as its label.
 async fn queue_labelled(label: i64, client: &Client) -> Option<QueueId> {
-    match ask(client, Action::Id { label }).await?.answer {
+    match ask(client, IntegerOp::Id { label }).await?.answer {
         Answer::Label(queue) => queue,
         _ => None,
     }
 }
 
 /// The queue that an action names by its id.
-fn queue(action: Action) -> Option<QueueId> {
+fn queue(action: IntegerOp) -> Option<QueueId> {
     match action {
-        Action::Create { .. } | Action::Id { .. } => None,
-        Action::Destroy { queue }
-        | Action::Push { queue, .. }
-        | Action::Pop { queue }
-        | Action::Top { queue }
-        | Action::Size { queue } => Some(queue),
+        IntegerOp::Create { .. } | IntegerOp::Id { .. } => None,
+        IntegerOp::Destroy { queue }
+        | IntegerOp::Push { queue, .. }
+        | IntegerOp::Pop { queue }
+        | IntegerOp::Top { queue }
+        | IntegerOp::Size { queue } => Some(queue),
     }
 }
 
@@ -139,7 +139,7 @@ fn spoken(time: Duration) -> String {
 
 /// What went wrong with a call. `meant` is the queue whose label was given as an id.
 fn failed(
-    action: Action,
+    action: IntegerOp,
     called: &Called,
     failure: &Failure,
     meant: Option<QueueId>,

@@ -3,15 +3,15 @@
 use crate::cli::output::paste::{quoted, quoted_visibly, typed};
 use crate::client::{Called, Endpoint, Outcome};
 use crate::history::op_name;
-use crate::operation::{Action, RequestName};
+use crate::operation::{IntegerOp, RequestName};
 
 /// The words that get an answer again that could not be written, where there is no other way: an item that was popped is
 /// in no queue any more.
 pub(crate) fn words_for_answer(
-    request: &(Action, Option<RequestName>),
+    request: &(IntegerOp, Option<RequestName>),
     called: &Called,
 ) -> Option<String> {
-    let lost = matches!(request.0, Action::Pop { .. } | Action::Create { .. });
+    let lost = matches!(request.0, IntegerOp::Pop { .. } | IntegerOp::Create { .. });
     let name = called.request.as_ref().filter(|_| lost)?;
     Some(words_by_name(std::slice::from_ref(request), name))
 }
@@ -19,7 +19,7 @@ pub(crate) fn words_for_answer(
 /// The words that repeat a call of unknown outcome by its name, and what was to come after it under the numbers after
 /// its own; nothing where there is nothing to repeat, or no use in it.
 pub(crate) fn words_to_repeat(
-    requests: &[(Action, Option<RequestName>)],
+    requests: &[(IntegerOp, Option<RequestName>)],
     called: &Called,
 ) -> Option<String> {
     let (Some(name), Err(failure)) = (&called.request, &called.result) else {
@@ -30,23 +30,23 @@ pub(crate) fn words_to_repeat(
 }
 
 /// The words for these calls, the first of which has this name.
-fn words_by_name(requests: &[(Action, Option<RequestName>)], name: &RequestName) -> String {
+fn words_by_name(requests: &[(IntegerOp, Option<RequestName>)], name: &RequestName) -> String {
     let RequestName { client, number } = name;
     let first = requests[0].0;
     let items: String = requests
         .iter()
         .filter_map(|(action, _)| match action {
-            Action::Push { item, .. } => Some(format!(" {item}")),
+            IntegerOp::Push { item, .. } => Some(format!(" {item}")),
             _ => None,
         })
         .collect();
     let arguments = match first {
-        Action::Create { label } | Action::Id { label } => label.to_string(),
-        Action::Push { queue, .. } => format!("{queue}{items}"),
-        Action::Destroy { queue }
-        | Action::Pop { queue }
-        | Action::Top { queue }
-        | Action::Size { queue } => queue.to_string(),
+        IntegerOp::Create { label } | IntegerOp::Id { label } => label.to_string(),
+        IntegerOp::Push { queue, .. } => format!("{queue}{items}"),
+        IntegerOp::Destroy { queue }
+        | IntegerOp::Pop { queue }
+        | IntegerOp::Top { queue }
+        | IntegerOp::Size { queue } => queue.to_string(),
     };
     let (op, client) = (op_name(first), quoted_visibly(client));
     format!("{op} {arguments} --client {client} --number {number}")

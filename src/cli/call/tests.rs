@@ -11,26 +11,26 @@ use crate::cli::flags::arguments::ConnectionArguments;
 use crate::client::Endpoint;
 use crate::client::test_replica::{Behaviour, Nobody, Queues, TestReplica};
 
-const CREATE: Action = Action::Create { label: 7 };
+const CREATE: IntegerOp = IntegerOp::Create { label: 7 };
 
-fn unnamed(actions: &[Action]) -> Vec<(Action, Option<RequestName>)> {
+fn unnamed(actions: &[IntegerOp]) -> Vec<(IntegerOp, Option<RequestName>)> {
     actions.iter().map(|&action| (action, None)).collect()
 }
 
-async fn people(client: &Client, actions: &[Action]) -> (Exit, String, String) {
+async fn people(client: &Client, actions: &[IntegerOp]) -> (Exit, String, String) {
     people_by_name(client, &unnamed(actions)).await
 }
 
 async fn people_by_name(
     client: &Client,
-    requests: &[(Action, Option<RequestName>)],
+    requests: &[(IntegerOp, Option<RequestName>)],
 ) -> (Exit, String, String) {
     people_until(client, requests, pending()).await
 }
 
 async fn people_until(
     client: &Client,
-    requests: &[(Action, Option<RequestName>)],
+    requests: &[(IntegerOp, Option<RequestName>)],
     stop: impl Future<Output = ()>,
 ) -> (Exit, String, String) {
     let stop = pin!(stop);
@@ -57,17 +57,17 @@ fn client(replica: &TestReplica) -> Client {
 async fn people_see_the_value_alone() {
     let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
     let client = client(&replica);
-    let push = [-5, 0].map(|item| Action::Push { queue: 1, item });
-    let cases: [(&[Action], &str); 9] = [
-        (&[Action::Id { label: 7 }], "-1\n"),
+    let push = [-5, 0].map(|item| IntegerOp::Push { queue: 1, item });
+    let cases: [(&[IntegerOp], &str); 9] = [
+        (&[IntegerOp::Id { label: 7 }], "-1\n"),
         (&[CREATE], "1\n"),
-        (&[Action::Id { label: 7 }], "1\n"),
+        (&[IntegerOp::Id { label: 7 }], "1\n"),
         (&push, "ok\n"),
-        (&[Action::Top { queue: 1 }], "-5\n"),
-        (&[Action::Pop { queue: 1 }, Action::Pop { queue: 1 }], "0\n"),
-        (&[Action::Pop { queue: 1 }], "(empty)\n"),
-        (&[Action::Size { queue: 1 }], "0\n"),
-        (&[Action::Create { label: 8 }], "2\n"),
+        (&[IntegerOp::Top { queue: 1 }], "-5\n"),
+        (&[IntegerOp::Pop { queue: 1 }, IntegerOp::Pop { queue: 1 }], "0\n"),
+        (&[IntegerOp::Pop { queue: 1 }], "(empty)\n"),
+        (&[IntegerOp::Size { queue: 1 }], "0\n"),
+        (&[IntegerOp::Create { label: 8 }], "2\n"),
     ];
     for (actions, expected) in cases {
         let (exit, out, err) = people(&client, actions).await;
@@ -136,10 +136,10 @@ async fn people_are_told_how_many_items_went_with_a_queue() {
     let queues = Queues::default();
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
     let client = client(&replica);
-    let push = |queue| Action::Push { queue, item: 5 };
-    people(&client, &[CREATE, push(1), Action::Create { label: 8 }, push(2), push(2)]).await;
+    let push = |queue| IntegerOp::Push { queue, item: 5 };
+    people(&client, &[CREATE, push(1), IntegerOp::Create { label: 8 }, push(2), push(2)]).await;
     let name = RequestName { client: "me".into(), number: 1 };
-    let destroy = |queue| (Action::Destroy { queue }, Some(name.clone()));
+    let destroy = |queue| (IntegerOp::Destroy { queue }, Some(name.clone()));
     let (exit, out, err) = people_by_name(&client, &[destroy(1)]).await;
     // What scripts read stays as it is.
     assert_eq!((exit, out.as_str()), (Exit::Ok, "ok\n"));
@@ -148,7 +148,7 @@ async fn people_are_told_how_many_items_went_with_a_queue() {
     let (exit, out, err) = people_by_name(&client, &[destroy(1)]).await;
     assert_eq!((exit, out.as_str()), (Exit::Ok, "ok\n"));
     assert!(err.starts_with("duplicate: ") && !err.contains("item"), "{err}");
-    let (_, _, err) = people(&client, &[Action::Destroy { queue: 2 }]).await;
+    let (_, _, err) = people(&client, &[IntegerOp::Destroy { queue: 2 }]).await;
     assert_eq!(err, "deleted queue 2 with 2 ready items\n");
 }
 
@@ -157,8 +157,8 @@ async fn a_label_that_is_given_as_an_id_is_recognised() {
     let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
     let client = client(&replica);
     people(&client, &[CREATE]).await;
-    let push = Action::Push { queue: 7, item: 5 };
-    for action in [push, Action::Destroy { queue: 7 }, Action::Top { queue: 7 }] {
+    let push = IntegerOp::Push { queue: 7, item: 5 };
+    for action in [push, IntegerOp::Destroy { queue: 7 }, IntegerOp::Top { queue: 7 }] {
         let (exit, _, err) = people(&client, &[action]).await;
         assert_eq!(exit, Exit::Refused);
         let expected = " failed: there is no queue 7; 7 is a label: its queue is 1\n";
@@ -193,10 +193,10 @@ async fn an_answer_that_cannot_be_written_is_not_lost() {
     let queues = Queues::default();
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
     let client = client(&replica);
-    let push = [5, 6].map(|item| Action::Push { queue: 1, item });
+    let push = [5, 6].map(|item| IntegerOp::Push { queue: 1, item });
     people(&client, &[CREATE, push[0], push[1]]).await;
     let pushed = unnamed(&[push[0]]);
-    let pop = unnamed(&[Action::Pop { queue: 1 }]);
+    let pop = unnamed(&[IntegerOp::Pop { queue: 1 }]);
     let silent = TestReplica::start(&queues, Behaviour::Hang).await;
     let silent = calling(&silent.endpoint, Duration::from_millis(50));
     let repeat = "repeat   pop 1 --client ";
@@ -222,7 +222,7 @@ async fn an_answer_that_cannot_be_written_is_not_lost() {
     // Nobody to tell, either.
     let stop = pin!(pending());
     let line = |words: &str| words.to_owned();
-    let top = unnamed(&[Action::Pop { queue: 2 }]);
+    let top = unnamed(&[IntegerOp::Pop { queue: 2 }]);
     let (mut out, mut err) = (Unwritable, Unwritable);
     let exit = call_for_people(&top, &client, stop, line, &mut out, &mut err).await;
     assert_eq!(exit.unwrap(), Exit::Refused);
@@ -231,7 +231,7 @@ async fn an_answer_that_cannot_be_written_is_not_lost() {
 #[tokio::test]
 async fn people_see_why_a_call_failed_and_what_became_of_it() {
     let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
-    let push = [1, 2].map(|item| Action::Push { queue: 9, item });
+    let push = [1, 2].map(|item| IntegerOp::Push { queue: 9, item });
     let (exit, out, err) = people(&client(&replica), &push).await;
     let endpoint = &replica.endpoint;
     let expected = format!(
@@ -271,7 +271,7 @@ async fn a_call_of_unknown_outcome_is_repeated_by_the_line_that_is_printed() {
     people(&client(&serving), &[CREATE]).await;
     let name = |number| RequestName { client: "it's me".into(), number };
     let push = [(4, 7), (5, 8), (6, -9)]
-        .map(|(number, item)| (Action::Push { queue: 1, item }, Some(name(number))));
+        .map(|(number, item)| (IntegerOp::Push { queue: 1, item }, Some(name(number))));
     let (exit, out, err) = people_by_name(&client(&hangs_then), &push).await;
     assert_eq!((exit, out.as_str()), (Exit::Unknown, ""));
     assert!(err.contains("  pushed   1 of 3 items\n"), "{err}");
@@ -298,7 +298,7 @@ async fn one_who_does_not_wait_gets_the_line_that_repeats_what_was_sent() {
         }
     };
     let patient = calling(&hangs_then.endpoint, Duration::from_secs(60));
-    let push = unnamed(&[7, 8, 9].map(|item| Action::Push { queue: 1, item }));
+    let push = unnamed(&[7, 8, 9].map(|item| IntegerOp::Push { queue: 1, item }));
     let (exit, out, err) = people_until(&patient, &push, second_came).await;
     assert_eq!((exit, out.as_str()), (Exit::Unknown, ""));
     let expected = "push failed: interrupted before an answer came\n  \
@@ -340,7 +340,7 @@ async fn a_forgotten_request_is_told_from_others() {
 #[tokio::test]
 async fn machines_see_an_object_for_each_call_up_to_the_first_failure() {
     let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
-    let pop = |queue| Action::Pop { queue };
+    let pop = |queue| IntegerOp::Pop { queue };
     let mut out = Vec::new();
     let actions = [CREATE, pop(1), pop(2), pop(1)];
     let (requests, stop) = (unnamed(&actions), pin!(pending()));

@@ -12,7 +12,7 @@ use crate::client::{Client, ClientOptions, Credentials, Endpoint};
 
 /// How often a replica that was started is asked whether it serves, and how long it may take to answer.
 pub(super) const HEALTH_INTERVAL: Duration = Duration::from_millis(50);
-pub(super) const HEALTH_PATIENCE: Duration = Duration::from_millis(1_000);
+pub(super) const HEALTH_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// Any label: asking for its queue changes nothing.
 const LABEL: i64 = 0;
@@ -26,20 +26,20 @@ pub(super) fn how(id: u8, status: ExitStatus) -> String {
     }
 }
 
-/// Calls the replicas that are left, and says how long that call waited, or that calls still wait after `patience`.
+/// Calls the replicas that are left, and says how long that call waited, or that calls still wait after `timeout`.
 pub(super) async fn after_loss(
     what: String,
     left: Vec<Endpoint>,
     credentials: Credentials,
     replicas: usize,
-    patience: Duration,
+    timeout: Duration,
 ) -> String {
     let count = left.len();
     if count <= replicas / 2 {
         return format!("{what}; calls wait until a majority is back");
     }
     let client =
-        Client::new(left, ClientOptions::default().timeout(patience).credentials(credentials));
+        Client::new(left, ClientOptions::default().timeout(timeout).credentials(credentials));
     let called = Instant::now();
     let outcome = client.id(LABEL).await;
     let waited = called.elapsed().as_millis();
@@ -54,7 +54,7 @@ pub(super) async fn after_loss(
 
 /// Waits until a replica that was started again serves.
 pub(super) async fn return_of(id: u8, pid: u32, endpoint: Endpoint, lost: Instant) -> String {
-    while serving(&endpoint, HEALTH_PATIENCE).await.is_err() {
+    while serving(&endpoint, HEALTH_TIMEOUT).await.is_err() {
         tokio::time::sleep(HEALTH_INTERVAL).await;
     }
     let away = lost.elapsed().as_secs_f64();

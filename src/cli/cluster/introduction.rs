@@ -40,14 +40,14 @@ pub(super) fn introduction(
         false => format!(" (also at ports {})", others.join(", ")),
     };
     let page = layout.page(0);
-    let fate =
+    let outcome =
         if directory.is_temporary() { " (removed at the end; --data DIR keeps them)" } else { "" };
     format!(
         "The page: {scheme}://{page}{also}\n\n\
          {count} on this machine, until Ctrl-C.\n\n\
          Call the queues from another terminal{place}:\n{calls}\n\
          Kill a replica, and see that calls go on. It comes back by itself:\n{kills}\n\
-         {metrics}Data and logs{fate}:\n  {}\n",
+         {metrics}Data and logs{outcome}:\n  {}\n",
         directory.path().display()
     )
 }

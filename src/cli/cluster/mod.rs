@@ -20,7 +20,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
 use self::directory::Directory;
-use self::events::{HEALTH_INTERVAL, HEALTH_PATIENCE};
+use self::events::{HEALTH_INTERVAL, HEALTH_TIMEOUT};
 use self::introduction::introduction;
 use self::layout::Layout;
 use self::log::Log;
@@ -96,7 +96,7 @@ fn replicas(text: &str) -> Result<u8, String> {
 }
 
 /// How long all replicas together may take to serve. It is a matter of milliseconds when nothing is wrong.
-const START_PATIENCE: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long replicas may take to stop before they are killed.
 const STOP_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a replica that ended stays away, so that one that ends at once does not keep the machine busy.
@@ -145,14 +145,14 @@ pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
         exit => exit,
     };
     let path = directory.path().display().to_string();
-    let fate = match exit {
+    let outcome = match exit {
         Exit::Ok if directory.is_temporary() => format!("removed {path}"),
         _ => format!("data and logs are in {path}"),
     };
     if exit == Exit::Ok {
         directory.remove_if_temporary()?;
     }
-    say(&format!("stopped all replicas; {fate}"));
+    say(&format!("stopped all replicas; {outcome}"));
     Ok(exit)
 }
 
@@ -326,11 +326,11 @@ impl Cluster {
 
     /// Waits until all replicas serve; complains when they do not.
     async fn all_serve(&mut self) -> io::Result<Exit> {
-        let deadline = Instant::now() + START_PATIENCE;
+        let deadline = Instant::now() + START_TIMEOUT;
         for index in 0..self.processes.len() {
             let id = self.processes[index].id;
             let endpoint = self.starter.layout.endpoint(id);
-            while let Err(why) = serving(&endpoint, HEALTH_PATIENCE).await {
+            while let Err(why) = serving(&endpoint, HEALTH_TIMEOUT).await {
                 if !self.newly_ended()?.is_empty() {
                     return Ok(refuse(Exit::Unreachable, DID_NOT_START));
                 }
@@ -372,9 +372,9 @@ impl Cluster {
             let left = left.map(|process| self.starter.layout.endpoint(process.id)).collect();
             let what = events::how(id, status);
             // Before it is back.
-            let patience = RESTART_DELAY - HEALTH_INTERVAL;
+            let timeout = RESTART_DELAY - HEALTH_INTERVAL;
             let admin = self.starter.certs.as_ref().map(Folder::admin).unwrap_or_default();
-            self.news.spawn(events::after_loss(what, left, admin, replicas, patience));
+            self.news.spawn(events::after_loss(what, left, admin, replicas, timeout));
             if may_run_again(status) {
                 self.restarts.push((now + RESTART_DELAY, id, now));
             } else {

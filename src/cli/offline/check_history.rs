@@ -98,9 +98,8 @@ pub(crate) fn run(arguments: &CheckHistoryArguments) -> io::Result<Exit> {
         complain(&format!("{}: no calls, so there is nothing to say", arguments.file.display()));
         return Ok(Exit::Usage);
     }
-    let patience =
-        arguments.max_wait.map(|most| u64::try_from(most.as_nanos()).unwrap_or(u64::MAX));
-    let checks = history.check(Checks { partial: arguments.partial, patience });
+    let timeout = arguments.max_wait.map(|most| u64::try_from(most.as_nanos()).unwrap_or(u64::MAX));
+    let checks = history.check(Checks { partial: arguments.partial, timeout });
     let right = checks.iter().all(|(_, findings)| findings.is_empty());
     let verdict = Verdict::new(&history, &checks);
     let text =

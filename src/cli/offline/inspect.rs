@@ -140,7 +140,9 @@ fn line(record: &Record) -> String {
         Record::Drop { after } => format!("drop after {after}"),
         Record::Promise(view) => format!("promise {view}"),
         Record::Delivered(through) => format!("delivered through {through}"),
-        Record::Fence(life) => format!("fence {} below {}", life.id, life.incarnation),
+        Record::Fence(member) => {
+            format!("fence {} below {}", member.id, member.incarnation)
+        }
         Record::New(disk) => format!("new disk {:016x}", disk.0),
         Record::Formatted(disks) => {
             let disks: Vec<_> = disks.iter().map(|disk| format!("{:016x}", disk.0)).collect();

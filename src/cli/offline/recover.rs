@@ -13,7 +13,7 @@ use crate::entry::{DiskState, Salvage as _};
 use crate::queue::Stored;
 use crate::replica::Snapshot;
 use crate::storage::{self, BODIES, BodyFiles, DataDirectory, Folder, Found, Owner};
-use crate::types::{Incarnation, MAX_PLACES, ReplicaId};
+use crate::types::{Incarnation, MAX_SLOTS, ReplicaId};
 
 /// The arguments of `recover`.
 #[derive(Args, Debug)]
@@ -66,7 +66,7 @@ pub(crate) struct RecoverArguments {
     data: PathBuf,
 
     /// The replica that the directory belongs to, if the directory does not say so
-    #[arg(long, env = "FTQUEUE_ID", value_parser = clap::value_parser!(u8).range(..MAX_PLACES as i64))]
+    #[arg(long, env = "FTQUEUE_ID", value_parser = clap::value_parser!(u8).range(..MAX_SLOTS as i64))]
     id: Option<u8>,
 
     /// The cluster that the directory belongs to, if the directory does not say so
@@ -191,7 +191,7 @@ fn recover(arguments: &RecoverArguments) -> Result<(Owner, Recovered), Failure> 
     let directory = DataDirectory::open(&arguments.data)?;
     let RecoverArguments { id, cluster_name, dry_run, .. } = arguments;
     let told = id.zip(cluster_name.clone());
-    let (owner, last, found) = match (directory.owner_and_last_life(), told) {
+    let (owner, last, found) = match (directory.owner_and_last_incarnation(), told) {
         (Ok((owner, last)), _) => {
             let replica = id.map_or(owner.replica, ReplicaId);
             let cluster = cluster_name.clone().unwrap_or_else(|| owner.cluster.clone());
@@ -234,20 +234,20 @@ fn recover(arguments: &RecoverArguments) -> Result<(Owner, Recovered), Failure> 
         return Ok((owner, readable.unwrap_or(Recovered::OwnerUnwritten)));
     }
     // In an earlier tenure, the next start would take the disk for that of another machine.
-    let tenure = match &loss {
-        _ if found => last.tenure(),
-        Some(loss) => loss.held().tenure_of(owner.replica),
+    let generation = match &loss {
+        _ if found => last.generation(),
+        Some(loss) => loss.held().generation_of(owner.replica),
         None => {
             let mut held = empty();
             storage::scan(&Folder::new(directory.path()), Some(owner.hash()), &mut held)?;
-            held.tenure_of(owner.replica)
+            held.generation_of(owner.replica)
         }
     };
-    let last = last.max(Incarnation::first_of(tenure));
+    let last = last.max(Incarnation::first_of(generation));
     // First: a start that finds nobody's directory does not trust what is in it.
-    let life = directory.begin_life(&owner, last, unix_milliseconds())?;
+    let incarnation = directory.begin_incarnation(&owner, last, unix_milliseconds())?;
     let recovered = match loss {
-        Some(loss) => Recovered::Accepted { held: Box::new(loss.accept(life)?) },
+        Some(loss) => Recovered::Accepted { held: Box::new(loss.accept(incarnation)?) },
         None => Recovered::OwnerWritten,
     };
     Ok((owner, recovered))

@@ -264,15 +264,15 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::operation::{Action, Operation, RequestName};
+    use crate::operation::{IntegerOp, Operation, RequestName};
     use crate::storage::{BackupWriter, Error};
 
     fn queues() -> Queues {
         let mut queues = Queues::new(Limits::DEFAULT);
         let request = Some(RequestName { client: "me".into(), number: 1 });
-        queues.apply(&Operation::new(Action::Create { label: -7 }, request));
+        queues.apply(&Operation::new(IntegerOp::Create { label: -7 }, request));
         for item in [3, -4, i64::MAX] {
-            let action = Action::Push { queue: 1, item };
+            let action = IntegerOp::Push { queue: 1, item };
             queues.apply(&Operation::new(action, None));
         }
         queues

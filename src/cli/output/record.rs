@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::client::{Answered, Called, Failure, Outcome, code_name};
 use crate::history::{Arguments, ErrorRecord, ResultRecord, op_name};
-use crate::operation::{Action, RequestName};
+use crate::operation::{IntegerOp, RequestName};
 
 /// What `--json` prints of a call.
 #[derive(Serialize)]
@@ -33,7 +33,7 @@ pub(crate) struct CallRecord<'a> {
 
 impl<'a> CallRecord<'a> {
     /// The record of a call.
-    pub(crate) fn new(action: Action, called: &'a Called) -> Self {
+    pub(crate) fn new(action: IntegerOp, called: &'a Called) -> Self {
         Self {
             op: op_name(action),
             arguments: action.into(),
@@ -107,7 +107,7 @@ mod tests {
         "127.0.0.1:7001".parse::<Endpoint>().unwrap().into()
     }
 
-    fn json(action: Action, result: Result<Answered, Failure>) -> String {
+    fn json(action: IntegerOp, result: Result<Answered, Failure>) -> String {
         let called = Called { location: location(), request: None, result };
         serde_json::to_string(&CallRecord::new(action, &called)).unwrap()
     }
@@ -116,42 +116,42 @@ mod tests {
     fn an_answer_is_one_object() {
         let cases = [
             (
-                Action::Create { label: -7 },
+                IntegerOp::Create { label: -7 },
                 Answer::Queue(1),
                 r#""op":"create","arguments":{"label":-7},"result":{"queue_id":1}"#,
             ),
             (
-                Action::Id { label: 7 },
+                IntegerOp::Id { label: 7 },
                 Answer::Label(None),
                 r#""op":"id","arguments":{"label":7},"result":{"queue_id":-1}"#,
             ),
             (
-                Action::Id { label: 7 },
+                IntegerOp::Id { label: 7 },
                 Answer::Label(Some(3)),
                 r#""op":"id","arguments":{"label":7},"result":{"queue_id":3}"#,
             ),
             (
-                Action::Push { queue: 1, item: -5 },
+                IntegerOp::Push { queue: 1, item: -5 },
                 Answer::Pushed,
                 r#""op":"push","arguments":{"queue_id":1,"item":-5},"result":{}"#,
             ),
             (
-                Action::Pop { queue: 1 },
+                IntegerOp::Pop { queue: 1 },
                 Answer::Item(Some(0)),
                 r#""op":"pop","arguments":{"queue_id":1},"result":{"item":0}"#,
             ),
             (
-                Action::Top { queue: 1 },
+                IntegerOp::Top { queue: 1 },
                 Answer::Item(None),
                 r#""op":"top","arguments":{"queue_id":1},"result":{"empty":true}"#,
             ),
             (
-                Action::Size { queue: 1 },
+                IntegerOp::Size { queue: 1 },
                 Answer::Size(0),
                 r#""op":"size","arguments":{"queue_id":1},"result":{"size":0}"#,
             ),
             (
-                Action::Destroy { queue: 1 },
+                IntegerOp::Destroy { queue: 1 },
                 Answer::Destroyed,
                 r#""op":"destroy","arguments":{"queue_id":1},"result":{}"#,
             ),
@@ -168,7 +168,7 @@ mod tests {
         let request = Some(RequestName { client: "me".into(), number: 7 });
         let answered = Answered { answer: Answer::Pushed, sequence: 9, duplicate: true };
         let mut called = Called { location: location(), request, result: Ok(answered) };
-        let push = Action::Push { queue: 1, item: -5 };
+        let push = IntegerOp::Push { queue: 1, item: -5 };
         let text = |called: &Called| serde_json::to_string(&CallRecord::new(push, called)).unwrap();
         let expected = "{\"op\":\"push\",\"arguments\":{\"queue_id\":1,\"item\":-5},\
             \"request\":{\"client\":\"me\",\"number\":7},\"result\":{},\"sequence\":9,\"duplicate\":true,\
@@ -189,10 +189,10 @@ mod tests {
         let expected = "{\"op\":\"pop\",\"arguments\":{\"queue_id\":1},\"error\":{\"code\":\"DEADLINE_EXCEEDED\",\
             \"reason\":\"NO_ANSWER\",\"outcome\":\"unknown\",\"message\":\"no answer came in time\",\"metadata\":{}},\
             \"endpoint\":\"127.0.0.1:7001\"}";
-        assert_eq!(json(Action::Pop { queue: 1 }, Err(failure.clone())), expected);
+        assert_eq!(json(IntegerOp::Pop { queue: 1 }, Err(failure.clone())), expected);
         failure.outcome = Outcome::Executed { sequence: 4 };
         failure.metadata.insert("sequence".to_owned(), "4".to_owned());
-        let text = json(Action::Pop { queue: 1 }, Err(failure));
+        let text = json(IntegerOp::Pop { queue: 1 }, Err(failure));
         assert!(text.contains(r#""metadata":{"sequence":"4"}},"sequence":4"#), "{text}");
     }
 }

@@ -81,7 +81,7 @@ pub(super) async fn queues(arguments: QueuesArguments) -> io::Result<Exit> {
 
 /// A line of `--json`.
 #[derive(Serialize)]
-struct Line<'a> {
+struct QueueJson<'a> {
     #[serde(flatten)]
     queue: QueueRecord<'a>,
     #[serde(flatten)]
@@ -103,7 +103,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
         after = page.entries.last().map(|queue| queue.name.clone()).unwrap_or_default();
         if caller.json {
             for queue in &page.entries {
-                print(&Line { queue: queue.into(), motion: motions.get(&queue.name) })?;
+                print(&QueueJson { queue: queue.into(), motion: motions.get(&queue.name) })?;
             }
             if next.is_some() {
                 continue;

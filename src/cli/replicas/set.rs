@@ -39,11 +39,11 @@ impl Ask for SetReplicasRequest {
         &self,
         link: Link,
         _: Option<&RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Answered<u64>, Failure> {
         let path = "/ftqueue.v1.FTQueueAdmin/SetReplicas";
         let SetReplicasResponse { number } =
-            decode(link.unary(path, self.encode_to_vec(), patience).await?)?;
+            decode(link.unary(path, self.encode_to_vec(), timeout).await?)?;
         Ok(Answered { answer: number, sequence: 0, duplicate: false })
     }
 }

@@ -63,8 +63,8 @@ impl Watch {
         let listed = self.places.iter().filter_map(|place| place.endpoint.parse().ok());
         let others = listed.filter(|endpoint| !self.given.contains(endpoint)).collect();
         let is_listed = |status: &StatusResponse| {
-            let life = (status.replica, status.incarnation);
-            self.places.iter().any(|place| (place.replica, place.incarnation) == life)
+            let incarnation = (status.replica, status.incarnation);
+            self.places.iter().any(|place| (place.replica, place.incarnation) == incarnation)
         };
         let answers = ask_all(others, &self.credentials).await.into_iter();
         answers.filter_map(|(_, answer)| answer.ok()).filter(is_listed).collect()

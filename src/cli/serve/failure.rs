@@ -3,7 +3,7 @@
 use std::io;
 
 use crate::cli::exit::Exit;
-use crate::replica::Fate;
+use crate::replica::ExitReason;
 use crate::runtime;
 use crate::storage;
 use crate::types::Incarnation;
@@ -30,8 +30,8 @@ impl Failure {
             Self::Storage(message) => (Exit::Storage, message),
             Self::Damaged(message) => (Exit::Damaged, message),
             Self::Removed(message) => (Exit::Removed, message),
-            Self::Outlived(life) => {
-                let outlived = runtime::Failure::Outlived(life);
+            Self::Outlived(incarnation) => {
+                let outlived = runtime::Failure::Outlived(incarnation);
                 (
                     Exit::Refused,
                     format!(
@@ -54,8 +54,10 @@ impl From<runtime::Failure> for Failure {
                 Self::Running(failure.to_string())
             }
             runtime::Failure::Storage(_) => Self::Storage(failure.to_string()),
-            runtime::Failure::Outlived(life) => Self::Outlived(life),
-            runtime::Failure::Dismissed(Fate::OtherCluster) => Self::Start(failure.to_string()),
+            runtime::Failure::Outlived(incarnation) => Self::Outlived(incarnation),
+            runtime::Failure::Dismissed(ExitReason::OtherCluster) => {
+                Self::Start(failure.to_string())
+            }
             runtime::Failure::Dismissed(_) => {
                 Self::Removed(format!("this replica was removed from the cluster: {failure}"))
             }

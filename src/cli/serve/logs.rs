@@ -17,7 +17,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 const MOST_LINES: usize = 8_192;
 
 /// How long the last line may take.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Dropping this writes the lines that wait, and ends the log's thread.
 static WRITER: Mutex<Option<WorkerGuard>> = Mutex::new(None);
@@ -115,23 +115,23 @@ pub(super) fn begin(filter: &str, format: Format) -> Result<(), String> {
 pub(in crate::cli) fn end() {
     let writer = WRITER.lock().unwrap_or_else(PoisonError::into_inner).take();
     // If the log is stalled, the guard says so on standard output, which can be the same stalled pipe.
-    with_patience(move || drop(writer));
+    with_timeout(move || drop(writer));
 }
 
 /// Writes a line without the log, before the process ends. Nobody may be there to read it; the exit code tells it, too.
 pub(in crate::cli) fn say_last(line: String) {
-    with_patience(move || drop(writeln!(io::stderr(), "{line}")));
+    with_timeout(move || drop(writeln!(io::stderr(), "{line}")));
 }
 
-/// Runs a write that can block for ever, and waits for it for at most [`PATIENCE`].
-fn with_patience(write: impl FnOnce() + Send + 'static) {
+/// Runs a write that can block for ever, and waits for it for at most [`TIMEOUT`].
+fn with_timeout(write: impl FnOnce() + Send + 'static) {
     let (tell, written) = mpsc::channel();
     let writing = thread::Builder::new().spawn(move || {
         write();
         tell.send(()).ok();
     });
     if writing.is_ok() {
-        written.recv_timeout(PATIENCE).ok();
+        written.recv_timeout(TIMEOUT).ok();
     }
 }
 

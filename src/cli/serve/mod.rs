@@ -99,11 +99,11 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         let protection = arguments.security.protection();
         protection.check(directory.path(), arguments.security.without_callers)?;
         let owner = Owner { cluster: arguments.cluster_name, replica: config.id };
-        let (last, distrusted) = match directory.last_life(&owner) {
+        let (last, distrusted) = match directory.last_incarnation(&owner) {
             Ok(last) => (last, None),
             // There are others to ask what it held.
             Err(damage @ storage::Error::Damaged { .. }) if config.replicas > 1 || config.joins => {
-                let told = directory.owner_and_last_life();
+                let told = directory.owner_and_last_incarnation();
                 (told.map_or(Incarnation(0), |(_, last)| last), Some(damage))
             }
             Err(error) => return Err(error.into()),
@@ -115,12 +115,14 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
                 storage::Error::Failed { doing: "marking what is in", path, source }
             })?;
         }
-        let incarnation = directory.begin_life(&owner, last, unix_milliseconds())?;
+        let incarnation = directory.begin_incarnation(&owner, last, unix_milliseconds())?;
         let (held, of) = (Arc::clone(&directory), owner.clone());
         let start = Start {
             config,
             incarnation,
-            next_incarnation: Box::new(move |last| held.begin_life(&of, last, unix_milliseconds())),
+            next_incarnation: Box::new(move |last| {
+                held.begin_incarnation(&of, last, unix_milliseconds())
+            }),
             directory: directory.path().to_owned(),
             disk_quota: arguments.disk_quota,
             distrusted,
@@ -139,10 +141,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         let ended =
             run_until_told(start, sockets, backups, security, key, memory, stop_with_stdin).await;
         // The next start is after that one. But a later tenure is another machine's, or must begin with a lost disk.
-        if let Err(Failure::Outlived(life)) = &ended
-            && life.tenure() == directory.owner_and_last_life()?.1.tenure()
+        if let Err(Failure::Outlived(incarnation)) = &ended
+            && incarnation.generation() == directory.owner_and_last_incarnation()?.1.generation()
         {
-            directory.begin_life(&owner, *life, unix_milliseconds())?;
+            directory.begin_incarnation(&owner, *incarnation, unix_milliseconds())?;
         }
         ended
     });

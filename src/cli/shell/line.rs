@@ -8,7 +8,7 @@ use crate::client::Endpoint;
 
 /// What a line asks for.
 #[derive(Subcommand, Debug)]
-pub(super) enum Line {
+pub(super) enum Input {
     #[command(flatten)]
     Call(Call<NothingFurther>),
 
@@ -41,14 +41,14 @@ pub(super) struct NotACommand {
 #[command(multicall = true, about = "Calls to the cluster, and what else a line may be")]
 struct Prompt {
     #[command(subcommand)]
-    line: Line,
+    line: Input,
 }
 
 /// Reads a line; gives nothing for an empty one and for a comment.
 ///
 /// # Errors
 /// [`NotACommand`].
-pub(super) fn parse(text: &str) -> Result<Option<Line>, NotACommand> {
+pub(super) fn parse(text: &str) -> Result<Option<Input>, NotACommand> {
     // Some editors begin a file with a byte order mark.
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.is_empty() || text.starts_with('#') {

@@ -10,14 +10,14 @@ use std::pin::{Pin, pin};
 use clap::Args;
 use tokio::signal::unix::SignalKind;
 
-use self::line::Line;
+use self::line::Input;
 use self::lines::Lines;
 use super::call::{execute_for_people, words_for_answer, words_to_repeat};
 use super::exit::Exit;
 use super::flags::arguments::ConnectionArguments;
 use super::stop::signals::Signals;
 use crate::client::{Called, Client};
-use crate::operation::{Action, RequestName};
+use crate::operation::{IntegerOp, RequestName};
 
 /// The arguments of `shell`.
 #[derive(Args, Debug)]
@@ -82,14 +82,14 @@ async fn converse(
         let mut signalled = None;
         let exit = match line::parse(&text) {
             Ok(None) => continue,
-            Ok(Some(Line::Quit)) => break,
-            Ok(Some(Line::Use { endpoint })) => {
+            Ok(Some(Input::Quit)) => break,
+            Ok(Some(Input::Use { endpoint })) => {
                 let endpoints =
                     endpoint.map_or_else(|| connection.endpoints.clone(), |one| vec![one]);
                 client = ConnectionArguments { endpoints, ..connection.clone() }.client();
                 Exit::Ok
             }
-            Ok(Some(Line::Call(call))) => {
+            Ok(Some(Input::Call(call))) => {
                 let stop = pin!(async { signalled = Some(signal().await) });
                 match execute_all(&call.requests(), &client, stop, out, err).await? {
                     ControlFlow::Continue(exit) => exit,
@@ -117,7 +117,7 @@ async fn converse(
 
 /// Has operations executed, up to the first that fails; prints what came of each. Breaks off where nobody will see that.
 async fn execute_all(
-    requests: &[(Action, Option<RequestName>)],
+    requests: &[(IntegerOp, Option<RequestName>)],
     client: &Client,
     mut stop: Pin<&mut impl Future<Output = ()>>,
     out: &mut impl Write,

@@ -1,8 +1,8 @@
 //! `ftqueue status`: how a cluster is, by what all its replicas say.
 
 pub(super) mod json;
-mod room;
 mod security;
+mod space;
 pub(super) mod table;
 
 use std::io::{self, Write as _};
@@ -21,7 +21,7 @@ use crate::monitor::diagnosis::{Answer, counted, diagnose};
 use crate::proto::StatusResponse;
 
 /// How long a replica has to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Instead of the first finding, which would take a replica that refuses for one that is down.
 const REFUSED: &str =
@@ -95,7 +95,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         writeln!(out, "{table}")?;
         let mut remarks = table::remarks(&answers, arguments.verbose);
-        remarks.extend(room::remarks(&answers, arguments.verbose));
+        remarks.extend(space::remarks(&answers, arguments.verbose));
         remarks.extend(security::remarks(&answers, arguments.verbose));
         if !remarks.is_empty() {
             writeln!(out)?;
@@ -118,7 +118,7 @@ pub(super) async fn ask_all(
     for (place, endpoint) in endpoints.into_iter().enumerate() {
         let credentials = credentials.clone();
         asked.spawn(async move {
-            let answer = tokio::time::timeout(PATIENCE, ask(&endpoint, &credentials)).await;
+            let answer = tokio::time::timeout(TIMEOUT, ask(&endpoint, &credentials)).await;
             let answer = answer.unwrap_or_else(|_| Err(Failure::no_answer()));
             (place, (endpoint, answer))
         });
@@ -129,7 +129,7 @@ pub(super) async fn ask_all(
 }
 
 async fn ask(endpoint: &Endpoint, credentials: &Credentials) -> Result<StatusResponse, Failure> {
-    Link::connect(endpoint, credentials, PATIENCE).await?.status(PATIENCE).await
+    Link::connect(endpoint, credentials, TIMEOUT).await?.status(TIMEOUT).await
 }
 
 fn why(failure: Failure) -> String {

@@ -1,6 +1,6 @@
 //! What `status` shows of each replica.
 
-use super::{room, table};
+use super::{space, table};
 use crate::monitor::diagnosis::tests::cluster;
 use crate::proto::Usage;
 
@@ -37,12 +37,12 @@ fn only_replicas_that_say_how_full_they_are_have_percentages() {
 #[test]
 fn long_tasks_are_shown() {
     let mut answers = cluster("ok ok ok");
-    assert_eq!(room::remarks(&answers, true), [""; 0]);
+    assert_eq!(space::remarks(&answers, true), [""; 0]);
     let usage = answers[1].1.as_mut().unwrap().usage.insert(Usage::default());
     (usage.copy_percent, usage.snapshot_percent) = (Some(0), Some(7));
     usage.backup_percent = Some(99);
     assert_eq!(
-        room::remarks(&answers, false),
+        space::remarks(&answers, false),
         [
             "replica 1 is copying from the others: 0%",
             "replica 1 is writing a snapshot: 7%",

@@ -21,9 +21,9 @@ use crate::proto::{
 
 /// One try of a method.
 macro_rules! call {
-    ($link:expr, $method:literal, $request:expr, $patience:expr) => {{
+    ($link:expr, $method:literal, $request:expr, $timeout:expr) => {{
         let path = concat!("/ftqueue.v1.Queues/", $method);
-        let answer = $link.unary(path, $request.encode_to_vec(), $patience).await;
+        let answer = $link.unary(path, $request.encode_to_vec(), $timeout).await;
         decode(answer.map_err(|failure| explained(failure, concat!("the call ", $method)))?)?
     }};
 }
@@ -46,10 +46,10 @@ macro_rules! named {
                 &self,
                 link: Link,
                 name: Option<&RequestName>,
-                patience: Duration,
+                timeout: Duration,
             ) -> Result<Answered<$response>, Failure> {
                 let request = Self { request: name.map(on_the_wire), ..self.clone() };
-                let answer: $response = call!(link, $method, request, patience);
+                let answer: $response = call!(link, $method, request, timeout);
                 answered(answer.sequence, answer.duplicate, answer)
             }
         }
@@ -80,13 +80,13 @@ macro_rules! nameless {
                 &self,
                 link: Link,
                 _: Option<&RequestName>,
-                patience: Duration,
+                timeout: Duration,
             ) -> Result<Answered<$response>, Failure> {
-                $(let patience = match $new(self) {
-                    Some(new) => require(&link, new, patience).await?,
-                    None => patience,
+                $(let timeout = match $new(self) {
+                    Some(new) => require(&link, new, timeout).await?,
+                    None => timeout,
                 };)?
-                let answer: $response = call!(link, $method, self, patience);
+                let answer: $response = call!(link, $method, self, timeout);
                 answered(answer.sequence, false, answer)
             }
         }
@@ -108,13 +108,13 @@ impl Ask for PushRequest {
         &self,
         link: Link,
         name: Option<&RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Answered<PushResponse>, Failure> {
         if self.items.iter().any(has_options) {
-            return push_by_commit(self, link, name, patience).await;
+            return push_by_commit(self, link, name, timeout).await;
         }
         let request = Self { request: name.map(on_the_wire), ..self.clone() };
-        let answer: PushResponse = call!(link, "Push", request, patience);
+        let answer: PushResponse = call!(link, "Push", request, timeout);
         answered(answer.sequence, answer.duplicate, answer)
     }
 }

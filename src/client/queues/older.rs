@@ -36,11 +36,11 @@ pub(super) async fn push_by_commit(
     push: &PushRequest,
     link: Link,
     name: Option<&RequestName>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Answered<PushResponse>, Failure> {
     let pushes = vec![Batch { queue: push.queue.clone(), items: push.items.clone() }];
     let commit = CommitRequest { pushes, ..CommitRequest::default() };
-    let committed = commit.send(link, name, patience).await.map_err(|mut failure| {
+    let committed = commit.send(link, name, timeout).await.map_err(|mut failure| {
         // The caller knows the fields of a push.
         if failure.code == Code::InvalidArgument {
             failure.message = failure.message.replace("pushes[0].", "");
@@ -51,34 +51,30 @@ pub(super) async fn push_by_commit(
     Ok(Answered { answer: PushResponse { ids, sequence, duplicate }, sequence, duplicate })
 }
 
-/// Fails unless the replica knows what is new. Executes nothing. Gives what is left of `patience`.
-pub(super) async fn require(
-    link: &Link,
-    new: New,
-    patience: Duration,
-) -> Result<Duration, Failure> {
+/// Fails unless the replica knows what is new. Executes nothing. Gives what is left of `timeout`.
+pub(super) async fn require(link: &Link, new: New, timeout: Duration) -> Result<Duration, Failure> {
     let begun = Instant::now();
     let checked = match new {
-        New::Since0_3(what) => require_commit(link, what, patience).await,
-        New::Rate => require_rate(link, patience).await,
+        New::Since0_3(what) => require_commit(link, what, timeout).await,
+        New::Rate => require_rate(link, timeout).await,
     };
     checked.map_err(|failure| Failure { outcome: Outcome::NotExecuted, ..failure })?;
-    Ok(patience.saturating_sub(begun.elapsed()))
+    Ok(timeout.saturating_sub(begun.elapsed()))
 }
 
-async fn require_commit(link: &Link, what: &str, patience: Duration) -> Result<(), Failure> {
+async fn require_commit(link: &Link, what: &str, timeout: Duration) -> Result<(), Failure> {
     let empty = CommitRequest::default().encode_to_vec();
-    match link.clone().unary("/ftqueue.v1.Queues/Commit", empty, patience).await {
+    match link.clone().unary("/ftqueue.v1.Queues/Commit", empty, timeout).await {
         Err(failure) if failure.code != Code::InvalidArgument => Err(explained(failure, what)),
         _ => Ok(()),
     }
 }
 
 /// Every release refuses a queue without a name. One that knows rates also objects to a rate without a period.
-async fn require_rate(link: &Link, patience: Duration) -> Result<(), Failure> {
+async fn require_rate(link: &Link, timeout: Duration) -> Result<(), Failure> {
     let policy = Policy { rate: Some(Rate { count: 1, period: None }), ..Policy::default() };
     let invalid = SetQueueRequest { policy: Some(policy), ..Default::default() }.encode_to_vec();
-    match link.clone().unary("/ftqueue.v1.Queues/SetQueue", invalid, patience).await {
+    match link.clone().unary("/ftqueue.v1.Queues/SetQueue", invalid, timeout).await {
         Err(failure) if failure.code != Code::InvalidArgument => Err(failure),
         Err(failure) if !failure.message.contains("policy.rate") => Err(Failure {
             code: Code::Unimplemented,

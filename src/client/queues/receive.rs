@@ -96,9 +96,9 @@ impl Ask for &Riding {
         &self,
         link: Link,
         _: Option<&RequestName>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Answered<ReceiveResponse>, Failure> {
-        self.request.send(link, None, patience).await.inspect_err(|failure| {
+        self.request.send(link, None, timeout).await.inspect_err(|failure| {
             self.was_repeated.fetch_or(failure.outcome != Outcome::NotExecuted, Ordering::Relaxed);
         })
     }

@@ -19,7 +19,7 @@ use super::{Answered, Location, random};
 /// What a call is tried at.
 pub(super) trait Cluster {
     /// A replica and a connection to it.
-    type Line: Send + 'static;
+    type Route: Send + 'static;
 
     /// What a replica answers.
     type Answer;
@@ -28,7 +28,7 @@ pub(super) trait Cluster {
     fn first(&self) -> Location;
 
     /// The steps of a round, in order. They lead to each replica once.
-    fn steps(&self) -> Vec<Step<Self::Line>>;
+    fn steps(&self) -> Vec<Step<Self::Route>>;
 
     /// How long the call may wait at a replica by its own wish.
     fn wait(&self) -> Duration {
@@ -40,11 +40,11 @@ pub(super) trait Cluster {
         true
     }
 
-    /// Tries at a replica for at most `patience`.
+    /// Tries at a replica for at most `timeout`.
     fn call(
         &self,
-        line: Self::Line,
-        patience: Duration,
+        line: Self::Route,
+        timeout: Duration,
     ) -> impl Future<Output = Result<Answered<Self::Answer>, Failure>> + Send;
 }
 
@@ -111,11 +111,11 @@ pub(super) async fn call<C: Cluster>(
             let result = match reached {
                 Ok(line) => {
                     let left = deadline.saturating_duration_since(Instant::now());
-                    let patience = patience(cluster, left, round.left() + 1);
+                    let timeout = timeout(cluster, left, round.left() + 1);
                     tokio::select! {
                         biased;
                         () = &mut stop => return interrupted(location, true),
-                        result = cluster.call(line, patience) => result,
+                        result = cluster.call(line, timeout) => result,
                     }
                 }
                 Err(failure) => Err(failure),
@@ -165,7 +165,7 @@ fn share(left: Duration, replicas: usize) -> Duration {
 
 /// How long a replica has for a try: its share, besides what the call waits by its own wish. A call that cannot be tried
 /// again has all that is left.
-fn patience(cluster: &impl Cluster, left: Duration, replicas: usize) -> Duration {
+fn timeout(cluster: &impl Cluster, left: Duration, replicas: usize) -> Duration {
     if !cluster.is_repeatable() {
         return left;
     }

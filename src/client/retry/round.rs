@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::share;
 use crate::client::{Failure, Location};
@@ -21,42 +21,42 @@ const HEAD_START: Duration = Duration::from_millis(250);
 const LONGEST_STEP: Duration = Duration::from_secs(2);
 
 /// A step towards a replica that can be called: nothing is done before it is begun.
-pub(in crate::client) struct Step<Line> {
+pub(in crate::client) struct Step<Route> {
     location: Location,
     late: &'static str,
-    walk: Walk<Line>,
+    walk: Walk<Route>,
 }
 
-type Walk<Line> = Pin<Box<dyn Future<Output = Result<Reached<Line>, Failure>> + Send>>;
+type Walk<Route> = Pin<Box<dyn Future<Output = Result<Reached<Route>, Failure>> + Send>>;
 
 /// Where a step leads.
-pub(in crate::client) enum Reached<Line> {
+pub(in crate::client) enum Reached<Route> {
     /// To further steps, each towards another replica.
-    Steps(Vec<Step<Line>>),
+    Steps(Vec<Step<Route>>),
     /// To a replica, by this connection.
-    Line(Line),
+    Route(Route),
 }
 
-impl<Line> Step<Line> {
+impl<Route> Step<Route> {
     /// A step towards `location`; `late` says what is wrong if it takes too long.
     pub(in crate::client) fn new(
         location: Location,
         late: &'static str,
-        walk: impl Future<Output = Result<Reached<Line>, Failure>> + Send + 'static,
+        walk: impl Future<Output = Result<Reached<Route>, Failure>> + Send + 'static,
     ) -> Self {
         Self { location, late, walk: Box::pin(walk) }
     }
 }
 
 /// The replicas of a round that are still to be tried.
-pub(in crate::client) struct Round<Line> {
-    waiting: VecDeque<Step<Line>>,
-    running: JoinSet<(Location, Result<Reached<Line>, Failure>)>,
+pub(in crate::client) struct Round<Route> {
+    waiting: VecDeque<Step<Route>>,
+    running: JoinSet<(Location, Result<Reached<Route>, Failure>)>,
     deadline: Instant,
 }
 
-impl<Line: Send + 'static> Round<Line> {
-    pub(in crate::client) fn new(steps: Vec<Step<Line>>, deadline: Instant) -> Self {
+impl<Route: Send + 'static> Round<Route> {
+    pub(in crate::client) fn new(steps: Vec<Step<Route>>, deadline: Instant) -> Self {
         Self { waiting: steps.into(), running: JoinSet::new(), deadline }
     }
 
@@ -66,7 +66,7 @@ impl<Line: Send + 'static> Round<Line> {
     }
 
     /// The next replica that can be called, or why one cannot; nothing when none is left.
-    pub(in crate::client) async fn next(&mut self) -> Option<(Location, Result<Line, Failure>)> {
+    pub(in crate::client) async fn next(&mut self) -> Option<(Location, Result<Route, Failure>)> {
         loop {
             self.begin_step();
             let ended = tokio::select! {
@@ -80,7 +80,7 @@ impl<Line: Send + 'static> Round<Line> {
                 Ok(Reached::Steps(steps)) => {
                     steps.into_iter().rev().for_each(|step| self.waiting.push_front(step));
                 }
-                Ok(Reached::Line(line)) => return Some((location, Ok(line))),
+                Ok(Reached::Route(line)) => return Some((location, Ok(line))),
                 Err(failure) => return Some((location, Err(failure))),
             }
         }
@@ -89,10 +89,10 @@ impl<Line: Send + 'static> Round<Line> {
     fn begin_step(&mut self) {
         let left = self.deadline.saturating_duration_since(Instant::now());
         // Less than what is left, so that the step has the time to say what was in its way.
-        let patience = share(left, self.left()).min(LONGEST_STEP).min(left * 9 / 10);
+        let timeout = share(left, self.left()).min(LONGEST_STEP).min(left * 9 / 10);
         if let Some(Step { location, late, walk }) = self.waiting.pop_front() {
             self.running.spawn(async move {
-                let reached = timeout(patience, walk).await;
+                let reached = tokio::time::timeout(timeout, walk).await;
                 (location, reached.unwrap_or_else(|_| Err(Failure::not_connected(late.to_owned()))))
             });
         }

@@ -61,8 +61,8 @@ impl Script {
         self.tries.lock().unwrap().clone()
     }
 
-    fn tried(&self, replica: usize, patience: Duration) {
-        self.tries.lock().unwrap().push((replica, self.started.elapsed(), patience));
+    fn tried(&self, replica: usize, timeout: Duration) {
+        self.tries.lock().unwrap().push((replica, self.started.elapsed(), timeout));
     }
 
     /// What the next try at a replica comes to.
@@ -85,7 +85,7 @@ impl Script {
             Try::Far(milliseconds) => sleep(Duration::from_millis(milliseconds)).await,
             Try::Answer | Try::Hang | Try::Refuse(..) => {}
         }
-        Ok(Reached::Line(replica))
+        Ok(Reached::Route(replica))
     }
 }
 
@@ -95,7 +95,7 @@ fn at(replica: usize) -> Location {
 }
 
 impl Cluster for Script {
-    type Line = usize;
+    type Route = usize;
     type Answer = Answer;
 
     fn first(&self) -> Location {
@@ -115,13 +115,13 @@ impl Cluster for Script {
         self.is_repeatable
     }
 
-    async fn call(&self, replica: usize, patience: Duration) -> Result<Answered, Failure> {
+    async fn call(&self, replica: usize, timeout: Duration) -> Result<Answered, Failure> {
         let what = self.next(replica);
-        self.tried(replica, patience);
+        self.tried(replica, timeout);
         match what {
             Try::Answer | Try::Far(_) => Ok(ANSWER),
             Try::Hang => {
-                sleep(patience).await;
+                sleep(timeout).await;
                 Err(Failure::no_answer())
             }
             Try::Refuse(code, reason, outcome) => {
@@ -166,8 +166,8 @@ async fn a_call_that_waits_by_its_own_wish_has_that_time_besides_its_share() {
     let wait = Duration::from_secs(2);
     let script = Script { wait, ..Script::new(&[&[Try::Hang], &[Try::Answer], &[Try::Answer]]) };
     assert_eq!(script.call().await.location, at(1));
-    let patience = wait + Duration::from_millis(500);
-    assert_eq!(script.tries()[0], (0, Duration::ZERO, patience));
+    let timeout = wait + Duration::from_millis(500);
+    assert_eq!(script.tries()[0], (0, Duration::ZERO, timeout));
 }
 
 #[tokio::test(start_paused = true)]

@@ -68,7 +68,7 @@ async fn a_name_whose_replicas_moved_is_resolved_again() {
     let before = TestReplica::start(&queues, Behaviour::Serve).await;
     let address_before = address(&before);
     let book = Book::new(&[address_before]);
-    let client = book.client(PATIENCE);
+    let client = book.client(TIMEOUT);
     client.push(1, 1).await.unwrap();
     assert_eq!(client.first(), name().into());
     drop(before);
@@ -90,7 +90,7 @@ async fn replicas_are_called_while_their_names_servers_are_down() {
         TestReplica::start(&queues, Behaviour::Serve).await,
     ];
     let book = Book::new(&[address(&first), address(&second)]);
-    let client = book.client(PATIENCE);
+    let client = book.client(TIMEOUT);
     client.push(1, 1).await.unwrap();
     book.set(None);
     drop(first);
@@ -114,7 +114,7 @@ async fn an_address_that_leads_nowhere_is_passed_over() {
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
     // As localhost has them, where a replica listens to IPv4 alone.
     let loopback = SocketAddr::from(([0, 0, 0, 0, 0, 0, 0, 1], address(&replica).port()));
-    let client = Book::new(&[loopback, address(&replica)]).client(PATIENCE);
+    let client = Book::new(&[loopback, address(&replica)]).client(TIMEOUT);
     assert_eq!(answer(&client, SIZE).await, Answer::Size(0));
 }
 

@@ -6,10 +6,10 @@ use tonic::Code;
 use super::test_replica::{Behaviour, Nobody, Queues, TestReplica};
 use super::*;
 
-const PATIENCE: Duration = Duration::from_secs(5);
-const CREATE: Action = Action::Create { label: -7 };
-const PUSH: Action = Action::Push { queue: 1, item: -3 };
-const SIZE: Action = Action::Size { queue: 1 };
+const TIMEOUT: Duration = Duration::from_secs(5);
+const CREATE: IntegerOp = IntegerOp::Create { label: -7 };
+const PUSH: IntegerOp = IntegerOp::Push { queue: 1, item: -3 };
+const SIZE: IntegerOp = IntegerOp::Size { queue: 1 };
 const LOST: Behaviour = Behaviour::Unavailable { outcome: "unknown" };
 
 fn client<const N: usize>(endpoints: [&Endpoint; N], timeout: Duration) -> Client {
@@ -20,15 +20,15 @@ fn client<const N: usize>(endpoints: [&Endpoint; N], timeout: Duration) -> Clien
 async fn one_queue() -> Queues {
     let queues = Queues::default();
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
-    answer(&client([&replica.endpoint], PATIENCE), CREATE).await;
+    answer(&client([&replica.endpoint], TIMEOUT), CREATE).await;
     queues
 }
 
-async fn answer(client: &Client, action: Action) -> Answer {
+async fn answer(client: &Client, action: IntegerOp) -> Answer {
     client.call(action).await.result.unwrap().answer
 }
 
-async fn failure(client: &Client, action: Action) -> Failure {
+async fn failure(client: &Client, action: IntegerOp) -> Failure {
     client.call(action).await.result.unwrap_err()
 }
 
@@ -42,21 +42,21 @@ fn numbers(queues: &Queues, client: &str) -> Vec<u64> {
 async fn every_action_gets_its_answer_and_its_sequence() {
     let queues = Queues::default();
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
-    let client = client([&replica.endpoint], PATIENCE);
+    let client = client([&replica.endpoint], TIMEOUT);
     let (queue, item) = (1, -3);
     let expected = [
-        (Action::Id { label: -7 }, Answer::Label(None)),
+        (IntegerOp::Id { label: -7 }, Answer::Label(None)),
         (CREATE, Answer::Queue(1)),
-        (Action::Id { label: -7 }, Answer::Label(Some(1))),
-        (Action::Pop { queue }, Answer::Item(None)),
-        (Action::Push { queue, item }, Answer::Pushed),
-        (Action::Push { queue, item: 0 }, Answer::Pushed),
-        (Action::Top { queue }, Answer::Item(Some(item))),
-        (Action::Size { queue }, Answer::Size(2)),
-        (Action::Pop { queue }, Answer::Item(Some(item))),
-        (Action::Pop { queue }, Answer::Item(Some(0))),
-        (Action::Size { queue }, Answer::Size(0)),
-        (Action::Destroy { queue }, Answer::Destroyed),
+        (IntegerOp::Id { label: -7 }, Answer::Label(Some(1))),
+        (IntegerOp::Pop { queue }, Answer::Item(None)),
+        (IntegerOp::Push { queue, item }, Answer::Pushed),
+        (IntegerOp::Push { queue, item: 0 }, Answer::Pushed),
+        (IntegerOp::Top { queue }, Answer::Item(Some(item))),
+        (IntegerOp::Size { queue }, Answer::Size(2)),
+        (IntegerOp::Pop { queue }, Answer::Item(Some(item))),
+        (IntegerOp::Pop { queue }, Answer::Item(Some(0))),
+        (IntegerOp::Size { queue }, Answer::Size(0)),
+        (IntegerOp::Destroy { queue }, Answer::Destroyed),
     ];
     for (sequence, (action, answer)) in (1..).zip(expected) {
         let called = client.call(action).await;
@@ -102,7 +102,7 @@ async fn typed_calls_have_typed_answers_and_errors() {
 async fn a_replica_that_is_not_there_is_passed_over_and_then_forgotten() {
     let replica = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
     let nobody = Nobody::new();
-    let client = client([&nobody.endpoint, &replica.endpoint], PATIENCE);
+    let client = client([&nobody.endpoint, &replica.endpoint], TIMEOUT);
     assert_eq!(answer(&client, CREATE).await, Answer::Queue(1));
     assert_eq!(client.first().endpoint, replica.endpoint);
 }
@@ -134,7 +134,7 @@ async fn a_replicas_trouble_is_not_the_clusters() {
         let queues = Queues::default();
         let first = TestReplica::start(&queues, behaviour).await;
         let second = TestReplica::start(&queues, Behaviour::Serve).await;
-        let client = client([&first.endpoint, &second.endpoint], PATIENCE);
+        let client = client([&first.endpoint, &second.endpoint], TIMEOUT);
         answer(&client, CREATE).await;
         answer(&client, PUSH).await;
         assert_eq!(queues.items(), [-3], "{behaviour:?}");
@@ -150,7 +150,7 @@ async fn a_lone_replica_is_asked_again_after_a_pause() {
     {
         let queues = one_queue().await;
         let replica = TestReplica::start_with(&queues, behaviour, 3, Behaviour::Serve).await;
-        let client = client([&replica.endpoint], PATIENCE);
+        let client = client([&replica.endpoint], TIMEOUT);
         let answered = client.push(1, 5).await.unwrap();
         assert_eq!(answered.duplicate, behaviour == LOST);
         assert_eq!(queues.items(), [5], "{behaviour:?}");
@@ -190,7 +190,7 @@ async fn a_push_that_is_never_answered_is_unknown_and_can_be_repeated_by_its_nam
     assert!(error.to_string().contains(&format!("request 1 of {}", request.client)), "{error}");
 
     let serving = TestReplica::start(&queues, Behaviour::Serve).await;
-    let other = client([&serving.endpoint], PATIENCE);
+    let other = client([&serving.endpoint], TIMEOUT);
     let reused = other.named(request.clone()).push(1, 6).await.unwrap_err();
     assert_eq!((reused.reason(), reused.outcome()), ("REQUEST_REUSED", Outcome::NotExecuted));
     let answered = other.named(request).push(1, 5).await.unwrap();
@@ -203,7 +203,7 @@ async fn the_client_keeps_its_name_where_what_was_unknown_was_repeated_and_answe
     for repeated in [true, false] {
         let queues = one_queue().await;
         let replica = TestReplica::start(&queues, Behaviour::Serve).await;
-        let client = client([&replica.endpoint], PATIENCE);
+        let client = client([&replica.endpoint], TIMEOUT);
         client.push(1, 1).await.unwrap();
         let ticket = client.inner.names.take().await;
         let request = ticket.request().clone();
@@ -250,7 +250,7 @@ async fn what_is_forgotten_after_a_try_is_unknown() {
     let lost = TestReplica::start(&queues, LOST).await;
     let refuse = Behaviour::Refuse { code: Code::FailedPrecondition, reason: "REQUEST_FORGOTTEN" };
     let forgets = TestReplica::start(&queues, refuse).await;
-    let client = client([&lost.endpoint, &forgets.endpoint], PATIENCE);
+    let client = client([&lost.endpoint, &forgets.endpoint], TIMEOUT);
     let error = client.push(1, 5).await.unwrap_err();
     assert_eq!((error.reason(), error.outcome()), ("REQUEST_FORGOTTEN", Outcome::Unknown));
     let name = error.request().unwrap().client.clone();
@@ -262,7 +262,7 @@ async fn what_was_never_tried_before_is_sent_under_a_new_name_when_the_old_one_i
     let queues = one_queue().await;
     let refuse = Behaviour::Refuse { code: Code::FailedPrecondition, reason: "REQUEST_FORGOTTEN" };
     let forgets = TestReplica::start_with(&queues, refuse, 1, Behaviour::Serve).await;
-    let client = client([&forgets.endpoint], PATIENCE);
+    let client = client([&forgets.endpoint], TIMEOUT);
     // As after a first request that was answered, long ago.
     client.inner.names.take().await.end(Ended::Executed);
     let before = client.name();
@@ -287,7 +287,7 @@ async fn a_first_request_that_came_late_is_sent_under_a_new_name_once() {
     for (refusals, executed) in [(1, true), (2, false)] {
         let queues = one_queue().await;
         let forgets = TestReplica::start_with(&queues, refuse, refusals, Behaviour::Serve).await;
-        let client = client([&forgets.endpoint], PATIENCE);
+        let client = client([&forgets.endpoint], TIMEOUT);
         assert_eq!(client.push(1, 6).await.is_ok(), executed);
     }
 }
@@ -296,7 +296,7 @@ async fn a_first_request_that_came_late_is_sent_under_a_new_name_once() {
 async fn clones_call_at_the_same_time_once_the_first_request_is_answered() {
     let queues = one_queue().await;
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
-    let client = client([&replica.endpoint], PATIENCE);
+    let client = client([&replica.endpoint], TIMEOUT);
     let mut pushing = tokio::task::JoinSet::new();
     for item in 0..100 {
         let client = client.clone();

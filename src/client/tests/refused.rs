@@ -39,7 +39,7 @@ async fn answered_by(frame: Vec<u8>) -> Failure {
     };
     let call = async {
         let connected = replica.connect().await.unwrap();
-        connected.call(&Asking::new(PUSH), None, PATIENCE).await.unwrap_err()
+        connected.call(&Asking::new(PUSH), None, TIMEOUT).await.unwrap_err()
     };
     tokio::join!(call, answer).0
 }

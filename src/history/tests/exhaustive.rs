@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashSet, VecDeque};
 
 use crate::history::{Call, Outcome};
-use crate::operation::{Action, Answer, Rejection};
+use crate::operation::{Answer, IntegerOp, Rejection};
 
 /// Whether the sequences must be right too.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,7 +24,7 @@ impl Model {
     /// With one queue, 1, labelled 1.
     pub(super) fn with_a_queue() -> Self {
         let mut model = Self::default();
-        model.apply(Action::Create { label: 1 }).ok();
+        model.apply(IntegerOp::Create { label: 1 }).ok();
         model
     }
 
@@ -32,24 +32,24 @@ impl Model {
         self.queues.get_mut(&queue).ok_or(Rejection::QueueNotFound { queue })
     }
 
-    pub(super) fn apply(&mut self, action: Action) -> Result<Answer, Rejection> {
+    pub(super) fn apply(&mut self, action: IntegerOp) -> Result<Answer, Rejection> {
         Ok(match action {
-            Action::Create { label } => {
+            IntegerOp::Create { label } => {
                 Answer::Queue(*self.labels.entry(label).or_insert_with(|| {
                     self.last_id += 1;
                     self.queues.insert(self.last_id, VecDeque::new());
                     self.last_id
                 }))
             }
-            Action::Id { label } => Answer::Label(self.labels.get(&label).copied()),
-            Action::Push { queue, item } => {
+            IntegerOp::Id { label } => Answer::Label(self.labels.get(&label).copied()),
+            IntegerOp::Push { queue, item } => {
                 self.items(queue)?.push_back(item);
                 Answer::Pushed
             }
-            Action::Pop { queue } => Answer::Item(self.items(queue)?.pop_front()),
-            Action::Top { queue } => Answer::Item(self.items(queue)?.front().copied()),
-            Action::Size { queue } => Answer::Size(self.items(queue)?.len() as u64),
-            Action::Destroy { queue } => {
+            IntegerOp::Pop { queue } => Answer::Item(self.items(queue)?.pop_front()),
+            IntegerOp::Top { queue } => Answer::Item(self.items(queue)?.front().copied()),
+            IntegerOp::Size { queue } => Answer::Size(self.items(queue)?.len() as u64),
+            IntegerOp::Destroy { queue } => {
                 self.items(queue)?;
                 self.queues.remove(&queue);
                 self.labels.retain(|_, id| *id != queue);

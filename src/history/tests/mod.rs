@@ -8,7 +8,7 @@ mod work;
 use self::exhaustive::{Model, Trust, is_possible};
 use self::random_histories::{Kind, Random, history, mutate};
 use super::{Call, Class, Outcome, Tries, patterns, witness};
-use crate::operation::{Action, Answer};
+use crate::operation::{Answer, IntegerOp};
 
 /// How many histories of each kind are tried, right and mutated.
 const HISTORIES: u64 = 20_000;
@@ -33,7 +33,9 @@ fn compare(kind: Kind, trust: Trust, check: impl Fn(&[Call]) -> bool) -> Seen {
         }
         let before = if trust == Trust::Nothing && kind.is_of_one_queue() {
             // The pattern check is told nothing of queues, so here there is one, from the start.
-            calls.retain(|call| matches!(call.action, Action::Push { .. } | Action::Pop { .. }));
+            calls.retain(|call| {
+                matches!(call.action, IntegerOp::Push { .. } | IntegerOp::Pop { .. })
+            });
             Model::with_a_queue()
         } else {
             Model::default()
@@ -104,12 +106,12 @@ fn pops(answers: &[Option<i64>]) -> Vec<Call> {
         let outcome = Outcome::Executed { sequence, result: Ok(answer) };
         Call { action, invoked, returned: Some(invoked + 5), outcome, tries: Tries::ONE }
     };
-    let mut calls = vec![call(0, Action::Create { label: 7 }, Answer::Queue(1))];
+    let mut calls = vec![call(0, IntegerOp::Create { label: 7 }, Answer::Queue(1))];
     for item in 1..=answers.len() as i64 {
-        calls.push(call(calls.len(), Action::Push { queue: 1, item }, Answer::Pushed));
+        calls.push(call(calls.len(), IntegerOp::Push { queue: 1, item }, Answer::Pushed));
     }
     for answer in answers {
-        calls.push(call(calls.len(), Action::Pop { queue: 1 }, Answer::Item(*answer)));
+        calls.push(call(calls.len(), IntegerOp::Pop { queue: 1 }, Answer::Item(*answer)));
     }
     calls
 }
@@ -171,13 +173,13 @@ fn a_million_calls_are_no_burden() {
         });
     };
     for label in 1..=16 {
-        add(Action::Create { label }, Answer::Queue(label));
+        add(IntegerOp::Create { label }, Answer::Queue(label));
     }
     for item in 0..200_000 {
-        add(Action::Push { queue: item % 16 + 1, item }, Answer::Pushed);
+        add(IntegerOp::Push { queue: item % 16 + 1, item }, Answer::Pushed);
         if item >= 1_000 {
             let (queue, item) = ((item - 1_000) % 16 + 1, item - 1_000);
-            add(Action::Pop { queue }, Answer::Item(Some(item)));
+            add(IntegerOp::Pop { queue }, Answer::Item(Some(item)));
         }
     }
     assert!(witness(&calls, false).is_empty());

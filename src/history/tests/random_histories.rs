@@ -2,7 +2,7 @@
 
 use super::exhaustive::Model;
 use crate::history::{Call, Outcome, Tries};
-use crate::operation::{Action, Answer};
+use crate::operation::{Answer, IntegerOp};
 
 /// SplitMix64.
 pub(super) struct Random(pub(super) u64);
@@ -44,21 +44,21 @@ impl Kind {
         !self.has_unknown()
     }
 
-    fn action(self, random: &mut Random, item: i64) -> Action {
+    fn action(self, random: &mut Random, item: i64) -> IntegerOp {
         let queue = 1 + random.below(2) as i64;
         match self {
             Self::PushAndPop | Self::PushAndPopUnknown => match random.below(2) {
-                0 => Action::Push { queue: 1, item },
-                _ => Action::Pop { queue: 1 },
+                0 => IntegerOp::Push { queue: 1, item },
+                _ => IntegerOp::Pop { queue: 1 },
             },
             Self::AllOperations | Self::AllOperationsUnknown => match random.below(12) {
-                0 => Action::Create { label: queue },
-                1 => Action::Id { label: queue },
-                2 => Action::Destroy { queue },
-                3 => Action::Top { queue },
-                4 => Action::Size { queue },
-                5..8 => Action::Pop { queue },
-                _ => Action::Push { queue, item },
+                0 => IntegerOp::Create { label: queue },
+                1 => IntegerOp::Id { label: queue },
+                2 => IntegerOp::Destroy { queue },
+                3 => IntegerOp::Top { queue },
+                4 => IntegerOp::Size { queue },
+                5..8 => IntegerOp::Pop { queue },
+                _ => IntegerOp::Push { queue, item },
             },
         }
     }
@@ -73,7 +73,7 @@ pub(super) fn history(random: &mut Random, kind: Kind) -> Vec<Call> {
     let span = [3, 15, 60][random.below(3) as usize];
     for place in 0..3 + random.below(7) {
         let action = match place {
-            0 => Action::Create { label: 1 },
+            0 => IntegerOp::Create { label: 1 },
             // The pattern check is exact for distinct items only; the witness check does not mind.
             _ if !kind.is_of_one_queue() && random.below(3) == 0 => {
                 let item = 1 + random.below(3) as i64;
@@ -134,7 +134,7 @@ pub(super) fn mutate(random: &mut Random, calls: &mut Vec<Call>) {
             calls.remove(one);
             if calls.is_empty() {
                 calls.push(Call {
-                    action: Action::Id { label: 1 },
+                    action: IntegerOp::Id { label: 1 },
                     invoked: 1,
                     returned: Some(2),
                     outcome: Outcome::Executed { sequence: 1, result: Ok(Answer::Label(None)) },

@@ -3,7 +3,7 @@
 use super::exhaustive::Model;
 use super::random_histories::Random;
 use crate::history::{Call, Class, Outcome, Tries, patterns, witness};
-use crate::operation::{Action, Answer, Rejection};
+use crate::operation::{Answer, IntegerOp, Rejection};
 
 /// How a request is tried, and what its lines say.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,10 +48,10 @@ fn history(random: &mut Random) -> Vec<Call> {
     let mut places = Vec::new();
     for request in 0..count {
         let action = match (request, random.below(4)) {
-            (0, _) => Action::Create { label: 1 },
-            (_, 0 | 1) => Action::Push { queue: 1, item: request as i64 },
-            (_, 2) => Action::Pop { queue: 1 },
-            _ => Action::Size { queue: 1 },
+            (0, _) => IntegerOp::Create { label: 1 },
+            (_, 0 | 1) => IntegerOp::Push { queue: 1, item: request as i64 },
+            (_, 2) => IntegerOp::Pop { queue: 1 },
+            _ => IntegerOp::Size { queue: 1 },
         };
         let manner = if request == 0 {
             Manner::Once
@@ -107,7 +107,7 @@ fn history(random: &mut Random) -> Vec<Call> {
                 add(began, answered, outcome, 1, false);
                 let (sequence, result) = (sequences[request], Err(Rejection::RequestReused));
                 let outcome = Outcome::Executed { sequence, result };
-                let (action, tries) = (Action::Push { queue: 1, item: -1 }, Tries::ONE);
+                let (action, tries) = (IntegerOp::Push { queue: 1, item: -1 }, Tries::ONE);
                 let (invoked, returned) = (again, answered_again);
                 calls.push(Call { action, invoked, returned, outcome, tries });
             }
@@ -139,12 +139,12 @@ fn tries_of_one_name_are_one_call() {
 /// A queue with two items, pushed and popped; the second push is answered again by a line of its own, the last.
 fn pushed_again() -> Vec<Call> {
     let answers = [
-        (Action::Create { label: 7 }, 1, Answer::Queue(1), false),
-        (Action::Push { queue: 1, item: 5 }, 2, Answer::Pushed, false),
-        (Action::Push { queue: 1, item: 6 }, 3, Answer::Pushed, false),
-        (Action::Pop { queue: 1 }, 5, Answer::Item(Some(5)), false),
-        (Action::Pop { queue: 1 }, 6, Answer::Item(Some(6)), false),
-        (Action::Push { queue: 1, item: 6 }, 3, Answer::Pushed, true),
+        (IntegerOp::Create { label: 7 }, 1, Answer::Queue(1), false),
+        (IntegerOp::Push { queue: 1, item: 5 }, 2, Answer::Pushed, false),
+        (IntegerOp::Push { queue: 1, item: 6 }, 3, Answer::Pushed, false),
+        (IntegerOp::Pop { queue: 1 }, 5, Answer::Item(Some(5)), false),
+        (IntegerOp::Pop { queue: 1 }, 6, Answer::Item(Some(6)), false),
+        (IntegerOp::Push { queue: 1, item: 6 }, 3, Answer::Pushed, true),
     ];
     let call = |(place, (action, sequence, answer, duplicate))| {
         let invoked = 10 * place as u64;
@@ -167,7 +167,7 @@ fn what_tries_do_not_explain_is_found() {
         // The answer of neither is said to be the first's.
         (|calls| calls[5].tries.duplicate = false, Some(Class::Duplicated)),
         // The same name with another item, or another answer.
-        (|calls| calls[5].action = Action::Push { queue: 1, item: 7 }, Some(Class::Duplicated)),
+        (|calls| calls[5].action = IntegerOp::Push { queue: 1, item: 7 }, Some(Class::Duplicated)),
         (
             |calls| {
                 let result = Err(Rejection::QueueNotFound { queue: 1 });

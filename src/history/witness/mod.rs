@@ -18,7 +18,7 @@ use self::open::Open;
 use self::queue::Replayed;
 use super::order::{Both, Placed};
 use super::{Call, Class, Findings, Outcome};
-use crate::operation::{Action, Answer, QueueId, Rejection};
+use crate::operation::{Answer, IntegerOp, QueueId, Rejection};
 
 /// Checks a history that has all calls since the first of its sequences; with `partial`, some may be missing, and only
 /// what holds in spite of that is checked: sequences and real time.
@@ -63,7 +63,7 @@ impl<'a> Replay<'a> {
     fn new(both: &'a Both<'_>, order: &[Placed], gaps: Gaps, findings: &'a mut Findings) -> Self {
         let calls = &*both.calls.calls;
         let refused = calls.iter().enumerate().filter_map(|(index, call)| match call.action {
-            Action::Push { queue, item } if call.outcome == Outcome::NotExecuted => {
+            IntegerOp::Push { queue, item } if call.outcome == Outcome::NotExecuted => {
                 Some(((queue, item), index))
             }
             _ => None,
@@ -98,14 +98,16 @@ impl<'a> Replay<'a> {
                 continue;
             }
             match (call.action, result) {
-                (Action::Create { label }, Ok(Answer::Queue(id))) => self.create(*index, label, id),
-                (Action::Id { label }, Ok(Answer::Label(id))) => self.id(*index, label, id),
+                (IntegerOp::Create { label }, Ok(Answer::Queue(id))) => {
+                    self.create(*index, label, id)
+                }
+                (IntegerOp::Id { label }, Ok(Answer::Label(id))) => self.id(*index, label, id),
                 // How full the service is cannot be told from a history.
                 (_, Err(Rejection::QueuesFull { .. } | Rejection::ItemsFull { .. })) => {}
                 // Which name a call had cannot, either.
                 (_, Err(Rejection::RequestReused)) => {}
                 (
-                    Action::Pop { queue } | Action::Top { queue },
+                    IntegerOp::Pop { queue } | IntegerOp::Top { queue },
                     Err(Rejection::NotInteger { .. }),
                 ) => {
                     if self.queues.contains_key(&queue) {
@@ -113,11 +115,11 @@ impl<'a> Replay<'a> {
                     }
                 }
                 (
-                    Action::Destroy { queue }
-                    | Action::Push { queue, .. }
-                    | Action::Pop { queue }
-                    | Action::Top { queue }
-                    | Action::Size { queue },
+                    IntegerOp::Destroy { queue }
+                    | IntegerOp::Push { queue, .. }
+                    | IntegerOp::Pop { queue }
+                    | IntegerOp::Top { queue }
+                    | IntegerOp::Size { queue },
                     result,
                 ) => self.on_queue(*sequence, *index, queue, result.ok()),
                 _ => self.unexpected(*index, "the answer is one of another operation"),
@@ -190,14 +192,16 @@ impl<'a> Replay<'a> {
             index,
         };
         match (call.action, answer) {
-            (Action::Push { item, .. }, _) => queue.push(item, sequence, index),
-            (Action::Pop { .. }, Answer::Item(Some(item))) => queue.pop(&mut at, item),
-            (Action::Top { .. }, Answer::Item(Some(item))) => {
+            (IntegerOp::Push { item, .. }, _) => queue.push(item, sequence, index),
+            (IntegerOp::Pop { .. }, Answer::Item(Some(item))) => queue.pop(&mut at, item),
+            (IntegerOp::Top { .. }, Answer::Item(Some(item))) => {
                 queue.bring_to_front(&mut at, item);
             }
-            (Action::Pop { .. } | Action::Top { .. }, Answer::Item(None)) => queue.empty(&mut at),
-            (Action::Size { .. }, Answer::Size(size)) => queue.size(&mut at, size),
-            (Action::Destroy { .. }, _) => {
+            (IntegerOp::Pop { .. } | IntegerOp::Top { .. }, Answer::Item(None)) => {
+                queue.empty(&mut at)
+            }
+            (IntegerOp::Size { .. }, Answer::Size(size)) => queue.size(&mut at, size),
+            (IntegerOp::Destroy { .. }, _) => {
                 queue.report_passed_over(self.findings);
                 self.queues.remove(&id);
                 self.destroyed.insert(id);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::history::Call;
 use crate::history::work::Shared;
-use crate::operation::{Action, Answer, QueueId};
+use crate::operation::{Answer, IntegerOp, QueueId};
 
 /// What may have been done and is not known to be.
 #[derive(Default)]
@@ -29,21 +29,21 @@ impl Open {
             Self { labels, others_make_queues: shared.makes_queues(), ..Self::default() };
         for call in calls.iter().filter(|call| call.is_unknown()) {
             match call.action {
-                Action::Create { label } => {
+                IntegerOp::Create { label } => {
                     open.labels.insert(label);
                 }
-                Action::Destroy { queue } => {
+                IntegerOp::Destroy { queue } => {
                     open.queues.insert(queue);
                 }
-                Action::Push { queue, item } => {
+                IntegerOp::Push { queue, item } => {
                     open.pushes.entry((queue, item)).or_default().push(call.invoked);
                     *open.pushes_of.entry(queue).or_default() += 1;
                 }
-                Action::Pop { queue } => {
+                IntegerOp::Pop { queue } => {
                     let pops = open.pops.entry(queue).or_insert((0, u64::MAX));
                     *pops = (pops.0 + 1, pops.1.min(call.invoked));
                 }
-                Action::Id { .. } | Action::Top { .. } | Action::Size { .. } => {}
+                IntegerOp::Id { .. } | IntegerOp::Top { .. } | IntegerOp::Size { .. } => {}
             }
         }
         open.leave_repeated_items_open(calls);
@@ -54,8 +54,8 @@ impl Open {
     /// A queue whose label is open is open, and a label whose queue is.
     fn spread_between_labels_and_queues(&mut self, calls: &[Call]) {
         let named = |call: &Call| match (call.action, call.answer()?) {
-            (Action::Create { label }, Answer::Queue(id))
-            | (Action::Id { label }, Answer::Label(Some(id))) => Some((label, id)),
+            (IntegerOp::Create { label }, Answer::Queue(id))
+            | (IntegerOp::Id { label }, Answer::Label(Some(id))) => Some((label, id)),
             _ => None,
         };
         let names: BTreeSet<(i64, QueueId)> = calls.iter().filter_map(named).collect();
@@ -79,7 +79,7 @@ impl Open {
     fn leave_repeated_items_open(&mut self, calls: &[Call]) {
         let mut pushed = BTreeSet::new();
         for call in calls {
-            if let Action::Push { queue, item } = call.action
+            if let IntegerOp::Push { queue, item } = call.action
                 && (self.pushes_of.contains_key(&queue) || self.pops.contains_key(&queue))
                 && !pushed.insert((queue, item))
             {
@@ -89,19 +89,21 @@ impl Open {
     }
 
     /// Whether calls of unknown outcome leave open what a call had to be answered, wherever they stand.
-    pub(super) fn leaves_open(&self, action: Action, answer: Option<Answer>) -> bool {
+    pub(super) fn leaves_open(&self, action: IntegerOp, answer: Option<Answer>) -> bool {
         match (action, answer) {
-            (Action::Create { label }, Some(Answer::Queue(id)))
-            | (Action::Id { label }, Some(Answer::Label(Some(id)))) => {
+            (IntegerOp::Create { label }, Some(Answer::Queue(id)))
+            | (IntegerOp::Id { label }, Some(Answer::Label(Some(id)))) => {
                 self.labels.contains(&label) || self.queues.contains(&id)
             }
-            (Action::Create { label } | Action::Id { label }, _) => self.labels.contains(&label),
+            (IntegerOp::Create { label } | IntegerOp::Id { label }, _) => {
+                self.labels.contains(&label)
+            }
             (
-                Action::Destroy { queue }
-                | Action::Push { queue, .. }
-                | Action::Pop { queue }
-                | Action::Top { queue }
-                | Action::Size { queue },
+                IntegerOp::Destroy { queue }
+                | IntegerOp::Push { queue, .. }
+                | IntegerOp::Pop { queue }
+                | IntegerOp::Top { queue }
+                | IntegerOp::Size { queue },
                 _,
             ) => self.queues.contains(&queue),
         }

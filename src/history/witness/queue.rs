@@ -10,7 +10,7 @@ use crate::operation::QueueId;
 
 /// An item in the queue: where in the order it was pushed, and by which call, where that is known.
 #[derive(Clone, Copy)]
-struct Held {
+struct QueuedItem {
     item: i64,
     pushed: u64,
     push: Option<usize>,
@@ -18,7 +18,7 @@ struct Held {
 
 /// An item that had to be taken before, and nothing is known to have taken it.
 struct PassedOver {
-    held: Held,
+    held: QueuedItem,
     by: usize,
     /// By an answer that the queue was empty.
     empty: bool,
@@ -27,7 +27,7 @@ struct PassedOver {
 /// The replay so far.
 #[derive(Default)]
 pub(super) struct Replayed {
-    items: VecDeque<Held>,
+    items: VecDeque<QueuedItem>,
     /// How often each item is among them: most that are not at the head are not there at all.
     counts: HashMap<i64, usize>,
     passed_over: HashMap<i64, PassedOver>,
@@ -70,7 +70,7 @@ impl At<'_> {
 
 impl Replayed {
     pub(super) fn push(&mut self, item: i64, sequence: u64, index: usize) {
-        self.items.push_back(Held { item, pushed: sequence, push: Some(index) });
+        self.items.push_back(QueuedItem { item, pushed: sequence, push: Some(index) });
         self.count(item);
     }
 
@@ -109,7 +109,7 @@ impl Replayed {
                     );
                     at.open.settle_push(at.queue, item);
                     at.gaps.take();
-                    self.items.push_front(Held { item, pushed, push: None });
+                    self.items.push_front(QueuedItem { item, pushed, push: None });
                     self.count(item);
                     true
                 }

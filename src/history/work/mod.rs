@@ -11,7 +11,7 @@ mod record;
 mod replies;
 mod shared;
 
-pub(super) use self::record::Line;
+pub(super) use self::record::JsonLine;
 pub(super) use self::shared::Shared;
 use crate::operation::Name;
 

@@ -13,7 +13,7 @@ use crate::operation::Name;
 
 /// One line.
 #[derive(Deserialize)]
-pub(in crate::history) struct Line<'a> {
+pub(in crate::history) struct JsonLine<'a> {
     client: u64,
     #[serde(borrow)]
     op: Cow<'a, str>,
@@ -202,7 +202,7 @@ fn numbers(numbers: &[Number]) -> Vec<u64> {
     numbers.iter().map(|number| number.0).collect()
 }
 
-impl<'a> Line<'a> {
+impl<'a> JsonLine<'a> {
     /// Reads a line; none if it is no call of `Queues`.
     pub(in crate::history) fn read(text: &'a str) -> Option<Result<Self, String>> {
         // Most lines of most files are others, so they are not parsed twice.

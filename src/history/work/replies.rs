@@ -1,7 +1,7 @@
 //! The calls as the state machine has them: tests drive it, and check what it answers.
 
 use super::{Asked, Back, Body, Item, ListedQueue, Told};
-use crate::operation::work::{self, Content, Done, Released, Settings, Which, Work};
+use crate::operation::work::{self, Content, JobOp, JobReply, Released, Settings, Which};
 use crate::operation::{Rejection, Reply};
 
 const SECOND: u64 = 1_000_000_000;
@@ -12,38 +12,38 @@ fn nanoseconds(seconds: u32) -> u64 {
 
 impl Asked {
     /// What an operation asks. `waits`: whether a receive may wait.
-    pub fn of(work: &Work, waits: bool) -> Self {
+    pub fn of(work: &JobOp, waits: bool) -> Self {
         let other = |queues: Vec<&str>| Self::Other {
             queues: queues.into_iter().map(Into::into).collect(),
             acks: work.leases().to_vec(),
         };
         match work {
-            Work::Commit { .. } => other(work.batches().map(|(queue, _)| queue).collect()),
-            Work::GetItem { .. } | Work::ListSchedules { .. } => other(Vec::new()),
-            Work::SetSchedule { queue, .. }
-            | Work::DeleteSchedule { queue, .. }
-            | Work::Remove { queue, which: Which::Key(_) } => other(vec![queue]),
-            Work::Push { queue, items } if !items.iter().all(Content::is_plain) => {
+            JobOp::Commit { .. } => other(work.batches().map(|(queue, _)| queue).collect()),
+            JobOp::GetItem { .. } | JobOp::ListSchedules { .. } => other(Vec::new()),
+            JobOp::SetSchedule { queue, .. }
+            | JobOp::DeleteSchedule { queue, .. }
+            | JobOp::Remove { queue, which: Which::Key(_) } => other(vec![queue]),
+            JobOp::Push { queue, items } if !items.iter().all(Content::is_plain) => {
                 other(vec![queue])
             }
-            Work::Set { queue, changes } if has_limits(&Settings::DEFAULT.with(changes)) => {
+            JobOp::Set { queue, changes } if has_limits(&Settings::DEFAULT.with(changes)) => {
                 other(vec![queue])
             }
-            Work::Push { queue, items } => Self::Push {
+            JobOp::Push { queue, items } => Self::Push {
                 queue: (&**queue).into(),
                 items: items.iter().map(|item| Body::of(item.body())).collect(),
             },
-            Work::Receive { queues, most, .. } => Self::Receive {
+            JobOp::Receive { queues, most, .. } => Self::Receive {
                 queues: queues.iter().map(|queue| (&**queue).into()).collect(),
                 most: *most as usize,
                 waits,
                 acks: work.leases().to_vec(),
             },
-            Work::Ack { leases } => Self::Ack { leases: leases.clone() },
-            Work::Renew { leases, lease } => {
+            JobOp::Ack { leases } => Self::Ack { leases: leases.clone() },
+            JobOp::Renew { leases, lease } => {
                 Self::Renew { leases: leases.clone(), lasts: lease.map(nanoseconds) }
             }
-            Work::Release { leases, as_what, .. } => {
+            JobOp::Release { leases, as_what, .. } => {
                 let back = match as_what {
                     Released::Failed(delay) => Back::Failed(nanoseconds(delay.unwrap_or(0))),
                     Released::Untried(delay) => Back::Untried(nanoseconds(*delay)),
@@ -51,24 +51,24 @@ impl Asked {
                 };
                 Self::Release { leases: leases.clone(), back }
             }
-            Work::Set { queue, changes } => {
+            JobOp::Set { queue, changes } => {
                 Self::Set { queue: (&**queue).into(), pauses: changes.paused.is_some() }
             }
-            Work::Delete { queue } => Self::Delete { queue: (&**queue).into() },
-            Work::ListQueues { .. } => Self::ListQueues,
-            Work::ListItems { queue, state, after, .. } => Self::ListItems {
+            JobOp::Delete { queue } => Self::Delete { queue: (&**queue).into() },
+            JobOp::ListQueues { .. } => Self::ListQueues,
+            JobOp::ListItems { queue, state, after, .. } => Self::ListItems {
                 queue: (&**queue).into(),
                 all: state.is_none(),
                 first: *after == 0,
             },
-            Work::Remove { queue, which } => {
+            JobOp::Remove { queue, which } => {
                 let ids = match which {
                     Which::Ids(ids) => ids.clone(),
                     Which::State(_) | Which::Key(_) => Vec::new(),
                 };
                 Self::Remove { queue: (&**queue).into(), ids }
             }
-            Work::Retry { queue, ids } => {
+            JobOp::Retry { queue, ids } => {
                 Self::Retry { queue: (&**queue).into(), ids: ids.clone() }
             }
         }
@@ -77,11 +77,11 @@ impl Asked {
 
 impl Told {
     /// What an operation is answered.
-    pub fn of(work: &Work, result: &Result<Reply, Rejection>) -> Self {
+    pub fn of(work: &JobOp, result: &Result<Reply, Rejection>) -> Self {
         let done = match result {
-            Ok(Reply::Done(done)) => done,
+            Ok(Reply::Job(done)) => done,
             Err(Rejection::NameNotFound) => return Self::NoQueue,
-            Ok(Reply::Answer(_) | Reply::Configured(_)) | Err(_) => return Self::Refused,
+            Ok(Reply::Integer(_) | Reply::Configured(_)) | Err(_) => return Self::Refused,
         };
         let lost = |bits: &u128| {
             let lost = work.leases().iter().enumerate().filter(|(place, _)| bits >> place & 1 == 1);
@@ -89,22 +89,24 @@ impl Told {
         };
         match (work, done) {
             _ if matches!(Asked::of(work, false), Asked::Other { .. }) => Self::Done,
-            (Work::Push { items, .. }, Done::Pushed { first }) => {
+            (JobOp::Push { items, .. }, JobReply::Pushed { first }) => {
                 Self::Pushed((*first..).take(items.len()).collect())
             }
-            (_, Done::Lost(bits)) => Self::Lost(lost(bits)),
-            (_, Done::Received(items)) => Self::Handed(items.iter().map(item).collect()),
-            (_, Done::Exchanged(bits, items)) => {
+            (_, JobReply::Lost(bits)) => Self::Lost(lost(bits)),
+            (_, JobReply::Received(items)) => Self::Handed(items.iter().map(item).collect()),
+            (_, JobReply::Exchanged(bits, items)) => {
                 Self::Exchanged(lost(bits), items.iter().map(item).collect())
             }
-            (_, Done::Settings(of)) => Self::Queues(vec![queue(of)]),
-            (_, Done::Deleted) => Self::Deleted,
-            (_, Done::Queues(queues, _)) => Self::Queues(queues.iter().map(queue).collect()),
-            (_, Done::Items(items, next)) => {
+            (_, JobReply::Settings(of)) => Self::Queues(vec![queue(of)]),
+            (_, JobReply::Deleted) => Self::Deleted,
+            (_, JobReply::Queues(queues, _)) => Self::Queues(queues.iter().map(queue).collect()),
+            (_, JobReply::Items(items, next)) => {
                 Self::Page(items.iter().map(item).collect(), next.is_none())
             }
-            (_, Done::Changed(count)) => Self::Changed((*count).into()),
-            (_, Done::Pushed { .. } | Done::Stored(_) | Done::Schedules(..)) => Self::Refused,
+            (_, JobReply::Changed(count)) => Self::Changed((*count).into()),
+            (_, JobReply::Pushed { .. } | JobReply::Stored(_) | JobReply::Schedules(..)) => {
+                Self::Refused
+            }
         }
     }
 }

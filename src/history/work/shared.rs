@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::{Asked, Call, Told};
 use crate::history::{self, Outcome};
-use crate::operation::{Action, Answer, Name, QueueId};
+use crate::operation::{Answer, IntegerOp, Name, QueueId};
 
 /// What the calls of `Queues` mean for those of `FTQueue`.
 #[derive(Default)]
@@ -24,8 +24,8 @@ impl Shared {
             return shared;
         }
         for call in calls {
-            if let (Action::Create { label }, Some(Answer::Queue(id)))
-            | (Action::Id { label }, Some(Answer::Label(Some(id)))) =
+            if let (IntegerOp::Create { label }, Some(Answer::Queue(id)))
+            | (IntegerOp::Id { label }, Some(Answer::Label(Some(id)))) =
                 (call.action, call.answer())
             {
                 shared.names.insert(id, Name::Label(label));

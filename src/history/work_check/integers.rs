@@ -4,7 +4,7 @@
 use super::replay::{At, Replay};
 use crate::history::work::Body;
 use crate::history::{Call, Class};
-use crate::operation::{Action, Answer, Name};
+use crate::operation::{Answer, IntegerOp, Name};
 
 impl Replay<'_> {
     pub(super) fn integer_call(&mut self, at: At, call: &Call) {
@@ -12,7 +12,7 @@ impl Replay<'_> {
             return;
         };
         let id = match call.action {
-            Action::Create { label } => {
+            IntegerOp::Create { label } => {
                 let queue = self.queue(&Name::Label(label));
                 let of = &mut self.queues[queue];
                 // A queue that the history creates is taken to be new.
@@ -21,12 +21,12 @@ impl Replay<'_> {
                 }
                 return;
             }
-            Action::Id { .. } => return,
-            Action::Destroy { queue }
-            | Action::Push { queue, .. }
-            | Action::Pop { queue }
-            | Action::Top { queue }
-            | Action::Size { queue } => queue,
+            IntegerOp::Id { .. } => return,
+            IntegerOp::Destroy { queue }
+            | IntegerOp::Push { queue, .. }
+            | IntegerOp::Pop { queue }
+            | IntegerOp::Top { queue }
+            | IntegerOp::Size { queue } => queue,
         };
         if !self.both.shared.has(id) {
             return;
@@ -40,15 +40,16 @@ impl Replay<'_> {
         }
         let queue = self.queue(name);
         match (call.action, answer) {
-            (Action::Push { item, .. }, _) => self.add(at, queue, None, Body::Integer(item)),
-            (Action::Pop { .. }, Answer::Item(Some(item))) => self.seen(at, queue, item, true),
-            (Action::Top { .. }, Answer::Item(Some(item))) => self.seen(at, queue, item, false),
-            (Action::Pop { .. }, Answer::Item(None)) => self.nothing_ready(at, queue, true),
-            (Action::Top { .. }, Answer::Item(None)) | (Action::Size { .. }, Answer::Size(0)) => {
+            (IntegerOp::Push { item, .. }, _) => self.add(at, queue, None, Body::Integer(item)),
+            (IntegerOp::Pop { .. }, Answer::Item(Some(item))) => self.seen(at, queue, item, true),
+            (IntegerOp::Top { .. }, Answer::Item(Some(item))) => self.seen(at, queue, item, false),
+            (IntegerOp::Pop { .. }, Answer::Item(None)) => self.nothing_ready(at, queue, true),
+            (IntegerOp::Top { .. }, Answer::Item(None))
+            | (IntegerOp::Size { .. }, Answer::Size(0)) => {
                 self.nothing_ready(at, queue, false);
             }
-            (Action::Size { .. }, Answer::Size(size)) => self.check_most(at, queue, size),
-            (Action::Destroy { .. }, _) => self.delete(queue, at.call),
+            (IntegerOp::Size { .. }, Answer::Size(size)) => self.check_most(at, queue, size),
+            (IntegerOp::Destroy { .. }, _) => self.delete(queue, at.call),
             _ => self.found(Class::Unexpected, &[at.call], "the answer is one of another call"),
         }
     }

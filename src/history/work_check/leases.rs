@@ -43,7 +43,7 @@ impl Replay<'_> {
         }
         let item = self.identify(at, queue, given.id, given.body);
         self.comes_first(at, item);
-        self.check_patience(at, queue, item);
+        self.check_timeout(at, queue, item);
         self.check_free(at, item, given);
         self.comes(at, item);
         let open = self.open.queue(queue);
@@ -130,8 +130,8 @@ impl Replay<'_> {
     }
 
     /// No worker waits long for an item that is ready.
-    fn check_patience(&mut self, at: At, queue: usize, item: usize) {
-        let (Some(patience), Some(ready)) = (&self.patience, self.items[item].ready) else {
+    fn check_timeout(&mut self, at: At, queue: usize, item: usize) {
+        let (Some(timeout), Some(ready)) = (&self.timeout, self.items[item].ready) else {
             return;
         };
         let may_be_taken =
@@ -147,11 +147,11 @@ impl Replay<'_> {
         let work = &self.both.work.calls[at.call - self.both.calls.calls.len()];
         // Both the worker that got it and any other one that waited when that one began.
         let own = work.ended().saturating_sub(work.invoked.max(ready.latest));
-        let waits = patience.waits.get(&queue).map_or(&[][..], |waits| waits);
-        let since = work.invoked.saturating_sub(patience.most);
+        let waits = timeout.waits.get(&queue).map_or(&[][..], |waits| waits);
+        let since = work.invoked.saturating_sub(timeout.most);
         let begun = waits.partition_point(|(began, _)| *began < since);
         let others = begun.checked_sub(1).is_some_and(|last| waits[last].1 > work.invoked);
-        if own > patience.most || others && ready.latest < since {
+        if own > timeout.most || others && ready.latest < since {
             let what = "was ready while a worker waited too long";
             self.found_of_pushed(Class::Stale, item, &[at.call], what);
         }

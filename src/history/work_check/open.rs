@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use crate::history::Outcome;
 use crate::history::order::Both;
 use crate::history::work::{Asked, Body, Told};
-use crate::operation::{Action, Name};
+use crate::operation::{IntegerOp, Name};
 
 /// When the first call of some kind began, whose outcome is not known.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -144,8 +144,9 @@ impl Open {
             open.note(&call.action, call.invoked, names);
         }
         for call in both.calls.calls.iter() {
-            let (Action::Push { queue, .. } | Action::Pop { queue } | Action::Destroy { queue }) =
-                call.action
+            let (IntegerOp::Push { queue, .. }
+            | IntegerOp::Pop { queue }
+            | IntegerOp::Destroy { queue }) = call.action
             else {
                 continue;
             };
@@ -159,8 +160,8 @@ impl Open {
             let queue = names.number(name);
             let of = open.queue_mut(queue);
             match call.action {
-                Action::Push { item, .. } => of.push(call.invoked, &[Body::Integer(item)]),
-                Action::Pop { .. } => of.pops.note(call.invoked),
+                IntegerOp::Push { item, .. } => of.push(call.invoked, &[Body::Integer(item)]),
+                IntegerOp::Pop { .. } => of.pops.note(call.invoked),
                 _ => of.removals.note(call.invoked),
             }
         }

@@ -42,7 +42,7 @@ pub(super) struct Replay<'a> {
     pub(super) handed: usize,
     /// The lowest id that a push to a queue was answered; none for a history that begins with the first call of all.
     pub(super) least_ids: Option<HashMap<usize, u64>>,
-    pub(super) patience: Option<Patience>,
+    pub(super) timeout: Option<Patience>,
     /// The queues that are left out, and the leases of their items.
     pub(super) unjudged: BTreeSet<Name>,
     pub(super) unjudged_leases: HashSet<u64>,
@@ -55,11 +55,11 @@ pub(super) struct Patience {
     pub(super) waits: HashMap<usize, Vec<(u64, u64)>>,
 }
 
-/// Checks the calls of `Queues`, and those of `FTQueue` on the same queues. With `patience`, in nanoseconds, no worker may
+/// Checks the calls of `Queues`, and those of `FTQueue` on the same queues. With `timeout`, in nanoseconds, no worker may
 /// wait longer while its queue has a ready item.
-pub(in crate::history) fn check(both: &Both<'_>, patience: Option<u64>) -> Findings {
+pub(in crate::history) fn check(both: &Both<'_>, timeout: Option<u64>) -> Findings {
     let order = both.order();
-    let mut replay = Replay::new(both, &order, patience);
+    let mut replay = Replay::new(both, &order, timeout);
     let mut latest = u64::MAX;
     let latests = order.iter().rev().map(|placed| {
         latest = latest.min(placed.ended);
@@ -80,7 +80,7 @@ pub(in crate::history) fn check(both: &Both<'_>, patience: Option<u64>) -> Findi
 }
 
 impl<'a> Replay<'a> {
-    fn new(both: &'a Both<'_>, order: &[Placed], patience: Option<u64>) -> Self {
+    fn new(both: &'a Both<'_>, order: &[Placed], timeout: Option<u64>) -> Self {
         let mut names = Names::default();
         let first = both.calls.calls.len();
         let mut leases = Vec::new();
@@ -97,7 +97,7 @@ impl<'a> Replay<'a> {
                     Told::Handed(items) | Told::Exchanged(_, items),
                 ) => {
                     leases.extend(items.iter().map(|item| item.lease));
-                    if patience.is_some() {
+                    if timeout.is_some() {
                         for queue in queues {
                             let wait = (call.invoked, placed.ended);
                             waits.entry(names.number(queue)).or_default().push(wait);
@@ -134,7 +134,7 @@ impl<'a> Replay<'a> {
             leases,
             handed: 0,
             least_ids: (!from_start).then_some(least_ids),
-            patience: patience.map(|most| Patience { most, waits }),
+            timeout: timeout.map(|most| Patience { most, waits }),
             unjudged: unjudged(&both.work.calls),
             unjudged_leases: HashSet::new(),
         }

@@ -9,7 +9,7 @@ use crate::operation::{Name, QueueId};
 
 /// What a call of `Queues` is answered that could be done.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Done {
+pub enum JobReply {
     /// Push, or commit of at most one batch: the id of the first item; each of the others has the next one.
     Pushed {
         /// From 1; 0 if there are no items.
@@ -46,7 +46,7 @@ pub struct NewIds {
     pub skipped: u128,
 }
 
-impl Done {
+impl JobReply {
     /// The ids that it gives to batches of these lengths, 0 for a skipped item. None unless it answers a push or a commit.
     pub fn ids(&self, lengths: &[usize]) -> Option<Vec<u64>> {
         let NewIds { firsts, mut skipped } = match self {

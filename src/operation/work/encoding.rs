@@ -6,7 +6,8 @@ use super::limits::{
     LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
 use super::{
-    Batch, By, Content, MAX_CONTENT, Released, Riders, Schedule, SettingChanges, State, Which, Work,
+    Batch, By, Content, JobOp, MAX_CONTENT, ReceiveExtras, Released, Schedule, SettingChanges,
+    State, Which,
 };
 use crate::codec::{Malformed, Reader, Writer, varint_len};
 use crate::operation::options::Options as _;
@@ -23,7 +24,7 @@ const LIST_ITEMS: u8 = 16;
 const REMOVE: u8 = 17;
 const RETRY: u8 = 18;
 const SET_TAGGED: u8 = 19;
-const RECEIVE_WITH_RIDERS: u8 = 20;
+const RECEIVE_WITH_EXTRAS: u8 = 20;
 const COMMIT: u8 = 21;
 const GET_ITEM: u8 = 22;
 const SET_SCHEDULE: u8 = 23;
@@ -42,13 +43,15 @@ pub(crate) fn is_work(tag: u8) -> bool {
     (PUSH..=LIST_SCHEDULES).contains(&tag)
 }
 
-impl Work {
+impl JobOp {
     /// Its tag among all operations.
     pub(crate) fn tag(&self) -> u8 {
         match self {
             Self::Push { .. } => PUSH,
             Self::Commit { .. } => COMMIT,
-            Self::Receive { riders, .. } if *riders != Riders::default() => RECEIVE_WITH_RIDERS,
+            Self::Receive { extras, .. } if *extras != ReceiveExtras::default() => {
+                RECEIVE_WITH_EXTRAS
+            }
             Self::Receive { .. } => RECEIVE,
             Self::Ack { .. } => ACK,
             Self::Renew { .. } => RENEW,
@@ -100,14 +103,14 @@ impl Work {
                 writer.count(pushes.len());
                 pushes.iter().for_each(|batch| write_batch(&batch.queue, &batch.items, writer));
             }
-            Self::Receive { queues, most, lease, riders } => {
+            Self::Receive { queues, most, lease, extras } => {
                 writer.count(queues.len());
                 queues.iter().for_each(|queue| text(queue, writer));
                 writer.varint((*most).into());
                 optional(*lease, writer);
-                if *riders != Riders::default() {
-                    number_list(&riders.acks, writer);
-                    text(riders.worker.as_deref().unwrap_or_default(), writer);
+                if *extras != ReceiveExtras::default() {
+                    number_list(&extras.acks, writer);
+                    text(extras.worker.as_deref().unwrap_or_default(), writer);
                 }
             }
             Self::Ack { leases } => number_list(leases, writer),
@@ -207,12 +210,13 @@ impl Work {
                 Self::Push { queue, items }
             }
             COMMIT => commit(reader, message)?,
-            RECEIVE | RECEIVE_WITH_RIDERS => {
+            RECEIVE | RECEIVE_WITH_EXTRAS => {
                 let count = at_least_one(reader.count(MAX_NAMES)?)?;
                 let queues = (0..count).map(|_| name(reader)).collect::<Result<_, _>>()?;
                 let (most, lease) = (page(reader, MAX_ITEMS)?, lease(reader)?);
-                let riders = if tag == RECEIVE { Riders::default() } else { riders(reader)? };
-                Self::Receive { queues, most, lease, riders }
+                let extras =
+                    if tag == RECEIVE { ReceiveExtras::default() } else { extras(reader)? };
+                Self::Receive { queues, most, lease, extras }
             }
             ACK => Self::Ack { leases: leases(reader)? },
             RENEW => Self::Renew { leases: leases(reader)?, lease: lease(reader)? },
@@ -294,7 +298,7 @@ fn batch(
     Ok(Batch { queue, items })
 }
 
-fn commit(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Work, Malformed> {
+fn commit(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<JobOp, Malformed> {
     let acks = list_of_numbers(reader, MAX_IDS)?;
     let (mut pushes, mut room) = (Vec::new(), MAX_ITEMS);
     for _ in 0..reader.count(MAX_NAMES)? {
@@ -303,13 +307,13 @@ fn commit(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Work, Malf
         pushes.push(batch);
     }
     at_least_one(acks.len() + pushes.len())?;
-    Ok(Work::Commit { acks, pushes })
+    Ok(JobOp::Commit { acks, pushes })
 }
 
-fn riders(reader: &mut Reader<'_>) -> Result<Riders, Malformed> {
+fn extras(reader: &mut Reader<'_>) -> Result<ReceiveExtras, Malformed> {
     let (acks, worker) = (list_of_numbers(reader, MAX_IDS)?, read_text(reader, MAX_NAME)?);
     at_least_one(acks.len() + worker.len())?;
-    Ok(Riders { acks, worker: (!worker.is_empty()).then(|| worker.into()) })
+    Ok(ReceiveExtras { acks, worker: (!worker.is_empty()).then(|| worker.into()) })
 }
 
 pub(super) fn write_content(item: &Content, writer: &mut Writer<'_>) {

@@ -11,7 +11,7 @@ mod untagged;
 
 use std::sync::Arc;
 
-pub use self::answers::{Done, Item, NewIds, QueueSummary};
+pub use self::answers::{Item, JobReply, NewIds, QueueSummary};
 pub use self::content::Content;
 pub(crate) use self::content::MAX_CONTENT;
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
@@ -23,7 +23,7 @@ use crate::types::Level;
 
 /// One of the calls of `Queues`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Work {
+pub enum JobOp {
     /// Append items at the end of the line, all or none. Makes the queue.
     Push {
         /// The queue's name.
@@ -47,7 +47,7 @@ pub enum Work {
         /// The lease; none for the queue's.
         lease: Option<u32>,
         /// What comes with it.
-        riders: Riders,
+        extras: ReceiveExtras,
     },
     /// The items are done: remove them.
     Ack {
@@ -159,7 +159,7 @@ pub struct Batch {
 
 /// What comes with a receive. Release 0.2.0 knows only the default.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Riders {
+pub struct ReceiveExtras {
     /// At most [`limits::MAX_IDS`] leases, which are acked first.
     pub acks: Vec<u64>,
     /// The name of the worker.
@@ -175,7 +175,7 @@ pub enum By {
     Key(Box<str>),
 }
 
-impl Work {
+impl JobOp {
     /// The level that a replica must know to execute it.
     pub fn level(&self) -> Level {
         match self {
@@ -184,7 +184,7 @@ impl Work {
                 with_options.map(|item| item.options().level()).fold(Level::WORK, Level::max)
             }
             Self::Set { changes, .. } => changes.level(),
-            Self::Receive { riders, .. } if *riders != Riders::default() => Level::WIDE,
+            Self::Receive { extras, .. } if *extras != ReceiveExtras::default() => Level::WIDE,
             Self::Commit { .. }
             | Self::GetItem { .. }
             | Self::Remove { which: Which::Key(_), .. }
@@ -219,7 +219,8 @@ impl Work {
             Self::Ack { leases } | Self::Renew { leases, .. } | Self::Release { leases, .. } => {
                 leases
             }
-            Self::Commit { acks, .. } | Self::Receive { riders: Riders { acks, .. }, .. } => acks,
+            Self::Commit { acks, .. }
+            | Self::Receive { extras: ReceiveExtras { acks, .. }, .. } => acks,
             _ => &[],
         }
     }

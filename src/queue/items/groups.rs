@@ -68,7 +68,7 @@ impl Group {
     }
 }
 
-fn has_room(has_retries: bool, leases: u32, limit: u32) -> bool {
+fn has_capacity(has_retries: bool, leases: u32, limit: u32) -> bool {
     limit == 0 || leases < limit && !(limit == 1 && has_retries)
 }
 
@@ -98,7 +98,7 @@ impl Groups {
 
     /// The item of the group with room that has the best claim.
     pub(in crate::queue) fn next(&self, limit: u32) -> Option<(Claim, u64)> {
-        let firsts = self.with_room(limit).filter_map(|mut class| class.next());
+        let firsts = self.with_capacity(limit).filter_map(|mut class| class.next());
         let claims =
             firsts.map(|(&(rank, _, leases, turn), name)| ((rank, leases.into(), turn), name));
         let (claim, name): (Claim, _) = claims.min()?;
@@ -108,7 +108,7 @@ impl Groups {
     /// How many items can be handed out, counted up to `most`.
     pub(in crate::queue) fn available(&self, limit: u32, most: u64) -> u64 {
         let mut count = 0;
-        for (&(_, _, leases, _), name) in self.with_room(limit).flatten() {
+        for (&(_, _, leases, _), name) in self.with_capacity(limit).flatten() {
             let ready = self.groups.get(name).map_or(0, |group| group.ready);
             count += u64::from(if limit == 0 { ready } else { ready.min(limit - leases) });
             if count >= most {
@@ -120,12 +120,14 @@ impl Groups {
 
     /// Whether this ready item can be leased without breaking its group's limit or order.
     pub(in crate::queue) fn admits(&self, name: &Arc<str>, id: u64, limit: u32) -> bool {
-        self.groups.get(name).is_some_and(|group| has_room(group.retries > 0, group.leases, limit))
+        self.groups
+            .get(name)
+            .is_some_and(|group| has_capacity(group.retries > 0, group.leases, limit))
             && (limit != 1 || first_of(&self.lines, name).is_some_and(|(_, first)| first == id))
     }
 
     /// The groups with room: in their order, for each rank with and without retries.
-    fn with_room(
+    fn with_capacity(
         &self,
         limit: u32,
     ) -> impl Iterator<Item = impl Iterator<Item = (&Order, &Arc<str>)>> {
@@ -138,7 +140,9 @@ impl Groups {
         });
         classes.map(move |(rank, has_retries)| {
             let class = (rank, has_retries, 0, 0)..=(rank, has_retries, u32::MAX, u64::MAX);
-            self.order.range(class).take_while(move |(it, _)| has_room(has_retries, it.2, limit))
+            self.order
+                .range(class)
+                .take_while(move |(it, _)| has_capacity(has_retries, it.2, limit))
         })
     }
 

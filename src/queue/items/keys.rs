@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::record::Stand;
+use super::record::ItemState;
 use crate::queue::digest::Digest;
 use crate::queue::memory::size::Size;
 
@@ -19,13 +19,13 @@ enum Hold {
 }
 
 impl Hold {
-    fn of(stand: Stand) -> Self {
-        match stand {
-            Stand::Leased { .. } | Stand::Ready { claimed: true } => Self::Runs,
-            Stand::Ready { claimed: false } | Stand::Delayed { .. } | Stand::NotDue { .. } => {
-                Self::Waits
-            }
-            Stand::Dead { .. } => Self::Dead,
+    fn of(state: ItemState) -> Self {
+        match state {
+            ItemState::Leased { .. } | ItemState::Ready { claimed: true } => Self::Runs,
+            ItemState::Ready { claimed: false }
+            | ItemState::Delayed { .. }
+            | ItemState::NotDue { .. } => Self::Waits,
+            ItemState::Dead { .. } => Self::Dead,
         }
     }
 }
@@ -63,8 +63,13 @@ impl Keys {
     }
 
     /// An item moves; None is outside the queue.
-    pub(in crate::queue) fn shift(&mut self, key: &Arc<str>, id: u64, stands: [Option<Stand>; 2]) {
-        let [before, after] = stands.map(|stand| stand.map(Hold::of));
+    pub(in crate::queue) fn shift(
+        &mut self,
+        key: &Arc<str>,
+        id: u64,
+        states: [Option<ItemState>; 2],
+    ) {
+        let [before, after] = states.map(|state| state.map(Hold::of));
         if before == after {
             return;
         }

@@ -1,7 +1,7 @@
 //! The order of a queue's ready items that have no group: by priority, then by place.
 //!
 //! The line has two stores. Plain items that were never handed out stand in [`Fresh`], by their ids. All others have
-//! a record, so the line keeps only their places. [`Line::ids`] merges the two.
+//! a record, so the line keeps only their places. [`ReadyList::ids`] merges the two.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(in crate::queue) const NO_PLACE: Place = (0, 0);
 
 /// The ready items of a queue that have no group. It also gives out the ids and places of those that have one.
 #[derive(Debug)]
-pub(in crate::queue) struct Line {
+pub(in crate::queue) struct ReadyList {
     /// Ids below this one were given out.
     next_id: u64,
     fresh: Fresh,
@@ -37,7 +37,7 @@ struct Returned {
     joined: u64,
 }
 
-impl Line {
+impl ReadyList {
     /// An empty line. Its next item gets this id, and so many items have joined its end again.
     pub(in crate::queue) fn new(next_id: u64, joined: u64) -> Self {
         let returned = (joined > 0).then(|| Box::new(Returned { joined, ..Returned::default() }));

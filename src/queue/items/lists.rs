@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::dead::Dead;
 use super::groups::{Groups, Role};
 use super::keys::Keys;
-use super::line::{Line, Place};
-use super::record::{Record, Stand};
+use super::line::{Place, ReadyList};
+use super::record::{ItemState, Record};
 
 #[derive(Debug, Default)]
 pub(in crate::queue) struct Lists {
@@ -33,7 +33,7 @@ pub(in crate::queue) struct Indexes {
 /// All that can change of a record and that the lists depend on.
 #[derive(Clone, Copy)]
 pub(in crate::queue) struct Position {
-    stand: Stand,
+    state: ItemState,
     place: Place,
     /// Only while that is still to come.
     expires: Option<u64>,
@@ -41,23 +41,23 @@ pub(in crate::queue) struct Position {
 
 impl Position {
     pub(in crate::queue) fn of(record: &Record) -> Self {
-        let is_over = record.has_expired() || matches!(record.stand, Stand::Dead { .. });
+        let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
-        Self { stand: record.stand, place: record.place, expires }
+        Self { state: record.state, place: record.place, expires }
     }
 
     /// What the item is to its group.
     pub(in crate::queue) fn role(self) -> Option<Role> {
-        match self.stand {
-            Stand::Ready { .. } => Some(Role::Ready(self.place)),
-            Stand::Leased { .. } => Some(Role::Leased),
-            Stand::Delayed { .. } => Some(Role::Retry),
-            Stand::NotDue { .. } | Stand::Dead { .. } => None,
+        match self.state {
+            ItemState::Ready { .. } => Some(Role::Ready(self.place)),
+            ItemState::Leased { .. } => Some(Role::Leased),
+            ItemState::Delayed { .. } => Some(Role::Retry),
+            ItemState::NotDue { .. } | ItemState::Dead { .. } => None,
         }
     }
 
     fn due(self) -> Option<u64> {
-        if let Stand::NotDue { due } = self.stand { Some(due) } else { None }
+        if let ItemState::NotDue { due } = self.state { Some(due) } else { None }
     }
 }
 
@@ -65,29 +65,31 @@ impl Lists {
     /// An item moves from one position to another; None is outside the queue. False if another item has its new place.
     pub(in crate::queue) fn shift(
         &mut self,
-        line: &mut Line,
+        line: &mut ReadyList,
         (id, record): (u64, &Record),
         positions @ [before, after]: [Option<Position>; 2],
     ) -> bool {
         let is_in_line = record.group().is_none();
-        match before.map(|before| (before.stand, before.place)) {
-            Some((Stand::Ready { .. }, place)) if is_in_line => line.leave(record.rank(), place),
-            Some((Stand::Leased { until, .. }, _)) => drop(self.leased.remove(&(until, id))),
-            Some((Stand::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
-            Some((Stand::Dead { since }, _)) => drop(self.dead.remove(since, id)),
+        match before.map(|before| (before.state, before.place)) {
+            Some((ItemState::Ready { .. }, place)) if is_in_line => {
+                line.leave(record.rank(), place)
+            }
+            Some((ItemState::Leased { until, .. }, _)) => drop(self.leased.remove(&(until, id))),
+            Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
+            Some((ItemState::Dead { since }, _)) => drop(self.dead.remove(since, id)),
             _ => {}
         }
         if record.has_options() {
             self.indexes.get_or_insert_default().shift(id, record, positions);
             self.tidy();
         }
-        match after.map(|after| (after.stand, after.place)) {
-            Some((Stand::Ready { .. }, place)) if is_in_line => {
+        match after.map(|after| (after.state, after.place)) {
+            Some((ItemState::Ready { .. }, place)) if is_in_line => {
                 line.enter(record.rank(), place, id)
             }
-            Some((Stand::Leased { until, .. }, _)) => self.leased.insert((until, id)),
-            Some((Stand::Delayed { until }, _)) => self.delayed.insert((until, id)),
-            Some((Stand::Dead { since }, _)) => self.dead.insert(since, id),
+            Some((ItemState::Leased { until, .. }, _)) => self.leased.insert((until, id)),
+            Some((ItemState::Delayed { until }, _)) => self.delayed.insert((until, id)),
+            Some((ItemState::Dead { since }, _)) => self.dead.insert(since, id),
             _ => true,
         }
     }
@@ -125,7 +127,7 @@ impl Indexes {
             self.groups.shift(group, (record.rank(), id), positions.map(|it| it?.role()));
         }
         if let Some(key) = record.key() {
-            self.keys.shift(key, id, positions.map(|it| Some(it?.stand)));
+            self.keys.shift(key, id, positions.map(|it| Some(it?.state)));
         }
         shift_timer(&mut self.due_times, id, positions.map(|it| it?.due()));
         shift_timer(&mut self.expiries, id, positions.map(|it| it?.expires));

@@ -23,9 +23,9 @@ use std::sync::Arc;
 use self::details::Details;
 use self::fresh::Value;
 use self::groups::Groups;
-use self::line::{Line, NO_PLACE};
+use self::line::{NO_PLACE, ReadyList};
 use self::lists::Position;
-use self::record::{Error, Record, Stand, end_of, short};
+use self::record::{Error, ItemState, Record, end_of, short};
 use self::records::Records;
 use crate::codec::{Malformed, Writer};
 use crate::operation::options::Options as _;
@@ -44,7 +44,7 @@ pub(in crate::queue) type Leases = BTreeMap<u64, (QueueId, u64)>;
 #[derive(Debug)]
 pub(in crate::queue) struct StoredQueue {
     pub(in crate::queue) name: Name,
-    line: Line,
+    line: ReadyList,
     /// Of the items without a record.
     size: Size,
     work: Option<Box<Records>>,
@@ -61,7 +61,7 @@ pub(in crate::queue) struct Lease<'a> {
 impl StoredQueue {
     /// An empty queue whose first item has this id.
     pub(in crate::queue) fn new(name: Name, next_id: u64) -> Self {
-        Self { name, line: Line::new(next_id, 0), size: Size::default(), work: None }
+        Self { name, line: ReadyList::new(next_id, 0), size: Size::default(), work: None }
     }
 
     /// Appends an item. Gives its id, which is at least `least_id`.
@@ -80,20 +80,20 @@ impl StoredQueue {
         let value = Value::Content(content);
         let Some((details, due)) = options else { return self.push(value, least_id) };
         let id = self.line.new_id(least_id);
-        let (stand, place) = match due {
-            Some(due) => (Stand::NotDue { due }, NO_PLACE),
-            None => (Stand::Ready { claimed: false }, (id, 0)),
+        let (state, place) = match due {
+            Some(due) => (ItemState::NotDue { due }, NO_PLACE),
+            None => (ItemState::Ready { claimed: false }, (id, 0)),
         };
         let (error, details) = (Error::None, Some(details));
         self.add_record(
             id,
-            Record { value, lease: 0, seconds: 0, attempts: 0, place, stand, error, details },
+            Record { value, lease: 0, seconds: 0, attempts: 0, place, state, error, details },
         );
         id
     }
 
     /// The ready items that have no group.
-    pub(in crate::queue) fn line(&self) -> &Line {
+    pub(in crate::queue) fn line(&self) -> &ReadyList {
         &self.line
     }
 
@@ -105,7 +105,7 @@ impl StoredQueue {
     /// Changes the records, if there are any.
     pub(in crate::queue) fn with_records<T>(
         &mut self,
-        change: impl FnOnce(&mut Records, &mut Line) -> T,
+        change: impl FnOnce(&mut Records, &mut ReadyList) -> T,
     ) -> Option<T> {
         let changed = change(self.work.as_mut()?, &mut self.line);
         self.tidy();
@@ -184,11 +184,11 @@ impl StoredQueue {
         let (work, clock) = (self.work.get_or_insert_default(), now.clock);
         work.serve(id, now);
         let seconds = lease.seconds.unwrap_or(work.settings.lease);
-        let stand = Stand::Leased { until: end_of(clock, seconds), since: short(clock) };
+        let state = ItemState::Leased { until: end_of(clock, seconds), since: short(clock) };
         let Some((place, value)) = self.line.take_fresh(id) else {
             work.change(&mut self.line, id, |record| {
                 leases.remove(&std::mem::replace(&mut record.lease, lease.number));
-                (record.stand, record.seconds) = (stand, seconds);
+                (record.state, record.seconds) = (state, seconds);
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
             });
@@ -202,7 +202,7 @@ impl StoredQueue {
             seconds,
             attempts: 1,
             place,
-            stand,
+            state,
             error,
             details,
         };
@@ -268,15 +268,15 @@ impl StoredQueue {
         let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {
             return false;
         };
-        let since = match record.stand {
-            Stand::Leased { since, .. } => since,
+        let since = match record.state {
+            ItemState::Leased { since, .. } => since,
             _ if self.admits_late_renewal(id, record) => short(clock),
             _ => return false,
         };
         let seconds = seconds.unwrap_or(record.seconds);
-        let stand = Stand::Leased { until: end_of(clock, seconds), since };
+        let state = ItemState::Leased { until: end_of(clock, seconds), since };
         self.with_records(|work, line| {
-            work.change(line, id, |it| (it.stand, it.seconds) = (stand, seconds))
+            work.change(line, id, |it| (it.state, it.seconds) = (state, seconds))
         });
         true
     }
@@ -316,7 +316,7 @@ impl StoredQueue {
 
     /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires. False if it is not dead.
     pub(in crate::queue) fn retry(&mut self, id: u64) -> bool {
-        let is_dead = self.record(id).is_some_and(|it| matches!(it.stand, Stand::Dead { .. }));
+        let is_dead = self.record(id).is_some_and(|it| matches!(it.state, ItemState::Dead { .. }));
         if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
             work.change(&mut self.line, id, |record| {
                 record.attempts = 0;
@@ -335,14 +335,14 @@ impl StoredQueue {
     }
 
     /// A queue from a snapshot that workers use. Its items follow.
-    pub(in crate::queue) fn restored(name: Name, line: Line, work: Records) -> Self {
+    pub(in crate::queue) fn restored(name: Name, line: ReadyList, work: Records) -> Self {
         Self { name, line, size: Size::default(), work: Some(Box::new(work)) }
     }
 
     /// Appends an item from a snapshot that was never handed out.
     ///
     /// # Errors
-    /// Those of [`Line::restore`].
+    /// Those of [`ReadyList::restore`].
     pub(in crate::queue) fn restore(&mut self, id: u64, value: Value) -> Result<(), Malformed> {
         self.size += value.size();
         self.line.restore(id, value)

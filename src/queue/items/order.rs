@@ -34,11 +34,11 @@ impl StoredQueue {
         match self.records() {
             None => u64::MAX,
             Some(work) if work.settings.paused => 0,
-            Some(work) => self.room_for_leases().min(work.allowed_by_rate()),
+            Some(work) => self.free_leases().min(work.allowed_by_rate()),
         }
     }
 
-    pub(in crate::queue) fn room_for_leases(&self) -> u64 {
+    pub(in crate::queue) fn free_leases(&self) -> u64 {
         match self.settings().max_leased {
             0 => u64::MAX,
             most => u64::from(most).saturating_sub(self.leased()),
@@ -63,8 +63,7 @@ impl StoredQueue {
     pub(in crate::queue) fn admits_late_renewal(&self, id: u64, record: &Record) -> bool {
         let (group, limit) =
             (record.group().zip(self.groups()), self.settings().max_leased_per_group);
-        self.room_for_leases() > 0
-            && group.is_none_or(|(name, groups)| groups.admits(name, id, limit))
+        self.free_leases() > 0 && group.is_none_or(|(name, groups)| groups.admits(name, id, limit))
     }
 
     fn leased(&self) -> u64 {

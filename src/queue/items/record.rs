@@ -24,7 +24,7 @@ pub(in crate::queue) struct Record {
     pub(in crate::queue) attempts: u32,
     /// Its place in the line, or the last one that it had.
     pub(in crate::queue) place: Place,
-    pub(in crate::queue) stand: Stand,
+    pub(in crate::queue) state: ItemState,
     pub(in crate::queue) error: Error,
     /// None if it has neither options nor the name of a worker.
     pub(in crate::queue) details: Option<Box<Details>>,
@@ -32,7 +32,7 @@ pub(in crate::queue) struct Record {
 
 /// Where a record's item stands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::queue) enum Stand {
+pub(in crate::queue) enum ItemState {
     /// In the line. If its lease ended by itself, its worker can still ack or renew it.
     Ready { claimed: bool },
     /// With a worker, until the clock shows `until`. Renewals keep `since`, the [`short`] time of the hand-out. That is
@@ -171,18 +171,18 @@ impl Record {
     /// Whether a worker that has this lease may still finish.
     pub(in crate::queue) fn is_claimed_by(&self, lease: u64) -> bool {
         self.lease == lease
-            && matches!(self.stand, Stand::Leased { .. } | Stand::Ready { claimed: true })
+            && matches!(self.state, ItemState::Leased { .. } | ItemState::Ready { claimed: true })
     }
 
     pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
-        let Self { value, lease, seconds, attempts, place, stand, error, details } = self;
+        let Self { value, lease, seconds, attempts, place, state, error, details } = self;
         value.add_to(digest);
-        let (kind, until) = match stand {
-            Stand::Ready { claimed } => (u64::from(*claimed), 0),
-            Stand::Leased { until, .. } => (2, *until),
-            Stand::Delayed { until } => (3, *until),
-            Stand::Dead { since } => (4, *since),
-            Stand::NotDue { due } => (5, *due),
+        let (kind, until) = match state {
+            ItemState::Ready { claimed } => (u64::from(*claimed), 0),
+            ItemState::Leased { until, .. } => (2, *until),
+            ItemState::Delayed { until } => (3, *until),
+            ItemState::Dead { since } => (4, *since),
+            ItemState::NotDue { due } => (5, *due),
         };
         let words = [*lease, (*seconds).into(), (*attempts).into(), place.0, place.1, kind, until];
         words.into_iter().for_each(|word| digest.add(word));
@@ -205,9 +205,9 @@ impl Record {
 
     /// Its item as callers see it.
     pub(in crate::queue) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
-        let until = match self.stand {
-            Stand::Leased { until, .. } | Stand::Delayed { until } => until,
-            Stand::Ready { .. } | Stand::NotDue { .. } | Stand::Dead { .. } => 0,
+        let until = match self.state {
+            ItemState::Leased { until, .. } | ItemState::Delayed { until } => until,
+            ItemState::Ready { .. } | ItemState::NotDue { .. } | ItemState::Dead { .. } => 0,
         };
         Item {
             queue,
@@ -224,11 +224,11 @@ impl Record {
     }
 
     pub(in crate::queue) fn state(&self) -> State {
-        match self.stand {
-            Stand::Ready { .. } => State::Ready,
-            Stand::Leased { .. } => State::Leased,
-            Stand::Delayed { .. } | Stand::NotDue { .. } => State::Delayed,
-            Stand::Dead { .. } => State::Dead,
+        match self.state {
+            ItemState::Ready { .. } => State::Ready,
+            ItemState::Leased { .. } => State::Leased,
+            ItemState::Delayed { .. } | ItemState::NotDue { .. } => State::Delayed,
+            ItemState::Dead { .. } => State::Dead,
         }
     }
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::groups::Turns;
-use super::line::{Line, NO_PLACE};
+use super::line::{NO_PLACE, ReadyList};
 use super::lists::{Lists, Position};
 use super::rate::Debt;
-use super::record::{Record, Stand, end_of};
+use super::record::{ItemState, Record, end_of};
 use super::slots::Slots;
 use crate::operation::work::{Released, Settings};
 use crate::queue::Now;
@@ -82,14 +82,14 @@ impl Records {
     }
 
     /// Adds an item. False if another item has its id or its place.
-    pub(in crate::queue) fn add(&mut self, line: &mut Line, id: u64, record: Record) -> bool {
+    pub(in crate::queue) fn add(&mut self, line: &mut ReadyList, id: u64, record: Record) -> bool {
         self.size += record.size();
         let has_place = self.lists.shift(line, (id, &record), [None, Some(Position::of(&record))]);
         self.records.insert(id, record).is_none() && has_place
     }
 
     /// Takes an item away.
-    pub(in crate::queue) fn take(&mut self, line: &mut Line, id: u64) -> Option<Record> {
+    pub(in crate::queue) fn take(&mut self, line: &mut ReadyList, id: u64) -> Option<Record> {
         let record = self.records.remove(&id)?;
         self.size -= record.size();
         self.lists.shift(line, (id, &record), [Some(Position::of(&record)), None]);
@@ -99,7 +99,7 @@ impl Records {
     /// Changes a record, and its size and lists with it.
     pub(in crate::queue) fn change(
         &mut self,
-        line: &mut Line,
+        line: &mut ReadyList,
         id: u64,
         change: impl FnOnce(&mut Record),
     ) {
@@ -111,15 +111,15 @@ impl Records {
     }
 
     /// Moves an item to where it stands now.
-    pub(in crate::queue) fn put(&mut self, line: &mut Line, id: u64, stand: Stand) {
-        self.change(line, id, |record| record.stand = stand);
+    pub(in crate::queue) fn put(&mut self, line: &mut ReadyList, id: u64, state: ItemState) {
+        self.change(line, id, |record| record.state = state);
     }
 
     /// The item joins the end of its line.
-    pub(in crate::queue) fn join(&mut self, line: &mut Line, id: u64, claimed: bool) {
+    pub(in crate::queue) fn join(&mut self, line: &mut ReadyList, id: u64, claimed: bool) {
         let place = line.place_at_end();
         self.change(line, id, |record| {
-            (record.stand, record.place) = (Stand::Ready { claimed }, place)
+            (record.state, record.place) = (ItemState::Ready { claimed }, place)
         });
     }
 
@@ -149,7 +149,7 @@ impl Records {
     /// A worker gives an item back.
     pub(in crate::queue) fn release(
         &mut self,
-        line: &mut Line,
+        line: &mut ReadyList,
         id: u64,
         as_what: Released,
         now: Now,
@@ -170,35 +170,37 @@ impl Records {
         record.attempts = record.attempts.saturating_sub(1);
         match delay {
             _ if record.has_expired() => self.bury_expired(line, id, now),
-            0 => self.put(line, id, Stand::Ready { claimed: false }),
-            _ => self.put(line, id, Stand::Delayed { until: end_of(clock, delay) }),
+            0 => self.put(line, id, ItemState::Ready { claimed: false }),
+            _ => self.put(line, id, ItemState::Delayed { until: end_of(clock, delay) }),
         }
     }
 
     /// An attempt has failed: the item is dead after its last one, waits, or is ready. Only in a group does it keep its place.
-    pub(in crate::queue) fn fail(&mut self, line: &mut Line, id: u64, wait: Wait, now: Now) {
+    pub(in crate::queue) fn fail(&mut self, line: &mut ReadyList, id: u64, wait: Wait, now: Now) {
         let Some(record) = self.records.get(&id) else { return };
         let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
         match wait {
             _ if record.has_expired() => self.bury_expired(line, id, now),
             _ if most > 0 && record.attempts >= most => self.bury(line, id, now.clock),
             Wait::Until(until) => self.change(line, id, |record| {
-                record.stand = Stand::Delayed { until };
+                record.state = ItemState::Delayed { until };
                 record.place = if keeps_place { record.place } else { NO_PLACE };
             }),
-            Wait::Not { claimed } if keeps_place => self.put(line, id, Stand::Ready { claimed }),
+            Wait::Not { claimed } if keeps_place => {
+                self.put(line, id, ItemState::Ready { claimed })
+            }
             Wait::Not { claimed } => self.join(line, id, claimed),
         }
     }
 
-    pub(in crate::queue) fn bury_expired(&mut self, line: &mut Line, id: u64, now: Now) {
+    pub(in crate::queue) fn bury_expired(&mut self, line: &mut ReadyList, id: u64, now: Now) {
         self.change(line, id, |record| record.error = record.error.after_expiry(now.level));
         self.bury(line, id, now.clock);
     }
 
-    fn bury(&mut self, line: &mut Line, id: u64, clock: u64) {
+    fn bury(&mut self, line: &mut ReadyList, id: u64, clock: u64) {
         let since = if self.settings.keep_dead > 0 { clock } else { 0 };
-        self.put(line, id, Stand::Dead { since });
+        self.put(line, id, ItemState::Dead { since });
     }
 
     pub(in crate::queue) fn is_unused(&self) -> bool {

@@ -16,14 +16,14 @@ use crate::operation::work::Settings;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(in crate::queue) struct Slots {
     /// The whole ones by the tick that frees them, even or odd: only the last two ticks hold any.
-    even: Held,
-    odd: Held,
-    fraction: Held,
+    even: HeldSlots,
+    odd: HeldSlots,
+    fraction: HeldSlots,
 }
 
 /// Both are 0 if none is held.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(in crate::queue) struct Held {
+pub(in crate::queue) struct HeldSlots {
     pub(in crate::queue) count: u64,
     pub(in crate::queue) until: u64,
 }
@@ -68,15 +68,16 @@ impl Slots {
             let until = end_of(clock, 1);
             let held = self.held(false, until);
             // Those of an earlier tick are overdue.
-            *held = Held { count: if held.until == until { held.count + 1 } else { 1 }, until };
+            *held =
+                HeldSlots { count: if held.until == until { held.count + 1 } else { 1 }, until };
         } else if let Some(time) = time_of_fraction(settings) {
-            self.fraction = Held { count: 1, until: end_of(clock, 0) + time.div_ceil(1_000) };
+            self.fraction = HeldSlots { count: 1, until: end_of(clock, 0) + time.div_ceil(1_000) };
         }
     }
 
     /// The rate changes. The last second still counts, but a slow rate does not hold back its successor.
     pub(in crate::queue) fn change_rate(&mut self, new: &Settings) {
-        self.fraction = Held::default();
+        self.fraction = HeldSlots::default();
         if new.max_per_period == 0 {
             *self = Self::default();
         }
@@ -91,7 +92,7 @@ impl Slots {
     pub(in crate::queue) fn end(&mut self, tick: u64) {
         for held in [&mut self.even, &mut self.odd, &mut self.fraction] {
             if held.until <= tick {
-                *held = Held::default();
+                *held = HeldSlots::default();
             }
         }
     }
@@ -100,8 +101,8 @@ impl Slots {
         let held = self.held(batch.is_fraction, batch.until);
         if held.until == batch.until {
             *held = match held.count.saturating_sub(count) {
-                0 => Held::default(),
-                count => Held { count, ..*held },
+                0 => HeldSlots::default(),
+                count => HeldSlots { count, ..*held },
             };
         }
     }
@@ -111,7 +112,7 @@ impl Slots {
         if held.until == batch.until { held.count } else { 0 }
     }
 
-    fn held(&mut self, is_fraction: bool, until: u64) -> &mut Held {
+    fn held(&mut self, is_fraction: bool, until: u64) -> &mut HeldSlots {
         match until % 2 {
             _ if is_fraction => &mut self.fraction,
             0 => &mut self.even,
@@ -119,7 +120,7 @@ impl Slots {
         }
     }
 
-    pub(in crate::queue) fn all(&self) -> [Held; 3] {
+    pub(in crate::queue) fn all(&self) -> [HeldSlots; 3] {
         [self.even, self.odd, self.fraction]
     }
 
@@ -130,7 +131,7 @@ impl Slots {
 
     /// The inverse of [`Self::numbers`].
     pub(in crate::queue) fn restored(numbers: [[u64; 2]; 3]) -> Self {
-        let [even, odd, fraction] = numbers.map(|[count, until]| Held { count, until });
+        let [even, odd, fraction] = numbers.map(|[count, until]| HeldSlots { count, until });
         Self { even, odd, fraction }
     }
 }

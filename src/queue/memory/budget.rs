@@ -1,7 +1,7 @@
 //! How much the queues can hold, given the replicas' memory (docs/internals/backlog.md, B1).
 //!
 //! A snapshot needs the state a second time, so the state gets less than a third of the memory. Until the first
-//! `Upkeep::Limit`, the fixed limit of the release before holds, so that its logs keep their effects.
+//! `InternalOp::Limit`, the fixed limit of the release before holds, so that its logs keep their effects.
 
 use super::size::{QUEUE, Size};
 use crate::operation::Rejection;
@@ -79,7 +79,7 @@ impl Queues {
     }
 
     /// How many more bytes hand-outs can take.
-    pub(in crate::queue) fn room_for_records(&self) -> u64 {
+    pub(in crate::queue) fn memory_for_records(&self) -> u64 {
         let least = self.memory.map_or(0, |memory| memory / FOR_RECORDS);
         self.room().max(least.saturating_sub(self.records))
     }

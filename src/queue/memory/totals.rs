@@ -77,10 +77,10 @@ impl Queues {
             None => after.items > 0,
         };
         if may_have_more
-            && let Some(stirred) = &mut self.stirred
-            && stirred.last() != Some(&id)
+            && let Some(woken) = &mut self.woken
+            && woken.last() != Some(&id)
         {
-            stirred.push(id);
+            woken.push(id);
         }
     }
 
@@ -92,21 +92,17 @@ impl Queues {
         }
     }
 
-    /// From now on [`Self::take_stirred`] tells which queues may have more to hand out.
+    /// From now on [`Self::take_woken`] tells which queues may have more to hand out.
     pub fn watch(&mut self) {
-        self.stirred.get_or_insert_default();
+        self.woken.get_or_insert_default();
     }
 
     /// The names of the queues that may have more to hand out than the last time.
-    pub fn take_stirred(&mut self) -> Vec<Name> {
-        let mut stirred = self.stirred.as_mut().map(std::mem::take).unwrap_or_default();
-        stirred.sort_unstable();
-        stirred.dedup();
-        stirred
-            .iter()
-            .filter_map(|id| self.queues.get(id))
-            .map(|queue| queue.name.clone())
-            .collect()
+    pub fn take_woken(&mut self) -> Vec<Name> {
+        let mut woken = self.woken.as_mut().map(std::mem::take).unwrap_or_default();
+        woken.sort_unstable();
+        woken.dedup();
+        woken.iter().filter_map(|id| self.queues.get(id)).map(|queue| queue.name.clone()).collect()
     }
 
     /// How many items of a queue can be handed out now. Those of groups are counted one group at a time, up to 1,000.

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
-use crate::operation::work::{Done, QueueSummary};
+use crate::operation::work::{JobReply, QueueSummary};
 use crate::operation::{Name, QueueId};
-use crate::queue::items::record::{Stand, short};
+use crate::queue::items::record::{ItemState, short};
 use crate::queue::{Pattern, Queues, StoredQueue};
 
 /// How many leases of a queue are looked at to find its workers.
@@ -50,7 +50,7 @@ impl StoredQueue {
         let hindrance = match summary.counts {
             _ if summary.settings.paused => Some(Hindrance::Paused),
             [0, ..] => None,
-            _ if self.room_for_leases() == 0 => Some(Hindrance::MaxLeased),
+            _ if self.free_leases() == 0 => Some(Hindrance::MaxLeased),
             _ if self.allowance() == 0 => Some(Hindrance::Rate),
             _ => self.first().is_none().then_some(Hindrance::Groups),
         };
@@ -82,7 +82,8 @@ impl Queues {
         after: Option<&str>,
         most: u32,
     ) -> (Vec<QueueFacts>, bool) {
-        let Done::Queues(page, next) = self.list_among(patterns.into_iter(), prefix, after, most)
+        let JobReply::Queues(page, next) =
+            self.list_among(patterns.into_iter(), prefix, after, most)
         else {
             unreachable!("it lists queues");
         };
@@ -106,7 +107,7 @@ impl Queues {
         let holding = |(_, &(queue, id)): (&u64, &(QueueId, u64))| {
             let queue = self.queues.get(&queue)?;
             let record = queue.record(id)?;
-            let Stand::Leased { since, .. } = record.stand else { return None };
+            let ItemState::Leased { since, .. } = record.state else { return None };
             Some(Holding {
                 queue: queue.name.clone(),
                 id,

@@ -4,7 +4,7 @@
 
 use std::ops::Bound::{Excluded, Unbounded};
 
-use crate::queue::items::record::{Stand, short};
+use crate::queue::items::record::{ItemState, short};
 use crate::queue::items::records::Records;
 
 /// A search that goes on in steps, because a queue can have millions of leases.
@@ -34,7 +34,9 @@ impl HeldSearch {
             }
             *budget -= 1;
             (self.last, self.seen) = ((until, id), self.seen + 1);
-            if let Some(Stand::Leased { since, .. }) = records.records.get(&id).map(|it| it.stand) {
+            if let Some(ItemState::Leased { since, .. }) =
+                records.records.get(&id).map(|it| it.state)
+            {
                 self.seconds = self.seconds.max(short(clock).wrapping_sub(since));
             }
         }

@@ -5,7 +5,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::RangeInclusive;
 
 use crate::operation::QueueId;
-use crate::operation::work::Done;
+use crate::operation::work::JobReply;
 use crate::operation::{Name, integer};
 use crate::queue::Queues;
 
@@ -54,7 +54,7 @@ impl Queues {
         prefix: &str,
         after: Option<&str>,
         most: u32,
-    ) -> Done {
+    ) -> JobReply {
         let (after, most) = (after.map(Name::from), most as usize);
         // One more than a page shows whether another page follows.
         let mut first = BTreeSet::new();
@@ -81,7 +81,7 @@ impl Queues {
         let report = |(_, id): &(Name, QueueId)| Some(self.queues.get(id)?.report(*id));
         let page: Vec<_> = first.iter().take(most).filter_map(report).collect();
         let next = page.last().filter(|_| first.len() > most).map(|last| last.name.clone());
-        Done::Queues(page, next)
+        JobReply::Queues(page, next)
     }
 
     /// The queues with this prefix that come after a name, in order.

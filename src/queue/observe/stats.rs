@@ -180,13 +180,13 @@ impl Queues {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operation::work::{Content, Done, Released, SettingChanges, Work};
-    use crate::operation::{Action, Operation, Reply};
+    use crate::operation::work::{Content, JobOp, JobReply, Released, SettingChanges};
+    use crate::operation::{IntegerOp, Operation, Reply};
     use crate::queue::Limits;
 
-    fn work(queues: &mut Queues, work: Work) -> Done {
+    fn work(queues: &mut Queues, work: JobOp) -> JobReply {
         match queues.apply(&Operation::new(work, None)).result {
-            Ok(Reply::Done(done)) => done,
+            Ok(Reply::Job(done)) => done,
             other => panic!("{other:?}"),
         }
     }
@@ -194,18 +194,18 @@ mod tests {
     fn push(queues: &mut Queues, queue: &str, times: &[u64]) {
         let item = |time: &u64| Content::new(FIRST_TIME + time, Vec::new(), b"x");
         let items = times.iter().map(item).collect();
-        work(queues, Work::Push { queue: queue.into(), items });
+        work(queues, JobOp::Push { queue: queue.into(), items });
     }
 
     fn receive(queues: &mut Queues, queue: &str, lease: u32) -> u64 {
-        let receive = Work::Receive {
+        let receive = JobOp::Receive {
             queues: vec![queue.into()],
             most: 1,
             lease: Some(lease),
-            riders: Default::default(),
+            extras: Default::default(),
         };
         match work(queues, receive) {
-            Done::Received(items) => items[0].lease,
+            JobReply::Received(items) => items[0].lease,
             other => panic!("{other:?}"),
         }
     }
@@ -226,7 +226,7 @@ mod tests {
                 push(&mut queues, &format!("q{queue}"), &[queue as u64]);
             }
             if length == 0 {
-                queues.apply(&Operation::new(Action::Create { label: queue as i64 }, None));
+                queues.apply(&Operation::new(IntegerOp::Create { label: queue as i64 }, None));
             }
         }
         let stats = stats(&queues);
@@ -250,17 +250,17 @@ mod tests {
         let lease = receive(&mut queues, "mail", 60);
         assert_eq!(next(&queues), Some(20));
         let again =
-            Work::Release { leases: vec![lease], as_what: Released::Untried(0), error: "".into() };
+            JobOp::Release { leases: vec![lease], as_what: Released::Untried(0), error: "".into() };
         work(&mut queues, again);
         assert_eq!(next(&queues), Some(10));
         // Nobody knows when integers were pushed, or what was pushed while a clock was not set.
         let mut queues = Queues::new(Limits::DEFAULT);
         let item = Content::new(FIRST_TIME - 1, Vec::new(), b"x");
-        work(&mut queues, Work::Push { queue: "mail".into(), items: vec![item] });
+        work(&mut queues, JobOp::Push { queue: "mail".into(), items: vec![item] });
         assert_eq!(next(&queues), None);
         let mut queues = Queues::new(Limits::DEFAULT);
-        queues.apply(&Operation::new(Action::Create { label: 7 }, None));
-        queues.apply(&Operation::new(Action::Push { queue: 1, item: 5 }, None));
+        queues.apply(&Operation::new(IntegerOp::Create { label: 7 }, None));
+        queues.apply(&Operation::new(IntegerOp::Push { queue: 1, item: 5 }, None));
         assert_eq!(next(&queues), None);
     }
 
@@ -277,13 +277,13 @@ mod tests {
             take(&mut queues);
         }
         (5..7).for_each(|from| queues.tick(from));
-        work(&mut queues, Work::Renew { leases: vec![first], lease: None });
+        work(&mut queues, JobOp::Renew { leases: vec![first], lease: None });
         let mut seen = QueueStats::default();
         assert_eq!([(); 3].map(|()| queues.look(&mut seen)), [false, false, true]);
         assert_eq!((seen.held, seen.queues, seen.named().count()), (7, 1, 1));
         // Its next worker starts from zero.
         let as_what = Released::Untried(0);
-        work(&mut queues, Work::Release { leases: vec![first], as_what, error: "".into() });
+        work(&mut queues, JobOp::Release { leases: vec![first], as_what, error: "".into() });
         receive(&mut queues, "mail", 60);
         assert_eq!(stats(&queues).held, 2);
     }
@@ -291,16 +291,16 @@ mod tests {
     #[test]
     fn what_happens_to_items_is_counted_once() {
         let mut queues = Queues::new(Limits::DEFAULT);
-        let set = Work::Set {
+        let set = JobOp::Set {
             queue: "mail".into(),
             changes: SettingChanges { max_attempts: Some(2), ..Default::default() },
         };
         work(&mut queues, set);
         push(&mut queues, "mail", &[1, 2, 3]);
         let leases = [60, 60, 1].map(|lease| receive(&mut queues, "mail", lease));
-        work(&mut queues, Work::Ack { leases: vec![leases[0], leases[0], 99] });
+        work(&mut queues, JobOp::Ack { leases: vec![leases[0], leases[0], 99] });
         let release =
-            |lease, as_what| Work::Release { leases: vec![lease], as_what, error: "".into() };
+            |lease, as_what| JobOp::Release { leases: vec![lease], as_what, error: "".into() };
         work(&mut queues, release(leases[1], Released::Untried(0)));
         let second = receive(&mut queues, "mail", 60);
         work(&mut queues, release(second, Released::Dead));
@@ -320,11 +320,11 @@ mod tests {
         assert_eq!(queues.take_events(), expected);
         assert_eq!(queues.take_events(), ItemEvents::default());
 
-        queues.apply(&Operation::new(Action::Create { label: 7 }, None));
+        queues.apply(&Operation::new(IntegerOp::Create { label: 7 }, None));
         let pop = |queues: &mut Queues| {
-            drop(queues.apply(&Operation::new(Action::Pop { queue: 2 }, None)))
+            drop(queues.apply(&Operation::new(IntegerOp::Pop { queue: 2 }, None)))
         };
-        queues.apply(&Operation::new(Action::Push { queue: 2, item: 5 }, None));
+        queues.apply(&Operation::new(IntegerOp::Push { queue: 2, item: 5 }, None));
         (0..2).for_each(|_| pop(&mut queues));
         let expected = ItemEvents { pushed: 1, done: 1, ..ItemEvents::default() };
         assert_eq!(queues.take_events(), expected);

@@ -1,25 +1,25 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
 use super::store::Load;
-use crate::operation::{Action, Answer, Name, QueueId, Rejection};
+use crate::operation::{Answer, IntegerOp, Name, QueueId, Rejection};
 use crate::queue::items::fresh::Value;
 use crate::queue::memory::size::Size;
 use crate::queue::{Queues, StoredQueue};
 
 impl Queues {
-    pub(in crate::queue) fn act(&mut self, action: Action) -> Result<Answer, Rejection> {
+    pub(in crate::queue) fn act(&mut self, action: IntegerOp) -> Result<Answer, Rejection> {
         match action {
-            Action::Create { label } => self.find_or_make(Name::Label(label)).map(Answer::Queue),
-            Action::Destroy { queue } if self.delete(queue) => Ok(Answer::Destroyed),
-            Action::Destroy { queue } => Err(Rejection::QueueNotFound { queue }),
-            Action::Id { label } => Ok(Answer::Label(self.labels.get(&label).copied())),
-            Action::Push { queue, item } => self.push_integer(queue, item),
-            Action::Pop { queue } => self.pop_integer(queue),
-            Action::Top { queue } => {
+            IntegerOp::Create { label } => self.find_or_make(Name::Label(label)).map(Answer::Queue),
+            IntegerOp::Destroy { queue } if self.delete(queue) => Ok(Answer::Destroyed),
+            IntegerOp::Destroy { queue } => Err(Rejection::QueueNotFound { queue }),
+            IntegerOp::Id { label } => Ok(Answer::Label(self.labels.get(&label).copied())),
+            IntegerOp::Push { queue, item } => self.push_integer(queue, item),
+            IntegerOp::Pop { queue } => self.pop_integer(queue),
+            IntegerOp::Top { queue } => {
                 let first = self.queue(queue)?.first();
                 first.map(|(_, value)| integer(queue, &value)).transpose().map(Answer::Item)
             }
-            Action::Size { queue } => self.queue(queue).map(|queue| {
+            IntegerOp::Size { queue } => self.queue(queue).map(|queue| {
                 let [ready, ..] = queue.counts();
                 Answer::Size(ready)
             }),

@@ -1,7 +1,9 @@
 //! What happens to items after their push: they are handed out on leases, and done.
 
 use crate::operation::work::limits::{HOUR, MAX_ANSWER};
-use crate::operation::work::{Done, Item, Released, Riders, SettingChanges, State, Which};
+use crate::operation::work::{
+    Item, JobReply, ReceiveExtras, Released, SettingChanges, State, Which,
+};
 use crate::operation::{QueueId, Rejection};
 use crate::planted::planted;
 use crate::queue::Queues;
@@ -51,8 +53,8 @@ impl Queues {
         &mut self,
         names: &[Box<str>],
         (most, seconds): (u32, Option<u32>),
-        Riders { acks, worker }: &Riders,
-    ) -> Result<Done, Rejection> {
+        ReceiveExtras { acks, worker }: &ReceiveExtras,
+    ) -> Result<JobReply, Rejection> {
         self.note_ask(names, worker.as_ref());
         let lost = self.ack(acks);
         let room = self.room();
@@ -66,19 +68,19 @@ impl Queues {
         }
         self.last_lease = batch.lease.number;
         if !acks.is_empty() {
-            return Ok(Done::Exchanged(lost, batch.items));
+            return Ok(JobReply::Exchanged(lost, batch.items));
         }
         // Not an empty answer: a caller that waits would be told at once that there are items.
         if batch.is_full && batch.items.is_empty() {
             return Err(self.full());
         }
-        Ok(Done::Received(batch.items))
+        Ok(JobReply::Received(batch.items))
     }
 
     /// Adds items of one queue to an answer.
     fn hand_out(&mut self, id: QueueId, batch: &mut HandOut<'_>) {
         let (now, mut room, counts_memory) =
-            (self.now(), self.room_for_records(), self.memory.is_some());
+            (self.now(), self.memory_for_records(), self.memory.is_some());
         self.serve(id, |queue, leases| {
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
@@ -152,7 +154,7 @@ impl Queues {
         &mut self,
         id: QueueId,
         changes: &SettingChanges,
-    ) -> Result<Done, Rejection> {
+    ) -> Result<JobReply, Rejection> {
         let clock = self.clock;
         let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
         let changes = &SettingChanges { rate_period, ..*changes };
@@ -160,14 +162,14 @@ impl Queues {
             queue.set(queue.settings().with(changes), clock);
             queue.report(id)
         });
-        report.map(Box::new).map(Done::Settings).ok_or(Rejection::NameNotFound)
+        report.map(Box::new).map(JobReply::Settings).ok_or(Rejection::NameNotFound)
     }
 
     pub(in crate::queue) fn remove(
         &mut self,
         name: &str,
         which: &Which,
-    ) -> Result<Done, Rejection> {
+    ) -> Result<JobReply, Rejection> {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
         let ids = self.queues.get(&id).map(|queue| match which {
             Which::Ids(ids) => ids.clone(),
@@ -186,7 +188,11 @@ impl Queues {
         removed.map_or(0, |removed| removed.len())
     }
 
-    pub(in crate::queue) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<Done, Rejection> {
+    pub(in crate::queue) fn retry(
+        &mut self,
+        name: &str,
+        ids: &[u64],
+    ) -> Result<JobReply, Rejection> {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
         changed(self.change(id, |queue, _| {
             let ids = if ids.is_empty() { queue.first_in(State::Dead) } else { ids.to_vec() };
@@ -195,7 +201,7 @@ impl Queues {
     }
 }
 
-fn changed(count: Option<usize>) -> Result<Done, Rejection> {
+fn changed(count: Option<usize>) -> Result<JobReply, Rejection> {
     let count = count.ok_or(Rejection::NameNotFound)?;
-    Ok(Done::Changed(u32::try_from(count).unwrap_or(u32::MAX)))
+    Ok(JobReply::Changed(u32::try_from(count).unwrap_or(u32::MAX)))
 }

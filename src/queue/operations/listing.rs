@@ -1,7 +1,7 @@
 //! The calls of `Queues` that only look.
 
 use crate::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
-use crate::operation::work::{self, By, Done, State, Work};
+use crate::operation::work::{self, By, JobOp, JobReply, State};
 use crate::operation::{Name, QueueId, Rejection};
 use crate::queue::{Queues, StoredQueue};
 
@@ -15,11 +15,11 @@ impl StoredQueue {
 
 impl Queues {
     /// How many queues, items or schedules a call looks at, at most. A short page can take as long to find as a full one.
-    pub(in crate::queue) fn listed_by(&self, work: &Work) -> u64 {
+    pub(in crate::queue) fn listed_by(&self, work: &JobOp) -> u64 {
         let all = match work {
-            Work::ListQueues { .. } => self.queues.len() as u64,
-            Work::ListItems { .. } => self.items,
-            Work::ListSchedules { most, .. } => u64::from(*most),
+            JobOp::ListQueues { .. } => self.queues.len() as u64,
+            JobOp::ListItems { .. } => self.items,
+            JobOp::ListSchedules { most, .. } => u64::from(*most),
             _ => 0,
         };
         all.min(MAX_TOUCHED as u64)
@@ -31,7 +31,7 @@ impl Queues {
         prefix: &str,
         after: Option<&str>,
         most: u32,
-    ) -> Done {
+    ) -> JobReply {
         use std::ops::Bound::{Excluded, Included, Unbounded};
         let after = after.map(Name::from);
         let from = match &after {
@@ -58,7 +58,7 @@ impl Queues {
         let is_full = page.len() == most as usize;
         let last = if is_full { page.last().map(|queue| queue.name.clone()) } else { last_seen };
         let is_more = last.as_ref().is_some_and(|last| self.has_after(last, prefix));
-        Done::Queues(page, last.filter(|_| is_more))
+        JobReply::Queues(page, last.filter(|_| is_more))
     }
 
     /// Whether there may be more after this name.
@@ -76,10 +76,10 @@ impl Queues {
     }
 
     /// One item, as a page.
-    pub(in crate::queue) fn get_item(&self, name: &str, by: &By) -> Result<Done, Rejection> {
+    pub(in crate::queue) fn get_item(&self, name: &str, by: &By) -> Result<JobReply, Rejection> {
         let queue = self.find(name).and_then(|id| self.queues.get(&id));
         let item = queue.ok_or(Rejection::NameNotFound)?.find(by, self.clock);
-        Ok(Done::Items(vec![item.ok_or(Rejection::ItemNotFound)?], None))
+        Ok(JobReply::Items(vec![item.ok_or(Rejection::ItemNotFound)?], None))
     }
 
     /// A page of a queue's items: in a state, or in any.
@@ -89,7 +89,7 @@ impl Queues {
         state: Option<State>,
         after: u64,
         most: u32,
-    ) -> Result<Done, Rejection> {
+    ) -> Result<JobReply, Rejection> {
         let queue = self.queues.get(&id).ok_or(Rejection::NameNotFound)?;
         let (ids, looked_through) = queue.ids_after(after, state);
         let (mut items, mut bytes) = (Vec::new(), 0);
@@ -97,10 +97,10 @@ impl Queues {
             bytes += item.content.full_len();
             if items.len() == most as usize || bytes > MAX_ANSWER && !items.is_empty() {
                 let next = items.last().map(|last: &work::Item| last.id);
-                return Ok(Done::Items(items, next));
+                return Ok(JobReply::Items(items, next));
             }
             items.push(item);
         }
-        Ok(Done::Items(items, looked_through))
+        Ok(JobReply::Items(items, looked_through))
     }
 }

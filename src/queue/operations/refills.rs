@@ -46,7 +46,7 @@ impl Queues {
         self.queues.get(&batch.queue).is_some_and(|queue| queue.slots().count_of(batch) > 0)
     }
 
-    /// See `Upkeep::Refill`.
+    /// See `InternalOp::Refill`.
     pub(in crate::queue) fn refill(&mut self, batch: SlotBatch, count: u64) {
         self.change(batch.queue, |queue, _| {
             queue.with_records(|work, _| work.slots.refill(batch, count))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::codec::Writer;
 use crate::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
-use crate::operation::work::{Content, Done, ItemOptions, Occurrence, Schedule, Skips};
+use crate::operation::work::{Content, ItemOptions, JobReply, Occurrence, Schedule, Skips};
 use crate::operation::{Name, QueueId, Rejection};
 use crate::queue::Queues;
 use crate::queue::digest::Digest;
@@ -108,7 +108,7 @@ impl Queues {
         &mut self,
         queue: &str,
         new: &Schedule,
-    ) -> Result<Done, Rejection> {
+    ) -> Result<JobReply, Rejection> {
         let key = self.find(queue).map(|id| (id, Arc::clone(&new.name)));
         let old = key.and_then(|key| self.schedules.all.get(&key)).map(|old| &old.schedule);
         if old.is_none() && self.schedules.all.len() >= MAX_SCHEDULES {
@@ -121,14 +121,14 @@ impl Queues {
         let schedule = Schedule { next, last, skips, ..new.clone() };
         let id = self.find_or_make(Name::from(queue))?;
         self.schedules.put(id, schedule.clone(), next.time);
-        Ok(Done::Schedules(vec![schedule], false))
+        Ok(JobReply::Schedules(vec![schedule], false))
     }
 
-    pub(in crate::queue) fn delete_schedule(&mut self, queue: &str, name: &str) -> Done {
+    pub(in crate::queue) fn delete_schedule(&mut self, queue: &str, name: &str) -> JobReply {
         if let Some(id) = self.find(queue) {
             self.schedules.remove(id, name);
         }
-        Done::Deleted
+        JobReply::Deleted
     }
 
     pub(in crate::queue) fn list_schedules(
@@ -136,20 +136,20 @@ impl Queues {
         queue: &str,
         after: &str,
         most: u32,
-    ) -> Result<Done, Rejection> {
+    ) -> Result<JobReply, Rejection> {
         let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
         let (mut page, mut bytes) = (Vec::new(), 0);
         for Stored { schedule, .. } in self.schedules.of(id, after) {
             bytes += Size::of_schedule(schedule).memory;
             if page.len() == most as usize || bytes > MAX_ANSWER as u64 {
-                return Ok(Done::Schedules(page, true));
+                return Ok(JobReply::Schedules(page, true));
             }
             page.push(schedule.clone());
         }
-        Ok(Done::Schedules(page, false))
+        Ok(JobReply::Schedules(page, false))
     }
 
-    /// See `Upkeep::Fire`.
+    /// See `InternalOp::Fire`.
     pub(in crate::queue) fn fire(&mut self, version: u64, now: u64, at: u64, next: Occurrence) {
         let Some((id, schedule)) = self.schedules.with_version(version) else { return };
         let Some(queue) = self.queues.get(&id).map(|queue| queue.name.to_string()) else { return };
@@ -160,7 +160,7 @@ impl Queues {
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
             match self.store(&[], std::iter::once((&*queue, &items[..]))) {
                 Err(_) => return self.schedules.put(id, schedule, now + TRY_AGAIN),
-                Ok(Done::Pushed { .. }) => self.note(id, |events| events.fired += 1),
+                Ok(JobReply::Pushed { .. }) => self.note(id, |events| events.fired += 1),
                 Ok(_) if self.level >= Level::RATES => {
                     let (count, last_pushed) = (schedule.skips.count + 1, schedule.last_pushed());
                     schedule.skips = Skips { count, last: at, last_pushed };

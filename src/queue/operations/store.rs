@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::operation::work::{Content, Done, NewIds};
+use crate::operation::work::{Content, JobReply, NewIds};
 use crate::operation::{Name, QueueId, Rejection};
 use crate::queue::bodies::Bodies;
 use crate::queue::items::details::Details;
@@ -46,7 +46,7 @@ impl Queues {
         &mut self,
         acks: &[u64],
         batches: impl Iterator<Item = (&'a str, &'a [Content])>,
-    ) -> Result<Done, Rejection> {
+    ) -> Result<JobReply, Rejection> {
         let leaving = self.plan_acks(acks)?;
         let (plan, skipped) = self.plan_batches(batches);
         self.check_queues(&plan, &leaving)?;
@@ -66,7 +66,7 @@ impl Queues {
         }
         let [first, ..] = ids.firsts;
         let is_simple = batches <= 1 && ids.skipped == 0;
-        Ok(if is_simple { Done::Pushed { first } } else { Done::Stored(Box::new(ids)) })
+        Ok(if is_simple { JobReply::Pushed { first } } else { JobReply::Stored(Box::new(ids)) })
     }
 
     /// What leaves its queue with each ack.

@@ -6,8 +6,8 @@
 use crate::operation::Name;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::planted::planted;
-use crate::queue::items::line::{Line, NO_PLACE};
-use crate::queue::items::record::{Error, Stand, end_of};
+use crate::queue::items::line::{NO_PLACE, ReadyList};
+use crate::queue::items::record::{Error, ItemState, end_of};
 use crate::queue::items::records::{Records, Wait};
 use crate::queue::{Now, Queues};
 
@@ -48,7 +48,12 @@ impl Records {
     }
 
     /// Ends what [`Self::next_end`] gave, unless that is a dead item: the queue removes those.
-    pub(in crate::queue) fn end(&mut self, line: &mut Line, (tick, end): (u64, End), now: Now) {
+    pub(in crate::queue) fn end(
+        &mut self,
+        line: &mut ReadyList,
+        (tick, end): (u64, End),
+        now: Now,
+    ) {
         match end {
             End::Lease(id) => {
                 self.change(line, id, |record| record.error = Error::LeaseEnded);
@@ -57,7 +62,7 @@ impl Records {
             End::Delay(id) if self.records.get(&id).is_some_and(|it| it.place == NO_PLACE) => {
                 self.join(line, id, false);
             }
-            End::Delay(id) => self.put(line, id, Stand::Ready { claimed: false }),
+            End::Delay(id) => self.put(line, id, ItemState::Ready { claimed: false }),
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
             End::KeptKey => drop(self.lists.forget_key()),
@@ -74,7 +79,7 @@ impl Records {
     }
 
     /// That time has come. Says whether an item expired.
-    fn end_timer(&mut self, line: &mut Line, now: Now) -> bool {
+    fn end_timer(&mut self, line: &mut ReadyList, now: Now) -> bool {
         let Some((_, id, timer)) = self.next_timer() else { return false };
         if timer == Timer::Due {
             self.join(line, id, false);
@@ -83,7 +88,7 @@ impl Records {
         self.change(line, id, |record| record.details.get_or_insert_default().has_expired = true);
         // A leased item can still finish.
         let dies =
-            self.records.get(&id).is_some_and(|it| !matches!(it.stand, Stand::Leased { .. }));
+            self.records.get(&id).is_some_and(|it| !matches!(it.state, ItemState::Leased { .. }));
         if dies {
             self.bury_expired(line, id, now);
         }

@@ -4,8 +4,8 @@ use super::queues::counted;
 use super::{signed, unsigned};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::operation::work::NewIds;
-use crate::operation::{Action, Answer, Rejection, RequestName};
-use crate::queue::requests::{AnswerRecord, Asked, Came, ClientRecord};
+use crate::operation::{Answer, IntegerOp, Rejection, RequestName};
+use crate::queue::requests::{AnswerRecord, Asked, CachedReply, ClientRecord};
 
 pub(super) fn encode_client(client: &ClientRecord, writer: &mut Writer<'_>) {
     writer.count(client.name.len());
@@ -16,7 +16,7 @@ pub(super) fn encode_client(client: &ClientRecord, writer: &mut Writer<'_>) {
     for AnswerRecord { number, asked, sequence, result } in &client.answers {
         writer.varint(*number);
         match asked {
-            Asked::Action(action) => action.encode(writer),
+            Asked::Integer(action) => action.encode(writer),
             Asked::Push(hash) => unsigned(ASKED_PUSH, *hash, writer),
             Asked::Ack(hash) => unsigned(ASKED_ACK, *hash, writer),
         }
@@ -41,7 +41,7 @@ pub(super) fn decode_client(reader: &mut Reader<'_>) -> Result<ClientRecord, Mal
         let asked = match reader.u8()? {
             ASKED_PUSH => Asked::Push(reader.varint()?),
             ASKED_ACK => Asked::Ack(reader.varint()?),
-            tag => Asked::Action(Action::decode(tag, reader)?),
+            tag => Asked::Integer(IntegerOp::decode(tag, reader)?),
         };
         let sequence = reader.varint()?;
         answers.push(AnswerRecord { number, asked, sequence, result: decode_result(reader)? });
@@ -49,11 +49,11 @@ pub(super) fn decode_client(reader: &mut Reader<'_>) -> Result<ClientRecord, Mal
     Ok(ClientRecord { name, last_used, forgotten_through, answers })
 }
 
-fn encode_result(result: Result<Came, Rejection>, writer: &mut Writer<'_>) {
+fn encode_result(result: Result<CachedReply, Rejection>, writer: &mut Writer<'_>) {
     let answer = match result {
-        Ok(Came::Answer(answer)) => answer,
-        Ok(Came::Pushed(first)) => return unsigned(12, first, writer),
-        Ok(Came::Lost(lost)) => {
+        Ok(CachedReply::Answer(answer)) => answer,
+        Ok(CachedReply::Pushed(first)) => return unsigned(12, first, writer),
+        Ok(CachedReply::Lost(lost)) => {
             writer.u8(13);
             return writer.bytes(&lost.to_le_bytes());
         }
@@ -62,7 +62,7 @@ fn encode_result(result: Result<Came, Rejection>, writer: &mut Writer<'_>) {
         Err(Rejection::ItemsFull { limit }) => return unsigned(11, limit, writer),
         Err(Rejection::BytesFull { limit }) => return unsigned(14, limit, writer),
         Err(Rejection::NotInteger { queue }) => return signed(15, queue, writer),
-        Ok(Came::Stored(NewIds { firsts, skipped })) => {
+        Ok(CachedReply::Stored(NewIds { firsts, skipped })) => {
             writer.u8(16);
             firsts.into_iter().for_each(|first| writer.varint(first));
             return writer.bytes(&skipped.to_le_bytes());
@@ -93,8 +93,8 @@ fn encode_result(result: Result<Came, Rejection>, writer: &mut Writer<'_>) {
     }
 }
 
-fn decode_result(reader: &mut Reader<'_>) -> Result<Result<Came, Rejection>, Malformed> {
-    Ok(Ok(Came::Answer(match reader.u8()? {
+fn decode_result(reader: &mut Reader<'_>) -> Result<Result<CachedReply, Rejection>, Malformed> {
+    Ok(Ok(CachedReply::Answer(match reader.u8()? {
         1 => Answer::Queue(reader.zigzag()?),
         2 => Answer::Destroyed,
         3 => Answer::Label(None),
@@ -106,8 +106,8 @@ fn decode_result(reader: &mut Reader<'_>) -> Result<Result<Came, Rejection>, Mal
         9 => return Ok(Err(Rejection::QueueNotFound { queue: reader.zigzag()? })),
         10 => return Ok(Err(Rejection::QueuesFull { limit: reader.varint()? })),
         11 => return Ok(Err(Rejection::ItemsFull { limit: reader.varint()? })),
-        12 => return Ok(Ok(Came::Pushed(reader.varint()?))),
-        13 => return Ok(Ok(Came::Lost(bits(reader)?))),
+        12 => return Ok(Ok(CachedReply::Pushed(reader.varint()?))),
+        13 => return Ok(Ok(CachedReply::Lost(bits(reader)?))),
         14 => return Ok(Err(Rejection::BytesFull { limit: reader.varint()? })),
         15 => return Ok(Err(Rejection::NotInteger { queue: reader.zigzag()? })),
         16 => {
@@ -115,7 +115,7 @@ fn decode_result(reader: &mut Reader<'_>) -> Result<Result<Came, Rejection>, Mal
             for first in &mut ids.firsts {
                 *first = counted(reader)?;
             }
-            return Ok(Ok(Came::Stored(NewIds { skipped: bits(reader)?, ..ids })));
+            return Ok(Ok(CachedReply::Stored(NewIds { skipped: bits(reader)?, ..ids })));
         }
         17 => {
             let (limit, of_bytes, batch) = (reader.varint()?, reader.bool()?, reader.u8()?);

@@ -9,8 +9,8 @@ use crate::operation::work::{Content, MAX_CONTENT, SettingChanges, Settings};
 use crate::queue::StoredQueue;
 use crate::queue::items::details::Details;
 use crate::queue::items::fresh::{Run, Value, Values};
-use crate::queue::items::line::Line;
-use crate::queue::items::record::{Error, Record, Stand, short};
+use crate::queue::items::line::ReadyList;
+use crate::queue::items::record::{Error, ItemState, Record, short};
 use crate::queue::items::records::Records;
 use crate::queue::items::slots::Slots;
 
@@ -91,7 +91,7 @@ pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malfo
     }
     let mut work = Records::restored(settings, counters);
     work.slots = Slots::restored(slots);
-    Ok(StoredQueue::restored(name, Line::new(next_id, joined), work))
+    Ok(StoredQueue::restored(name, ReadyList::new(next_id, joined), work))
 }
 
 /// Reads a number that can be counted on without overflow.
@@ -154,17 +154,17 @@ pub(super) fn content(reader: &mut Reader<'_>) -> Result<Content, Malformed> {
 
 /// `turn` is that of the item's group; 0 if it stands in none.
 pub(super) fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
-    let Record { value, lease, seconds, attempts, place, stand, error, details } = record;
+    let Record { value, lease, seconds, attempts, place, state, error, details } = record;
     for number in [id, *lease, (*seconds).into(), (*attempts).into(), place.0, place.1] {
         writer.varint(number);
     }
-    match stand {
-        Stand::Ready { claimed } => writer.u8(u8::from(*claimed)),
-        Stand::Leased { until, .. } => unsigned(2, *until, writer),
-        Stand::Delayed { until } => unsigned(3, *until, writer),
-        Stand::Dead { since: 0 } => writer.u8(4),
-        Stand::Dead { since } => unsigned(5, *since, writer),
-        Stand::NotDue { due } => unsigned(6, *due, writer),
+    match state {
+        ItemState::Ready { claimed } => writer.u8(u8::from(*claimed)),
+        ItemState::Leased { until, .. } => unsigned(2, *until, writer),
+        ItemState::Delayed { until } => unsigned(3, *until, writer),
+        ItemState::Dead { since: 0 } => writer.u8(4),
+        ItemState::Dead { since } => unsigned(5, *since, writer),
+        ItemState::NotDue { due } => unsigned(6, *due, writer),
     }
     match error {
         Error::None => writer.u8(0),
@@ -200,7 +200,7 @@ fn decode_details(record: &mut Record, reader: &mut Reader<'_>) -> Result<u64, M
     if let Value::Content(content) = &record.value {
         record.details = Details::of(content).map(|(details, _)| Box::new(details));
     }
-    if matches!(record.stand, Stand::NotDue { .. }) && !record.has_options() {
+    if matches!(record.state, ItemState::NotDue { .. }) && !record.has_options() {
         return Err(Malformed("an item without options waits for its due time"));
     }
     if reader.is_empty() && !record.has_options() {
@@ -223,14 +223,14 @@ pub(super) fn decode_record(
     let (id, lease) = (reader.varint()?, reader.varint()?);
     let (seconds, attempts) = (small(reader)?, small(reader)?);
     let place = (reader.varint()?, reader.varint()?);
-    let stand = match reader.u8()? {
-        0 => Stand::Ready { claimed: false },
-        1 => Stand::Ready { claimed: true },
-        2 => Stand::Leased { until: reader.varint()?, since: short(clock) },
-        3 => Stand::Delayed { until: reader.varint()? },
-        4 => Stand::Dead { since: 0 },
-        5 => Stand::Dead { since: counted(reader)? },
-        6 => Stand::NotDue { due: reader.varint()? },
+    let state = match reader.u8()? {
+        0 => ItemState::Ready { claimed: false },
+        1 => ItemState::Ready { claimed: true },
+        2 => ItemState::Leased { until: reader.varint()?, since: short(clock) },
+        3 => ItemState::Delayed { until: reader.varint()? },
+        4 => ItemState::Dead { since: 0 },
+        5 => ItemState::Dead { since: counted(reader)? },
+        6 => ItemState::NotDue { due: reader.varint()? },
         _ => return Err(Malformed("an item's state is unknown")),
     };
     let error = match reader.u8()? {
@@ -248,7 +248,7 @@ pub(super) fn decode_record(
         1 => Value::Content(content(reader)?),
         _ => return Err(Malformed("an item's kind is unknown")),
     };
-    let mut record = Record { value, lease, seconds, attempts, place, stand, error, details: None };
+    let mut record = Record { value, lease, seconds, attempts, place, state, error, details: None };
     let turn = decode_details(&mut record, reader)?;
     Ok((id, record, turn))
 }

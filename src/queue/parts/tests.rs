@@ -1,8 +1,8 @@
 //! What is written is read, and nothing else is.
 
 use super::*;
-use crate::operation::work::{Content, Work};
-use crate::operation::{Action, Answer, Operation, Reply, RequestName};
+use crate::operation::work::{Content, JobOp};
+use crate::operation::{Answer, IntegerOp, Operation, Reply, RequestName};
 use crate::queue::Limits;
 use crate::test_tools::Random;
 
@@ -32,10 +32,10 @@ fn random_state(random: &mut Random, operations: u64) -> Queues {
         let label = random.below(20).cast_signed() - 10;
         let queue = 1 + random.below(20).cast_signed();
         let action = match random.below(20) {
-            0 => Action::Create { label },
-            1 if random.below(20) == 0 => Action::Destroy { queue },
-            2..5 => Action::Pop { queue },
-            _ => Action::Push { queue, item: random.next().cast_signed() },
+            0 => IntegerOp::Create { label },
+            1 if random.below(20) == 0 => IntegerOp::Destroy { queue },
+            2..5 => IntegerOp::Pop { queue },
+            _ => IntegerOp::Push { queue, item: random.next().cast_signed() },
         };
         let request = (random.below(3) == 0).then(|| RequestName {
             client: format!("client {}", random.below(30)).into(),
@@ -57,7 +57,7 @@ fn what_is_read_is_what_was_written() {
         assert_eq!(again.digest(), queues.digest());
         // It goes on like the other.
         for label in 0..100 {
-            let create = Operation::new(Action::Create { label }, None);
+            let create = Operation::new(IntegerOp::Create { label }, None);
             assert_eq!(again.apply(&create), queues.apply(&create));
         }
         assert_eq!(parts(&again), parts(&queues));
@@ -71,14 +71,14 @@ fn a_state_of_format_2_and_one_that_executed_all_agree_on_ids() {
         |queues: &mut Queues, action| queues.apply(&Operation::new(action, None)).result.unwrap();
     let mut executed = Queues::new(Limits::DEFAULT);
     for label in [7, 8] {
-        apply(&mut executed, Action::Create { label });
+        apply(&mut executed, IntegerOp::Create { label });
     }
     for item in 1..=5 {
-        apply(&mut executed, Action::Push { queue: 1, item });
-        apply(&mut executed, Action::Push { queue: 2, item });
+        apply(&mut executed, IntegerOp::Push { queue: 1, item });
+        apply(&mut executed, IntegerOp::Push { queue: 2, item });
     }
-    (0..3).for_each(|_| drop(apply(&mut executed, Action::Pop { queue: 1 })));
-    apply(&mut executed, Action::Destroy { queue: 2 });
+    (0..3).for_each(|_| drop(apply(&mut executed, IntegerOp::Pop { queue: 1 })));
+    apply(&mut executed, IntegerOp::Destroy { queue: 2 });
 
     let (mut counts, mut queue) = (vec![COUNTS], vec![OLD_QUEUE]);
     let mut writer = Writer::new(&mut counts);
@@ -91,7 +91,7 @@ fn a_state_of_format_2_and_one_that_executed_all_agree_on_ids() {
 
     let push = |queue: &str| {
         let items = vec![Content::new(1, Vec::new(), b"x")];
-        Operation::new(Work::Push { queue: queue.into(), items }, None)
+        Operation::new(JobOp::Push { queue: queue.into(), items }, None)
     };
     for queue in ["7", "new"] {
         assert_eq!(old.apply(&push(queue)), executed.apply(&push(queue)));
@@ -103,12 +103,12 @@ fn a_state_of_format_2_and_one_that_executed_all_agree_on_ids() {
 fn a_part_that_is_missing_doubled_or_cut_is_found() {
     let mut random = Random::new(2);
     let mut queues = random_state(&mut random, 2_000);
-    let create = Operation::new(Action::Create { label: 99 }, None);
-    let Ok(Reply::Answer(Answer::Queue(queue))) = queues.apply(&create).result else {
+    let create = Operation::new(IntegerOp::Create { label: 99 }, None);
+    let Ok(Reply::Integer(Answer::Queue(queue))) = queues.apply(&create).result else {
         panic!("no queue")
     };
     for item in 0..2 * INTEGERS_OF_PART as i64 {
-        queues.apply(&Operation::new(Action::Push { queue, item }, None));
+        queues.apply(&Operation::new(IntegerOp::Push { queue, item }, None));
     }
     let written = parts(&queues);
     assert!(written.iter().any(|part| part.first() == Some(&INTEGERS)));

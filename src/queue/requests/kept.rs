@@ -1,7 +1,7 @@
 //! One answer that is kept for its request's name, in 40 bytes.
 
-use crate::operation::work::{Done, NewIds, Work};
-use crate::operation::{Action, Answer, Command, Rejection, Reply};
+use crate::operation::work::{JobOp, JobReply, NewIds};
+use crate::operation::{Answer, Command, IntegerOp, Rejection, Reply};
 use crate::queue::Limits;
 use crate::queue::digest::Digest;
 use crate::types::Level;
@@ -10,7 +10,7 @@ use crate::types::Level;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::queue) enum Asked {
     /// A call of `FTQueue`.
-    Action(Action),
+    Integer(IntegerOp),
     /// A push to a queue by name, or a commit: a hash of all but the time.
     Push(u64),
     /// An ack: a hash of the leases.
@@ -22,15 +22,15 @@ impl Asked {
     pub(in crate::queue) fn of(command: &Command, level: Level) -> Option<Self> {
         let mut digest = Digest::new();
         match command {
-            Command::Action(action) => return Some(Self::Action(*action)),
-            Command::Upkeep(_) | Command::Configure(_) | Command::InForce(_) => return None,
-            Command::Work(work) => match &**work {
-                Work::Push { queue, items } => {
+            Command::Integer(action) => return Some(Self::Integer(*action)),
+            Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => return None,
+            Command::Job(work) => match &**work {
+                JobOp::Push { queue, items } => {
                     digest.add_bytes(queue.as_bytes());
                     items.iter().for_each(|item| digest.add_long(item.without_time(), level));
                     return Some(Self::Push(digest.finish()));
                 }
-                Work::Commit { acks, pushes } => {
+                JobOp::Commit { acks, pushes } => {
                     // No push begins with this: it would be the length of its queue's name.
                     digest.add(!(acks.len() as u64));
                     acks.iter().for_each(|lease| digest.add(*lease));
@@ -44,7 +44,7 @@ impl Asked {
                     }
                     return Some(Self::Push(digest.finish()));
                 }
-                Work::Ack { leases } => leases.iter().for_each(|lease| digest.add(*lease)),
+                JobOp::Ack { leases } => leases.iter().for_each(|lease| digest.add(*lease)),
                 _ => return None,
             },
         }
@@ -54,7 +54,7 @@ impl Asked {
 
 /// What a named request was answered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::queue) enum Came {
+pub(in crate::queue) enum CachedReply {
     /// A call of `FTQueue`.
     Answer(Answer),
     /// A push: the first item's id.
@@ -65,29 +65,29 @@ pub(in crate::queue) enum Came {
     Lost(u128),
 }
 
-impl Came {
+impl CachedReply {
     /// What is kept of a reply.
     ///
     /// # Panics
     /// When it answers a call that has no name.
     pub(in crate::queue) fn of(reply: &Reply) -> Self {
         match reply {
-            Reply::Answer(answer) => Self::Answer(*answer),
+            Reply::Integer(answer) => Self::Answer(*answer),
             Reply::Configured(_) => unreachable!("the queues never answer that"),
-            Reply::Done(Done::Pushed { first }) => Self::Pushed(*first),
-            Reply::Done(Done::Stored(ids)) => Self::Stored(**ids),
-            Reply::Done(Done::Lost(lost)) => Self::Lost(*lost),
-            Reply::Done(other) => panic!("no named call is answered {other:?}"),
+            Reply::Job(JobReply::Pushed { first }) => Self::Pushed(*first),
+            Reply::Job(JobReply::Stored(ids)) => Self::Stored(**ids),
+            Reply::Job(JobReply::Lost(lost)) => Self::Lost(*lost),
+            Reply::Job(other) => panic!("no named call is answered {other:?}"),
         }
     }
 
     /// The reply, again.
     pub(in crate::queue) fn into_reply(self) -> Reply {
         match self {
-            Self::Answer(answer) => Reply::Answer(answer),
-            Self::Pushed(first) => Reply::Done(Done::Pushed { first }),
-            Self::Stored(ids) => Reply::Done(Done::Stored(Box::new(ids))),
-            Self::Lost(lost) => Reply::Done(Done::Lost(lost)),
+            Self::Answer(answer) => Reply::Integer(answer),
+            Self::Pushed(first) => Reply::Job(JobReply::Pushed { first }),
+            Self::Stored(ids) => Reply::Job(JobReply::Stored(Box::new(ids))),
+            Self::Lost(lost) => Reply::Job(JobReply::Lost(lost)),
         }
     }
 }
@@ -156,20 +156,22 @@ impl Kept {
         number: u64,
         sequence: u64,
         asked: Asked,
-        result: Result<Came, Rejection>,
+        result: Result<CachedReply, Rejection>,
     ) -> Option<Self> {
         let (kind, first, item) = parts(asked);
         let mut more = [0; 6];
         let (outcome, value) = match (kind, result) {
-            (Kind::PushItems, Ok(Came::Pushed(id))) => (Outcome::PushedFrom, id.cast_signed()),
-            (Kind::Ack, Ok(Came::Lost(lost))) => {
+            (Kind::PushItems, Ok(CachedReply::Pushed(id))) => {
+                (Outcome::PushedFrom, id.cast_signed())
+            }
+            (Kind::Ack, Ok(CachedReply::Lost(lost))) => {
                 let [low @ .., a, b, c, d, e, f, 0, 0] = lost.to_le_bytes() else {
                     return None;
                 };
                 more = [a, b, c, d, e, f];
                 (Outcome::Lost, i64::from_le_bytes(low))
             }
-            (Kind::PushItems, Ok(Came::Stored(ids))) => (Outcome::Stored, hash_of(&ids)),
+            (Kind::PushItems, Ok(CachedReply::Stored(ids))) => (Outcome::Stored, hash_of(&ids)),
             (Kind::PushItems, Err(Rejection::LeaseLost { place })) => {
                 (Outcome::LeaseLost, place.into())
             }
@@ -184,7 +186,7 @@ impl Kept {
             (Kind::PushItems, Err(Rejection::QueuesFull { .. })) => (Outcome::QueuesFull, 0),
             (Kind::PushItems, Err(Rejection::ItemsFull { .. })) => (Outcome::ItemsFull, 0),
             (Kind::PushItems, Err(Rejection::BytesFull { .. })) => (Outcome::BytesFull, 0),
-            (_, Ok(Came::Answer(answer))) => answered(kind, answer)?,
+            (_, Ok(CachedReply::Answer(answer))) => answered(kind, answer)?,
             (_, Err(rejection)) => (rejected(kind, first, rejection)?, 0),
             _ => return None,
         };
@@ -195,14 +197,14 @@ impl Kept {
     /// What was asked.
     pub(super) fn asked(&self) -> Asked {
         let first = self.first;
-        Asked::Action(match self.kind {
-            Kind::Create => Action::Create { label: first },
-            Kind::Destroy => Action::Destroy { queue: first },
-            Kind::Id => Action::Id { label: first },
-            Kind::Push => Action::Push { queue: first, item: self.second },
-            Kind::Pop => Action::Pop { queue: first },
-            Kind::Top => Action::Top { queue: first },
-            Kind::Size => Action::Size { queue: first },
+        Asked::Integer(match self.kind {
+            Kind::Create => IntegerOp::Create { label: first },
+            Kind::Destroy => IntegerOp::Destroy { queue: first },
+            Kind::Id => IntegerOp::Id { label: first },
+            Kind::Push => IntegerOp::Push { queue: first, item: self.second },
+            Kind::Pop => IntegerOp::Pop { queue: first },
+            Kind::Top => IntegerOp::Top { queue: first },
+            Kind::Size => IntegerOp::Size { queue: first },
             Kind::PushItems => return Asked::Push(first.cast_unsigned()),
             Kind::Ack => return Asked::Ack(first.cast_unsigned()),
         })
@@ -210,11 +212,15 @@ impl Kept {
 
     /// What it was answered. The limits are the state machine's, so they are those of then. `ids` are those that the table
     /// keeps beside it.
-    pub(super) fn result(&self, limits: Limits, ids: Option<&NewIds>) -> Result<Came, Rejection> {
+    pub(super) fn result(
+        &self,
+        limits: Limits,
+        ids: Option<&NewIds>,
+    ) -> Result<CachedReply, Rejection> {
         let (value, [a, b, c, d, e, f]) = (self.second, self.more);
         let more = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
         let place = u8::try_from(value).ok().filter(|_| self.kind == Kind::PushItems).unwrap_or(0);
-        Ok(Came::Answer(match self.outcome {
+        Ok(CachedReply::Answer(match self.outcome {
             Outcome::Queue => Answer::Queue(value),
             Outcome::Destroyed => Answer::Destroyed,
             Outcome::Label => Answer::Label(Some(value)),
@@ -230,11 +236,13 @@ impl Kept {
             Outcome::QueuesFull => return Err(Rejection::QueuesFull { limit: limits.queues }),
             Outcome::ItemsFull => return Err(Rejection::ItemsFull { limit: limits.items }),
             Outcome::BytesFull => return Err(Rejection::BytesFull { limit: limits.bytes }),
-            Outcome::PushedFrom => return Ok(Came::Pushed(value.cast_unsigned())),
+            Outcome::PushedFrom => return Ok(CachedReply::Pushed(value.cast_unsigned())),
             Outcome::Lost => {
-                return Ok(Came::Lost(u128::from(more) << 64 | u128::from(value.cast_unsigned())));
+                return Ok(CachedReply::Lost(
+                    u128::from(more) << 64 | u128::from(value.cast_unsigned()),
+                ));
             }
-            Outcome::Stored => return Ok(Came::Stored(ids.copied().unwrap_or_default())),
+            Outcome::Stored => return Ok(CachedReply::Stored(ids.copied().unwrap_or_default())),
             Outcome::LeaseLost => return Err(Rejection::LeaseLost { place }),
             Outcome::AtMaxItems | Outcome::AtMaxBytes => {
                 let of_bytes = self.outcome == Outcome::AtMaxBytes;
@@ -298,13 +306,13 @@ fn rejected(kind: Kind, first: i64, rejection: Rejection) -> Option<Outcome> {
 /// A call's kind and its one or two integers.
 fn parts(asked: Asked) -> (Kind, i64, Option<i64>) {
     match asked {
-        Asked::Action(Action::Create { label }) => (Kind::Create, label, None),
-        Asked::Action(Action::Destroy { queue }) => (Kind::Destroy, queue, None),
-        Asked::Action(Action::Id { label }) => (Kind::Id, label, None),
-        Asked::Action(Action::Push { queue, item }) => (Kind::Push, queue, Some(item)),
-        Asked::Action(Action::Pop { queue }) => (Kind::Pop, queue, None),
-        Asked::Action(Action::Top { queue }) => (Kind::Top, queue, None),
-        Asked::Action(Action::Size { queue }) => (Kind::Size, queue, None),
+        Asked::Integer(IntegerOp::Create { label }) => (Kind::Create, label, None),
+        Asked::Integer(IntegerOp::Destroy { queue }) => (Kind::Destroy, queue, None),
+        Asked::Integer(IntegerOp::Id { label }) => (Kind::Id, label, None),
+        Asked::Integer(IntegerOp::Push { queue, item }) => (Kind::Push, queue, Some(item)),
+        Asked::Integer(IntegerOp::Pop { queue }) => (Kind::Pop, queue, None),
+        Asked::Integer(IntegerOp::Top { queue }) => (Kind::Top, queue, None),
+        Asked::Integer(IntegerOp::Size { queue }) => (Kind::Size, queue, None),
         Asked::Push(hash) => (Kind::PushItems, hash.cast_signed(), None),
         Asked::Ack(hash) => (Kind::Ack, hash.cast_signed(), None),
     }
@@ -320,27 +328,27 @@ mod tests {
         let (queue, label, item) = (7, -8, i64::MIN);
         let not_found = Err(Rejection::QueueNotFound { queue });
         let asked = [
-            Asked::Action(Action::Create { label }),
-            Asked::Action(Action::Destroy { queue }),
-            Asked::Action(Action::Id { label }),
-            Asked::Action(Action::Push { queue, item }),
-            Asked::Action(Action::Pop { queue }),
-            Asked::Action(Action::Top { queue }),
-            Asked::Action(Action::Size { queue }),
+            Asked::Integer(IntegerOp::Create { label }),
+            Asked::Integer(IntegerOp::Destroy { queue }),
+            Asked::Integer(IntegerOp::Id { label }),
+            Asked::Integer(IntegerOp::Push { queue, item }),
+            Asked::Integer(IntegerOp::Pop { queue }),
+            Asked::Integer(IntegerOp::Top { queue }),
+            Asked::Integer(IntegerOp::Size { queue }),
             Asked::Push(u64::MAX),
             Asked::Ack(7),
         ];
         let results = [
-            Ok(Came::Answer(Answer::Queue(i64::MAX))),
-            Ok(Came::Answer(Answer::Destroyed)),
-            Ok(Came::Answer(Answer::Label(Some(7)))),
-            Ok(Came::Answer(Answer::Label(None))),
-            Ok(Came::Answer(Answer::Pushed)),
-            Ok(Came::Answer(Answer::Item(Some(-1)))),
-            Ok(Came::Answer(Answer::Item(None))),
-            Ok(Came::Answer(Answer::Size(u64::MAX))),
-            Ok(Came::Pushed(1 << 50)),
-            Ok(Came::Lost((1 << 100) - 2)),
+            Ok(CachedReply::Answer(Answer::Queue(i64::MAX))),
+            Ok(CachedReply::Answer(Answer::Destroyed)),
+            Ok(CachedReply::Answer(Answer::Label(Some(7)))),
+            Ok(CachedReply::Answer(Answer::Label(None))),
+            Ok(CachedReply::Answer(Answer::Pushed)),
+            Ok(CachedReply::Answer(Answer::Item(Some(-1)))),
+            Ok(CachedReply::Answer(Answer::Item(None))),
+            Ok(CachedReply::Answer(Answer::Size(u64::MAX))),
+            Ok(CachedReply::Pushed(1 << 50)),
+            Ok(CachedReply::Lost((1 << 100) - 2)),
             not_found,
             Err(Rejection::QueueAtLimit { batch: 0, of_bytes: true, limit: (1 << 48) - 1 }),
             Err(Rejection::LeaseLost { place: 99 }),
@@ -365,7 +373,7 @@ mod tests {
         // Each call's answers: 1 + 1 + 2 + 1 + 2 + 2 + 1 + 1 + 1; its rejections: 1 + 1 + 0 + 4 + 2 + 2 + 1 + 5 + 0.
         assert_eq!(fitting, 12 + 16);
         let other = Err(Rejection::QueueNotFound { queue: 8 });
-        assert!(Kept::new(1, 1, Asked::Action(Action::Pop { queue }), other).is_none());
+        assert!(Kept::new(1, 1, Asked::Integer(IntegerOp::Pop { queue }), other).is_none());
     }
 
     #[test]

@@ -17,7 +17,7 @@
 
 mod kept;
 
-pub(super) use self::kept::{Asked, Came};
+pub(super) use self::kept::{Asked, CachedReply};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -103,7 +103,7 @@ pub(super) struct AnswerRecord {
     /// Its place in the order of all operations.
     pub(super) sequence: u64,
     /// What came of it.
-    pub(super) result: Result<Came, Rejection>,
+    pub(super) result: Result<CachedReply, Rejection>,
 }
 
 impl Requests {
@@ -167,7 +167,7 @@ impl Requests {
                 let first = Executed {
                     sequence: kept.sequence,
                     duplicate: true,
-                    result: self.result_of(kept).map(Came::into_reply),
+                    result: self.result_of(kept).map(CachedReply::into_reply),
                 };
                 if let Some(client) = self.take(&name.client) {
                     self.put(client, sequence);
@@ -191,7 +191,7 @@ impl Requests {
 
     /// Keeps the answer of a request that was just executed; forgets what there is no room for.
     pub(super) fn keep(&mut self, name: &RequestName, asked: Asked, executed: &Executed) {
-        let result = executed.result.as_ref().map(Came::of).map_err(|rejection| *rejection);
+        let result = executed.result.as_ref().map(CachedReply::of).map_err(|rejection| *rejection);
         let kept = Kept::new(name.number, executed.sequence, asked, result)
             .expect("the answer is one of the action's");
         let mut client = self.take(&name.client).unwrap_or_else(|| Client::new(&name.client));
@@ -290,8 +290,13 @@ impl Requests {
         Ok(())
     }
 
-    fn add_answer(&mut self, client: &mut Client, kept: Kept, result: &Result<Came, Rejection>) {
-        if let Ok(Came::Stored(ids)) = result {
+    fn add_answer(
+        &mut self,
+        client: &mut Client,
+        kept: Kept,
+        result: &Result<CachedReply, Rejection>,
+    ) {
+        if let Ok(CachedReply::Stored(ids)) = result {
             self.ids.insert(kept.sequence, *ids);
         }
         if let Some(forgotten) = client.add(kept, self.limits.answers_of_client) {
@@ -299,7 +304,7 @@ impl Requests {
         }
     }
 
-    fn result_of(&self, kept: &Kept) -> Result<Came, Rejection> {
+    fn result_of(&self, kept: &Kept) -> Result<CachedReply, Rejection> {
         kept.result(self.limits, self.ids.get(&kept.sequence))
     }
 

@@ -1,7 +1,7 @@
 //! The table by itself, against a model that is too simple to be wrong, and in memory.
 
 use super::*;
-use crate::operation::{Action, Answer, Operation, QueueId, Reply};
+use crate::operation::{Answer, IntegerOp, Operation, QueueId, Reply};
 use crate::queue::Queues;
 use crate::test_tools::Random;
 use crate::types::Level;
@@ -9,30 +9,30 @@ use crate::types::Level;
 /// As few as may be: of one client 3, of all together 7.
 const TINY: Limits = Limits { queues: 3, items: 5, bytes: 100, answers: 7, answers_of_client: 3 };
 
-fn named(client: &str, number: u64, action: Action) -> Operation {
+fn named(client: &str, number: u64, action: IntegerOp) -> Operation {
     let request = RequestName { client: client.into(), number };
     // Asked so late that nobody was forgotten since.
     Operation { unknown_at: u64::MAX, ..Operation::new(action, Some(request)) }
 }
 
 fn first(sequence: u64, result: Result<Answer, Rejection>) -> Executed {
-    Executed { sequence, duplicate: false, result: result.map(Reply::Answer) }
+    Executed { sequence, duplicate: false, result: result.map(Reply::Integer) }
 }
 
 fn again(sequence: u64, result: Result<Answer, Rejection>) -> Executed {
-    Executed { sequence, duplicate: true, result: result.map(Reply::Answer) }
+    Executed { sequence, duplicate: true, result: result.map(Reply::Integer) }
 }
 
 fn forgotten(sequence: u64, through: Option<u64>) -> Executed {
     first(sequence, Err(Rejection::RequestForgotten { through }))
 }
 
-const CREATE: Action = Action::Create { label: 7 };
-const POP: Action = Action::Pop { queue: 1 };
-const SIZE: Action = Action::Size { queue: 1 };
+const CREATE: IntegerOp = IntegerOp::Create { label: 7 };
+const POP: IntegerOp = IntegerOp::Pop { queue: 1 };
+const SIZE: IntegerOp = IntegerOp::Size { queue: 1 };
 
-fn push(item: i64) -> Action {
-    Action::Push { queue: 1, item }
+fn push(item: i64) -> IntegerOp {
+    IntegerOp::Push { queue: 1, item }
 }
 
 #[test]
@@ -49,8 +49,8 @@ fn a_name_is_executed_once_and_its_answer_repeated() {
     assert_eq!(ask("b", 2, POP), again(5, Ok(Answer::Item(Some(5)))));
     assert_eq!(ask("a", 1, CREATE), again(1, Ok(Answer::Queue(1))));
     let not_found = Err(Rejection::QueueNotFound { queue: 9 });
-    assert_eq!(ask("b", 3, Action::Pop { queue: 9 }), first(9, not_found));
-    assert_eq!(ask("b", 3, Action::Pop { queue: 9 }), again(9, not_found));
+    assert_eq!(ask("b", 3, IntegerOp::Pop { queue: 9 }), first(9, not_found));
+    assert_eq!(ask("b", 3, IntegerOp::Pop { queue: 9 }), again(9, not_found));
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn a_name_is_for_one_action() {
 #[test]
 fn numbers_may_leave_gaps_and_come_in_any_order_among_the_last() {
     let mut queues = Queues::new(TINY);
-    let mut ask = |number| queues.apply(&named("a", number, Action::Id { label: 1 }));
+    let mut ask = |number| queues.apply(&named("a", number, IntegerOp::Id { label: 1 }));
     let none = Ok(Answer::Label(None));
     assert_eq!(ask(1), first(1, none));
     assert_eq!(ask(9), first(2, none));
@@ -91,7 +91,7 @@ fn numbers_may_leave_gaps_and_come_in_any_order_among_the_last() {
 #[test]
 fn the_client_that_was_not_used_for_longest_is_forgotten_first() {
     let mut queues = Queues::new(TINY);
-    let mut ask = |client, number| queues.apply(&named(client, number, Action::Id { label: 1 }));
+    let mut ask = |client, number| queues.apply(&named(client, number, IntegerOp::Id { label: 1 }));
     let none = Ok(Answer::Label(None));
     for (sequence, (client, number)) in
         [("a", 1), ("a", 2), ("b", 1), ("b", 2), ("b", 3), ("c", 1), ("c", 2)].iter().enumerate()
@@ -184,7 +184,7 @@ impl Model {
         let ModelClient { through, answers, .. } = &self.clients[place];
         match answers.iter().find(|answer| answer.number == name.number) {
             Some(answer) if Some(answer.asked) == Asked::of(&operation.command, Level::WIDE) => {
-                let result = answer.result.map(Came::into_reply);
+                let result = answer.result.map(CachedReply::into_reply);
                 let executed = Executed { sequence: answer.sequence, duplicate: true, result };
                 let client = self.clients.remove(place);
                 self.clients.push(ModelClient { last_used: sequence, ..client });
@@ -228,12 +228,12 @@ fn random_operation(random: &mut Random, next: &mut [u64]) -> Operation {
     let queue: QueueId = 1 + random.below(3).cast_signed();
     let item = random.below(3).cast_signed();
     let action = match random.below(8) {
-        0 | 1 => Action::Create { label: queue },
-        2 => Action::Destroy { queue },
-        3 => Action::Id { label: queue },
-        4 | 5 => Action::Push { queue, item },
-        6 => Action::Pop { queue },
-        _ => Action::Size { queue },
+        0 | 1 => IntegerOp::Create { label: queue },
+        2 => IntegerOp::Destroy { queue },
+        3 => IntegerOp::Id { label: queue },
+        4 | 5 => IntegerOp::Push { queue, item },
+        6 => IntegerOp::Pop { queue },
+        _ => IntegerOp::Size { queue },
     };
     let client = random.index(next.len());
     let number = match random.below(10) {
@@ -278,7 +278,8 @@ fn named_requests_are_executed_as_the_model_says() {
                 if let Some(name) = name {
                     let RequestName { number, .. } = *name;
                     let asked = Asked::of(&operation.command, Level::WIDE).unwrap();
-                    let result = result.as_ref().map(Came::of).map_err(|rejection| *rejection);
+                    let result =
+                        result.as_ref().map(CachedReply::of).map_err(|rejection| *rejection);
                     let kept = AnswerRecord { number, asked, sequence, result };
                     model.keep(limits, &name.client, kept);
                 }
@@ -348,8 +349,8 @@ fn a_table_can_be_built_again_from_its_records() {
 #[test]
 fn records_that_no_table_has_are_malformed() {
     let answer = |number, sequence| {
-        let result = Ok(Came::Answer(Answer::Pushed));
-        AnswerRecord { number, asked: Asked::Action(push(1)), sequence, result }
+        let result = Ok(CachedReply::Answer(Answer::Pushed));
+        AnswerRecord { number, asked: Asked::Integer(push(1)), sequence, result }
     };
     let record = |name: &str, last_used, answers: &[AnswerRecord]| {
         let (name, answers) = (name.into(), answers.to_vec());
@@ -359,7 +360,7 @@ fn records_that_no_table_has_are_malformed() {
     let mut table = Requests::new(TINY);
     table.add(&good).unwrap();
     let mut unfit = answer(3, 4);
-    unfit.result = Ok(Came::Answer(Answer::Destroyed));
+    unfit.result = Ok(CachedReply::Answer(Answer::Destroyed));
     let digest = table.digest();
     for bad in [
         record("a", 6, &[answer(3, 4)]),
@@ -385,8 +386,8 @@ fn records_that_no_table_has_are_malformed() {
 /// States that differ in a single thing.
 #[test]
 fn different_tables_have_different_digests() {
-    let id = |label| Action::Id { label };
-    let histories: [&[(&str, u64, Action)]; 8] = [
+    let id = |label| IntegerOp::Id { label };
+    let histories: [&[(&str, u64, IntegerOp)]; 8] = [
         &[("a", 1, id(1)), ("b", 1, id(1))],
         &[("b", 1, id(1)), ("a", 1, id(1))],
         &[("a", 1, id(1)), ("a", 2, id(1))],
@@ -423,7 +424,7 @@ fn an_answer_takes_no_more_memory_than_is_promised() {
                     let client = client.wrapping_mul(0x9e37_79b9_7f4a_7c15);
                     let name = RequestName { client: format!("{client:064x}").into(), number };
                     let executed = first(sequence, Ok(Answer::Pushed));
-                    table.keep(&name, Asked::Action(push(1)), &executed);
+                    table.keep(&name, Asked::Integer(push(1)), &executed);
                 }
             }
             std::mem::forget(table);
@@ -439,19 +440,19 @@ fn an_answer_takes_no_more_memory_than_is_promised() {
 /// The hash of a push depends on the level.
 #[test]
 fn a_push_from_before_the_level_rose_is_known_after_it() {
-    use crate::operation::Upkeep;
-    use crate::operation::work::{Content, Work};
+    use crate::operation::InternalOp;
+    use crate::operation::work::{Content, JobOp};
     use crate::types::{Incarnation, Member, ReplicaId};
 
     let push = |body: &[u8]| {
         let work =
-            Work::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), body)] };
+            JobOp::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), body)] };
         Operation::new(work, Some(RequestName { client: "ada".into(), number: 1 }))
     };
     let mut queues = Queues::new(Limits::DEFAULT);
     assert!(!queues.apply(&push(b"once")).duplicate);
     let origin = Member { id: ReplicaId(0), incarnation: Incarnation(1) };
-    queues.deliver(origin, &Operation::new(Upkeep::Raise { level: Level::WIDE }, None));
+    queues.deliver(origin, &Operation::new(InternalOp::Raise { level: Level::WIDE }, None));
     assert!(queues.apply(&push(b"once")).duplicate);
     assert_eq!(queues.apply(&push(b"else")).result, Err(Rejection::RequestReused));
 }

@@ -27,27 +27,27 @@ pub(super) struct Damage {
 impl Replica {
     /// Whether it waits for [`crate::replica::Event::BodiesChecked`].
     pub fn awaits_check(&self) -> bool {
-        self.keeper.damage.check == Check::InProgress
+        self.body_store.damage.check == Check::InProgress
     }
 
     /// Has all files checked, once for each loss of the disk. Returns whether that is done.
     pub(in crate::replica) fn check_bodies(&mut self, effects: &mut Vec<Effect>) -> bool {
-        if self.keeper.damage.check == Check::NotBegun {
-            self.keeper.damage.check = Check::InProgress;
+        if self.body_store.damage.check == Check::NotBegun {
+            self.body_store.damage.check = Check::InProgress;
             effects.push(Effect::CheckBodies);
         }
-        self.keeper.damage.check == Check::Done || planted!(self, RecoveredUnchecked)
+        self.body_store.damage.check == Check::Done || planted!(self, RecoveredUnchecked)
     }
 
     pub(in crate::replica) fn on_bodies_checked(&mut self) {
         if self.awaits_check() {
-            self.keeper.damage.check = Check::Done;
+            self.body_store.damage.check = Check::Done;
         }
     }
 
     /// The disk has recovered. Its next loss needs another check.
     pub(in crate::replica) fn forget_check(&mut self) {
-        self.keeper.damage.check = Check::NotBegun;
+        self.body_store.damage.check = Check::NotBegun;
     }
 
     /// These bodies in the files are not what was written.
@@ -56,20 +56,20 @@ impl Replica {
         self.counters.bodies_damaged += stubs.len() as u64;
         self.miss(stubs);
         if self.is_copying() {
-            self.keeper.damage.during_copy.extend(stubs);
+            self.body_store.damage.during_copy.extend(stubs);
         }
     }
 
     /// Once a copy has ended, its state learns of the damage that was found meanwhile.
     pub(in crate::replica) fn apply_damage_to_copy(&mut self) {
-        if !self.is_copying() && !self.keeper.damage.during_copy.is_empty() {
-            let stubs = take(&mut self.keeper.damage.during_copy);
+        if !self.is_copying() && !self.body_store.damage.during_copy.is_empty() {
+            let stubs = take(&mut self.body_store.damage.during_copy);
             self.miss(&stubs);
         }
     }
 
     fn miss(&mut self, stubs: &[Stub]) {
-        for stub in stubs.iter().filter(|stub| !self.keeper.stored.has(**stub)) {
+        for stub in stubs.iter().filter(|stub| !self.body_store.stored.has(**stub)) {
             self.service.state_mut().bodies_mut().miss(*stub);
         }
     }

@@ -26,8 +26,8 @@ pub(super) struct Collector {
 impl Replica {
     /// Asks for the next page, if it lacks room and its files hold more than a member's queues.
     pub(in crate::replica) fn ask_for_garbage(&mut self, now: Instant, stored: u64) {
-        if self.lacks_room() != Some(Reason::StorageFull)
-            || now < self.keeper.collector.not_before
+        if self.lacks_space() != Some(Reason::StorageFull)
+            || now < self.body_store.collector.not_before
             || planted!(self, KeepGarbageWhenFull)
         {
             return;
@@ -35,15 +35,15 @@ impl Replica {
         let members = self.peers.members_heard(now, self.config.silence);
         let mut emptier = members.into_iter().filter(|id| {
             self.peers.delivered_by(*id) >= self.log.delivered_through()
-                && self.fill_of(*id).is_some_and(|fill| fill.bodies < stored)
+                && self.space_report_of(*id).is_some_and(|fill| fill.bodies < stored)
         });
         // In a rolling upgrade, the member that did not answer may not know the request.
-        let silent = self.keeper.collector.asked;
+        let silent = self.body_store.collector.asked;
         let Some(member) = emptier.clone().find(|id| Some(*id) > silent).or_else(|| emptier.next())
         else {
             return;
         };
-        let collector = &mut self.keeper.collector;
+        let collector = &mut self.body_store.collector;
         (collector.asked, collector.not_before) = (Some(member), now + INTERVAL);
         // Apart from the other chunks: release 0.3.0 drops the whole datagram.
         self.outbox.bulk_for_one(member, once(Chunk::GarbageRequest { from: collector.after + 1 }));
@@ -63,7 +63,7 @@ impl Replica {
         runs: Vec<RangeInclusive<u64>>,
         effects: &mut Vec<Effect>,
     ) {
-        let collector = &mut self.keeper.collector;
+        let collector = &mut self.body_store.collector;
         if collector.asked.take_if(|asked| *asked == from).is_none() {
             return;
         }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::event::Whereabouts;
+use crate::event::BodyStatus;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet, Stub};
+use crate::types::{Instant, MAX_SLOTS, ReplicaId, ReplicaSet, Stub};
 use crate::wire::MAX_TRANSFER;
 
 /// How many bodies are fetched at a time, and how many bytes of them. A member leaves most of its link to the ring.
@@ -17,7 +17,7 @@ const AT_ONCE: usize = 96;
 const BYTES_OUTSIDE: u64 = 2 << 20;
 const BYTES_AS_MEMBER: u64 = 256 << 10;
 /// How long a replica can send nothing before the next one is asked.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a pass through all missing bodies, and after one that left only lost ones.
 const PAUSE: Duration = Duration::from_millis(200);
 const PAUSE_IF_LOST: Duration = Duration::from_secs(10);
@@ -46,7 +46,7 @@ pub(super) struct Healer {
     /// The replica that is asked first: the last one that sent a body.
     source: Option<ReplicaId>,
     /// When each replica last sent a part of a body.
-    heard: [Instant; MAX_PLACES],
+    heard: [Instant; MAX_SLOTS],
 }
 
 impl Healer {
@@ -61,44 +61,44 @@ impl Healer {
 
 impl Replica {
     /// A caller needs a body that was not in the files. If it is missing, it is fetched before all others.
-    pub fn look_for_body(&mut self, stub: Stub) -> Whereabouts {
+    pub fn look_for_body(&mut self, stub: Stub) -> BodyStatus {
         let bodies = self.service.state().bodies();
         if let Some(content) = bodies.loose(stub) {
-            return Whereabouts::Here(content.clone());
+            return BodyStatus::Here(content.clone());
         }
         if !bodies.is_live(stub.number) {
-            return Whereabouts::Gone;
+            return BodyStatus::Gone;
         }
-        if self.keeper.stored.has(stub) {
-            return Whereabouts::Coming;
+        if self.body_store.stored.has(stub) {
+            return BodyStatus::Coming;
         }
         self.service.state_mut().bodies_mut().miss(stub);
         if self.is_lost(stub.number) {
-            return Whereabouts::Lost;
+            return BodyStatus::Lost;
         }
-        self.keeper.healer.urgent.insert(stub.number);
-        Whereabouts::Coming
+        self.body_store.healer.urgent.insert(stub.number);
+        BodyStatus::Coming
     }
 
     /// Goes on with the bodies that are on their way, and asks for more.
     pub(in crate::replica) fn heal(&mut self, now: Instant) {
         self.apply_damage_to_copy();
-        if self.service.state().bodies().missing().is_empty() && self.keeper.healer.is_idle() {
-            self.keeper.healer.denials.clear();
-            return self.keeper.healer.urgent.clear();
+        if self.service.state().bodies().missing().is_empty() && self.body_store.healer.is_idle() {
+            self.body_store.healer.denials.clear();
+            return self.body_store.healer.urgent.clear();
         }
         self.end_useless_fetches(now);
         let most = if self.status.is_member() { BYTES_AS_MEMBER } else { BYTES_OUTSIDE };
-        let fetches = self.keeper.healer.fetches.values();
+        let fetches = self.body_store.healer.fetches.values();
         let mut bytes: u64 = fetches.map(|fetch| u64::from(fetch.stub.length)).sum();
-        for _ in self.keeper.healer.fetches.len()..AT_ONCE {
+        for _ in self.body_store.healer.fetches.len()..AT_ONCE {
             let Some(stub) = (bytes < most).then(|| self.next_to_fetch(now)).flatten() else {
                 break;
             };
-            if self.keeper.stored.has(stub) {
+            if self.body_store.stored.has(stub) {
                 // It was stored while a copy was read.
                 self.service.state_mut().bodies_mut().found(stub.number);
-            } else if !self.keeper.healer.fetches.contains_key(&stub.number) {
+            } else if !self.body_store.healer.fetches.contains_key(&stub.number) {
                 bytes += u64::from(stub.length);
                 self.ask_next_holder(now, stub, ReplicaSet::EMPTY);
             }
@@ -107,11 +107,11 @@ impl Replica {
 
     /// Ends the fetches of bodies whose items have left, and turns away from silent holders.
     fn end_useless_fetches(&mut self, now: Instant) {
-        let Healer { fetches, heard, .. } = &self.keeper.healer;
+        let Healer { fetches, heard, .. } = &self.body_store.healer;
         let is_missing =
             |stub: Stub| self.service.state().bodies().missing().get(&stub.number) == Some(&stub);
         let is_silent =
-            |fetch: &Fetch| now.since(fetch.since.max(heard[fetch.holder.index()])) > PATIENCE;
+            |fetch: &Fetch| now.since(fetch.since.max(heard[fetch.holder.index()])) > TIMEOUT;
         let useless = fetches.values().filter(|fetch| !is_missing(fetch.stub) || is_silent(fetch));
         let useless: Vec<_> = useless.map(|fetch| (fetch.stub, is_missing(fetch.stub))).collect();
         for (stub, is_missing) in useless {
@@ -126,7 +126,7 @@ impl Replica {
             return None;
         }
         let (missing, is_short) = (self.service.state().bodies().missing(), self.disk_is_short());
-        let healer = &mut self.keeper.healer;
+        let healer = &mut self.body_store.healer;
         while let Some(number) = healer.urgent.pop_first() {
             if let Some(stub) = missing.get(&number) {
                 return Some(*stub);
@@ -141,31 +141,31 @@ impl Replica {
         }
         healer.denials.retain(|number, _| missing.contains_key(number));
         let are_lost = self.lost_bodies() == missing.len();
-        self.keeper.healer.next = 0;
-        self.keeper.healer.not_before = now + if are_lost { PAUSE_IF_LOST } else { PAUSE };
+        self.body_store.healer.next = 0;
+        self.body_store.healer.not_before = now + if are_lost { PAUSE_IF_LOST } else { PAUSE };
         None
     }
 
     /// Asks a replica that was not `asked` yet. If there is none, the body waits for the next pass.
     fn ask_next_holder(&mut self, now: Instant, stub: Stub, mut asked: ReplicaSet) {
         let others = self.connected(now) - ReplicaSet::of(self.me.id) - asked;
-        let source = self.keeper.healer.source.filter(|source| others.contains(*source));
+        let source = self.body_store.healer.source.filter(|source| others.contains(*source));
         let Some(holder) = source.or_else(|| others.iter().next()) else { return };
         asked.insert(holder);
         let blocks = vec![None; (stub.length as usize).div_ceil(MAX_TRANSFER)];
         let fetch = Fetch { stub, holder, since: now, asked, blocks };
-        self.keeper.healer.fetches.insert(stub.number, fetch);
+        self.body_store.healer.fetches.insert(stub.number, fetch);
         self.begin_body_transfers(now, holder, stub);
     }
 
     fn end_fetch(&mut self, stub: Stub) -> Option<Fetch> {
         self.end_body_transfers(stub);
-        self.keeper.healer.fetches.remove(&stub.number)
+        self.body_store.healer.fetches.remove(&stub.number)
     }
 
     /// Whether that replica was asked for this body.
     pub(in crate::replica) fn wants_body(&self, from: ReplicaId, stub: Stub) -> bool {
-        let fetch = self.keeper.healer.fetches.get(&stub.number);
+        let fetch = self.body_store.healer.fetches.get(&stub.number);
         fetch.is_some_and(|fetch| (fetch.stub, fetch.holder) == (stub, from))
     }
 
@@ -176,8 +176,8 @@ impl Replica {
         from: ReplicaId,
         bytes: usize,
     ) {
-        self.keeper.healer.heard[from.index()] = now;
-        self.brake.received(now, bytes);
+        self.body_store.healer.heard[from.index()] = now;
+        self.throttle.received(now, bytes);
     }
 
     /// A block of a wanted body is whole.
@@ -188,7 +188,7 @@ impl Replica {
         block: u8,
         bytes: Bytes,
     ) {
-        let Some(fetch) = self.keeper.healer.fetches.get_mut(&stub.number) else { return };
+        let Some(fetch) = self.body_store.healer.fetches.get_mut(&stub.number) else { return };
         fetch.blocks[usize::from(block)] = Some(bytes);
         let Some(blocks) = fetch.blocks.iter().cloned().collect::<Option<Vec<Bytes>>>() else {
             return;
@@ -199,11 +199,11 @@ impl Replica {
         else {
             return self.ask_next_holder(now, stub, asked);
         };
-        self.keeper.healer.source = Some(holder);
-        self.keeper.healer.denials.remove(&stub.number);
+        self.body_store.healer.source = Some(holder);
+        self.body_store.healer.denials.remove(&stub.number);
         if was_missing {
             self.counters.bodies_fetched += 1;
-            let through = &mut self.keeper.spill.healed_through;
+            let through = &mut self.body_store.spill.healed_through;
             *through = stub.number.max(*through);
         }
     }
@@ -222,28 +222,28 @@ impl Replica {
         };
         self.counters.bodies_denied += 1;
         if is_sure {
-            self.keeper.healer.denials.entry(stub.number).or_default().insert(from);
+            self.body_store.healer.denials.entry(stub.number).or_default().insert(from);
         }
         self.ask_next_holder(now, stub, fetch.asked);
     }
 
     /// The other replicas that can have a body which this one misses: the voters, and the former ones.
-    fn other_keepers(&self) -> ReplicaSet {
+    fn other_holders(&self) -> ReplicaSet {
         (self.quorum().all() | self.configuration().former) - ReplicaSet::of(self.me.id)
     }
 
     /// Whether all of them are sure not to have it.
     fn is_lost(&self, number: u64) -> bool {
-        self.keeper.healer.deniers_of(number).includes(self.other_keepers())
+        self.body_store.healer.deniers_of(number).includes(self.other_holders())
     }
 
     /// How many of the missing bodies no replica has.
     pub(in crate::replica) fn lost_bodies(&self) -> usize {
         let missing = self.service.state().bodies().missing();
-        if self.other_keepers().is_empty() {
+        if self.other_holders().is_empty() {
             return missing.len();
         }
-        let denied = self.keeper.healer.denials.keys();
+        let denied = self.body_store.healer.denials.keys();
         denied.filter(|number| self.is_lost(**number) && missing.contains_key(number)).count()
     }
 
@@ -258,7 +258,7 @@ impl Replica {
         &self,
         are_enough: impl Fn(ReplicaSet) -> bool,
     ) -> bool {
-        let (missing, healer) = (self.service.state().bodies().missing(), &self.keeper.healer);
+        let (missing, healer) = (self.service.state().bodies().missing(), &self.body_store.healer);
         planted!(self, RecoveredWithoutBodies)
             || !self.has_unstored_healed()
                 && missing.keys().all(|number| are_enough(healer.deniers_of(*number)))
@@ -268,10 +268,10 @@ impl Replica {
     /// it, and a majority of those that should have had it lacks it. A dead machine must not hold up its own replacement.
     pub(in crate::replica) fn has_bodies_that_others_have(&self, now: Instant) -> bool {
         let (former, me) = (self.log.configuration().former, ReplicaSet::of(self.me.id));
-        let keepers = if former.is_empty() { self.quorum().voters } else { former };
-        let present = self.other_keepers() & (self.connected(now) - self.peers.leaving());
+        let holders = if former.is_empty() { self.quorum().voters } else { former };
+        let present = self.other_holders() & (self.connected(now) - self.peers.leaving());
         self.has_bodies_unless_denied(|deniers| {
-            deniers.includes(present) && keepers.has_majority_in(deniers | me)
+            deniers.includes(present) && holders.has_majority_in(deniers | me)
         })
     }
 

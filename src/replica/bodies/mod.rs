@@ -11,7 +11,7 @@
 mod damage;
 mod garbage;
 mod heal;
-mod lend;
+mod serve;
 mod spill;
 
 use self::damage::Damage;
@@ -22,7 +22,7 @@ use crate::service::Stored;
 
 /// What this replica is doing about its long bodies.
 #[derive(Debug, Default)]
-pub(crate) struct Keeper {
+pub(crate) struct BodyStore {
     /// Which bodies its files have.
     pub(crate) stored: Stored,
     spill: Spill,

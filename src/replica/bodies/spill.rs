@@ -26,16 +26,16 @@ pub(super) struct Spill {
 impl Replica {
     /// Has a file written if one is due.
     pub(in crate::replica) fn spill(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        let spill = &self.keeper.spill;
+        let spill = &self.body_store.spill;
         if !spill.writing.is_empty() || spill.retry_at.is_some_and(|at| now < at) {
             return;
         }
         let through = if self.service.state().bodies().loose_bytes() > self.config.loose_bytes {
             u64::MAX
-        } else if self.has_unstored_healed() && self.keeper.healer.is_idle() {
+        } else if self.has_unstored_healed() && self.body_store.healer.is_idle() {
             spill.healed_through
         } else {
-            self.keeper.spill.retry_at = None;
+            self.body_store.spill.retry_at = None;
             return;
         };
         let bodies =
@@ -43,10 +43,10 @@ impl Replica {
         if bodies.iter().map(|(_, body)| body.len() as u64).sum::<u64>()
             > self.service.headroom().for_file
         {
-            self.keeper.spill.retry_at = Some(now + RETRY);
+            self.body_store.spill.retry_at = Some(now + RETRY);
             return;
         }
-        self.keeper.spill.writing = bodies.iter().map(|(stub, _)| *stub).collect();
+        self.body_store.spill.writing = bodies.iter().map(|(stub, _)| *stub).collect();
         effects.push(Effect::StoreBodies(bodies));
     }
 
@@ -54,19 +54,19 @@ impl Replica {
     pub(in crate::replica) fn on_bodies_stored(
         &mut self,
         now: Instant,
-        had_room: bool,
+        had_space: bool,
         effects: &mut Vec<Effect>,
     ) {
-        let written = std::mem::take(&mut self.keeper.spill.writing);
-        self.keeper.spill.retry_at = (!had_room).then_some(now + RETRY);
-        if had_room || planted!(self, DropUnstoredBodies) {
+        let written = std::mem::take(&mut self.body_store.spill.writing);
+        self.body_store.spill.retry_at = (!had_space).then_some(now + RETRY);
+        if had_space || planted!(self, DropUnstoredBodies) {
             self.counters.bodies_stored += written.len() as u64;
             written
                 .into_iter()
                 .for_each(|stub| self.service.state_mut().bodies_mut().drop_loose(stub));
         }
         self.spill(now, effects);
-        if let Some(writes) = self.keeper.spill.held_sync.take() {
+        if let Some(writes) = self.body_store.spill.held_sync.take() {
             self.on_synced_unless_spilling(now, writes, effects);
         }
     }
@@ -79,19 +79,19 @@ impl Replica {
         writes: u64,
         effects: &mut Vec<Effect>,
     ) {
-        let is_writing = !self.keeper.spill.writing.is_empty() && !self.cannot_spill();
+        let is_writing = !self.body_store.spill.writing.is_empty() && !self.cannot_spill();
         if is_writing && self.has_too_much_loose() && !planted!(self, NoPushWait) {
             self.counters.syncs_held_for_bodies += 1;
-            self.keeper.spill.held_sync = Some(writes);
+            self.body_store.spill.held_sync = Some(writes);
         } else {
-            self.keeper.spill.held_sync = None;
+            self.body_store.spill.held_sync = None;
             self.on_synced(now, writes, effects);
         }
     }
 
     /// Whether the last file found no room.
     pub(in crate::replica) fn cannot_spill(&self) -> bool {
-        self.keeper.spill.retry_at.is_some()
+        self.body_store.spill.retry_at.is_some()
     }
 
     /// Whether no more bodies should come for now.
@@ -102,6 +102,6 @@ impl Replica {
     /// Whether a body that came from another replica may be in memory only.
     pub(super) fn has_unstored_healed(&self) -> bool {
         let oldest = self.service.state().bodies().all_loose().next();
-        oldest.is_some_and(|(stub, _)| stub.number <= self.keeper.spill.healed_through)
+        oldest.is_some_and(|(stub, _)| stub.number <= self.body_store.spill.healed_through)
     }
 }

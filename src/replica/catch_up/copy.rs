@@ -16,7 +16,7 @@ use crate::replica::Replica;
 use crate::replica::log::snapshot::Snapshot;
 use crate::replica::status::Status;
 use crate::types::{Instant, ReplicaId, Seq};
-use crate::wire::{Chunk, CopyPlace, Subject, Transfer};
+use crate::wire::{Chunk, CopyPosition, Subject, Transfer};
 
 /// What a source may need to read from its disk, besides the round trip.
 const READ_TIME: Duration = Duration::from_millis(1);
@@ -31,13 +31,14 @@ impl Replica {
     }
 
     /// Begins to copy what a member holds, unless that is in progress.
-    pub(in crate::replica) fn begin_copying(&mut self, now: Instant, giver: ReplicaId) {
+    pub(in crate::replica) fn begin_copying(&mut self, now: Instant, source: ReplicaId) {
         // One that is being read needs its source no more.
-        let gone =
-            |copying: &Copying| !copying.complete && self.unreachable(copying.giver, now).is_some();
+        let gone = |copying: &Copying| {
+            !copying.complete && self.unreachable(copying.source, now).is_some()
+        };
         if self.copies.copying.as_ref().is_none_or(gone) {
-            tracing::debug!(replica = %self.me.id, peer = %giver, "copying from another replica");
-            self.copies.copying = Some(Copying::new(giver, now));
+            tracing::debug!(replica = %self.me.id, peer = %source, "copying from another replica");
+            self.copies.copying = Some(Copying::new(source, now));
         }
     }
 
@@ -47,12 +48,12 @@ impl Replica {
         let longest = self.config.longest_repair_wait;
         let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_))
             && self.copies.unkept <= MAX_UNKEPT
-            && self.lacks_room() != Some(Reason::MemoryFull);
-        let patience = self.copies.copying.as_ref().map(|copying| self.patience_with(copying, now));
-        let Some((copying, patience)) = self.copies.copying.as_mut().zip(patience) else {
+            && self.lacks_space() != Some(Reason::MemoryFull);
+        let timeout = self.copies.copying.as_ref().map(|copying| self.timeout_for(copying, now));
+        let Some((copying, timeout)) = self.copies.copying.as_mut().zip(timeout) else {
             return;
         };
-        let overdue = copying.is_overdue(now, wanted, patience);
+        let overdue = copying.is_overdue(now, wanted, timeout);
         if copying.complete || !wanted {
             return copying.again.stop();
         }
@@ -67,39 +68,39 @@ impl Replica {
             return;
         }
         copying.again.start(now);
-        let round_trip = self.peers.round_trip_to(copying.giver).bound();
+        let round_trip = self.peers.round_trip_to(copying.source).bound();
         let bounds = (round_trip, longest.max(round_trip));
         if copying.again.take_due(now, bounds, &mut self.jitter) {
             copying.came = 0;
             self.counters.copy_requests_sent += 1;
-            self.outbox.for_one_once(copying.giver, Chunk::CopyRequest { at: copying.next });
+            self.outbox.for_one_once(copying.source, Chunk::CopyRequest { at: copying.next });
         }
         self.begin_blocks(now);
     }
 
     fn begin_blocks(&mut self, now: Instant) {
-        let Some(copying) = self.copies.in_progress().filter(|it| self.transfers_with(it.giver))
+        let Some(copying) = self.copies.in_progress().filter(|it| self.transfers_with(it.source))
         else {
             return;
         };
         let fragment_size = self.fragment_size();
         for (at, length) in copying.blocks() {
             let transfer = Transfer { subject: Subject::File(at), length, fragment_size };
-            self.incoming.begin(now, copying.giver, transfer, 0);
+            self.incoming.begin(now, copying.source, transfer, 0);
         }
     }
 
     /// Whether this block of that replica's files is among the next ones to copy.
-    pub(in crate::replica) fn wants_block(&self, from: ReplicaId, at: CopyPlace) -> bool {
+    pub(in crate::replica) fn wants_block(&self, from: ReplicaId, at: CopyPosition) -> bool {
         matches!(self.status, Status::Outside(_) | Status::Installing(_))
             && self.copies.in_progress().is_some_and(|copying| {
-                copying.giver == from && copying.blocks().any(|(next, _)| next == at)
+                copying.source == from && copying.blocks().any(|(next, _)| next == at)
             })
     }
 
     /// So many new bytes of a block came.
     pub(in crate::replica) fn note_copy_progress(&mut self, now: Instant, bytes: usize) {
-        self.brake.received(now, bytes);
+        self.throttle.received(now, bytes);
         if let Some(copying) = &mut self.copies.copying {
             (copying.progress, copying.came) = (now, 0);
             // The transfer repairs its own losses. A piece is needed only if the file has gone.
@@ -111,25 +112,25 @@ impl Replica {
     pub(in crate::replica) fn on_block(
         &mut self,
         now: Instant,
-        at: CopyPlace,
+        at: CopyPosition,
         bytes: Bytes,
         effects: &mut Vec<Effect>,
     ) {
-        if let Some(Copying { giver, file: Some((length, last)), .. }) = self.copies.copying {
-            self.on_copy(now, giver, (at, length, last), bytes, effects);
+        if let Some(Copying { source, file: Some((length, last)), .. }) = self.copies.copying {
+            self.on_copy(now, source, (at, length, last), bytes, effects);
         }
     }
 
     /// How long to wait for a source that sends nothing. If there is another one, that is as long as the copy has taken so far:
     /// starting again costs no more.
-    fn patience_with(&self, copying: &Copying, now: Instant) -> Duration {
+    fn timeout_for(&self, copying: &Copying, now: Instant) -> Duration {
         let longest = self.config.view_timeout * 5;
         // Its disk may be slow, as those of all may be: each is given more time once all were tried.
-        let untried = |id: &ReplicaId| *id != copying.giver && !self.copies.givers.is_last(*id);
+        let untried = |id: &ReplicaId| *id != copying.source && !self.copies.sources.is_last(*id);
         let members = || self.peers.members_heard(now, self.config.silence);
         let least = match &self.status {
             // A view waits for this replica, and its source surely has all.
-            Status::Installing(install) if install.new_view.source != copying.giver => {
+            Status::Installing(install) if install.new_view.source != copying.source => {
                 self.config.silence.max(self.distance())
             }
             Status::Outside(_) if members().iter().any(untried) => self.config.view_timeout,
@@ -143,7 +144,7 @@ impl Replica {
         &mut self,
         now: Instant,
         from: ReplicaId,
-        (at, length, last_segment): (CopyPlace, u64, u64),
+        (at, length, last_segment): (CopyPosition, u64, u64),
         bytes: Bytes,
         effects: &mut Vec<Effect>,
     ) {
@@ -151,7 +152,7 @@ impl Replica {
         let Some(copying) = &mut self.copies.copying else {
             return;
         };
-        if copying.giver != from || copying.complete {
+        if copying.source != from || copying.complete {
             return;
         }
         if copying.take(now, at, length, last_segment, bytes) {
@@ -181,9 +182,9 @@ impl Replica {
         let Some(copying) = self.copies.copying.take() else {
             return;
         };
-        let giver = copying.giver;
-        tracing::info!(replica = %self.me.id, peer = %giver, "copying failed; retrying from another replica");
-        self.copies.givers.gave_nothing(giver);
+        let source = copying.source;
+        tracing::info!(replica = %self.me.id, peer = %source, "copying failed; retrying from another replica");
+        self.copies.sources.gave_nothing(source);
         if let Status::Outside(learner) = &mut self.status {
             // A fetch beside it was not quicker: the members are asked again, in their new order.
             learner.fetch = None;
@@ -242,13 +243,13 @@ impl Replica {
         // The rest of a paused message has calls to answer, and bodies that the copy can lack.
         self.deliver_at_once(Seq(0), effects);
         self.counters.copies_taken += 1;
-        self.copies.givers.forgive();
+        self.copies.sources.forgive();
         tracing::debug!(replica = %self.me.id, %through, "installing the copy");
         if !planted!(self, LearnWithoutPromise) {
             // Before any of it counts: no view below the source's is taken part in any more.
             copy.raise_promise(self.promised);
         }
-        copy.keep(self.own_disk.state(), self.log.lives(), self.own_disk.first_disks());
+        copy.keep(self.own_disk.state(), self.log.incarnations(), self.own_disk.first_disks());
         if !planted!(self, CopyDropsOwnBodies) {
             let undelivered = self.log.delivered_through().0 + 1..=self.log.ordered_through().0;
             let undelivered = undelivered.filter_map(|seq| self.log.get(Seq(seq)));

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::replica::backoff::Backoff;
 use crate::types::{Instant, ReplicaId, in_words};
-use crate::wire::{CopyPlace, MAX_TRANSFER};
+use crate::wire::{CopyPosition, MAX_TRANSFER};
 
 /// How many pieces the release before asks for at a time.
 pub(super) const PIECES: usize = 64;
@@ -25,13 +25,13 @@ const SHORTEST_SEGMENT: u64 = 56;
 /// A copy that is being made.
 #[derive(Debug)]
 pub(crate) struct Copying {
-    pub(super) giver: ReplicaId,
+    pub(super) source: ReplicaId,
     /// What comes next; of snapshot 0 before the first piece.
-    pub(crate) next: CopyPlace,
+    pub(crate) next: CopyPosition,
     /// How many bytes came, by segment; 0 is the snapshot's file.
     files: BTreeMap<u64, u64>,
     /// The bytes that came in order, until they are given to storage.
-    pub(super) to_keep: Vec<(CopyPlace, Bytes)>,
+    pub(super) to_keep: Vec<(CopyPosition, Bytes)>,
     /// With which segment the copy ends, as far as is known, and how many there were after the one before that.
     end: Option<(u64, u64)>,
     /// How long the present file is, in bytes, and which segment was the last then. What is added to it later is not copied.
@@ -52,10 +52,10 @@ pub(crate) struct Copying {
 }
 
 impl Copying {
-    pub(crate) fn new(giver: ReplicaId, now: Instant) -> Self {
+    pub(crate) fn new(source: ReplicaId, now: Instant) -> Self {
         Self {
-            giver,
-            next: CopyPlace { snapshot: 0, segment: 0, offset: 0 },
+            source,
+            next: CopyPosition { snapshot: 0, segment: 0, offset: 0 },
             files: BTreeMap::new(),
             to_keep: Vec::new(),
             end: None,
@@ -71,8 +71,8 @@ impl Copying {
     }
 
     /// Of whom it is.
-    pub(super) fn giver(&self) -> ReplicaId {
-        self.giver
+    pub(super) fn source(&self) -> ReplicaId {
+        self.source
     }
 
     /// When something must be asked next.
@@ -104,9 +104,9 @@ impl Copying {
         self.progress
     }
 
-    /// Whether no piece came for longer than `patience`, the time apart in which none was wanted: a replica that is tried as a
+    /// Whether no piece came for longer than `timeout`, the time apart in which none was wanted: a replica that is tried as a
     /// member again and again would else wait for ever.
-    pub(crate) fn is_overdue(&mut self, now: Instant, wanted: bool, patience: Duration) -> bool {
+    pub(crate) fn is_overdue(&mut self, now: Instant, wanted: bool, timeout: Duration) -> bool {
         let passed = now.since(self.looked_at);
         self.looked_at = now;
         if !wanted {
@@ -114,12 +114,12 @@ impl Copying {
             self.progress = (self.progress + passed).min(now);
             self.begun = (self.begun + passed).min(self.progress);
         }
-        now.since(self.progress) > patience
+        now.since(self.progress) > timeout
     }
 
     /// For people.
     pub(crate) fn describe(&self) -> String {
-        let (from, came) = (in_words(&[self.giver]), self.bytes());
+        let (from, came) = (in_words(&[self.source]), self.bytes());
         if self.complete {
             return format!("reading the copy from {from}");
         }
@@ -133,10 +133,10 @@ impl Copying {
     }
 
     /// The next blocks of the present file that have not come, with their lengths in bytes.
-    pub(super) fn blocks(&self) -> impl Iterator<Item = (CopyPlace, usize)> {
+    pub(super) fn blocks(&self) -> impl Iterator<Item = (CopyPosition, usize)> {
         let offsets = (self.next.offset / BLOCK * BLOCK..self.length()).step_by(MAX_TRANSFER);
         offsets.take(BLOCKS).filter(|offset| !self.ahead.contains_key(offset)).map(|offset| {
-            (CopyPlace { offset, ..self.next }, (self.length() - offset).min(BLOCK) as usize)
+            (CopyPosition { offset, ..self.next }, (self.length() - offset).min(BLOCK) as usize)
         })
     }
 
@@ -144,7 +144,7 @@ impl Copying {
     pub(crate) fn take(
         &mut self,
         now: Instant,
-        at: CopyPlace,
+        at: CopyPosition,
         length: u64,
         last: u64,
         bytes: Bytes,
@@ -157,7 +157,7 @@ impl Copying {
             let whole = at.snapshot.max(1)..self.next.segment;
             self.files.retain(|segment, _| whole.contains(segment));
             self.ahead.clear();
-            self.next = CopyPlace { snapshot: at.snapshot, segment: 0, offset: 0 };
+            self.next = CopyPosition { snapshot: at.snapshot, segment: 0, offset: 0 };
             self.end = None;
             self.file = None;
             self.came = 0;
@@ -211,7 +211,7 @@ impl Copying {
             if is_last && goes_on {
                 self.end = Some((last, more));
             }
-            self.next = CopyPlace { segment, offset: 0, ..self.next };
+            self.next = CopyPosition { segment, offset: 0, ..self.next };
             self.file = None;
             self.ahead.clear();
             // What follows in the window is of the next file, and was not asked for.
@@ -233,7 +233,7 @@ mod tests {
     fn how_far_it_is_shows() {
         let mut copying = Copying::new(ReplicaId(1), Instant(1));
         let mut take = |segment, offset| {
-            let at = CopyPlace { snapshot: 3, segment, offset };
+            let at = CopyPosition { snapshot: 3, segment, offset };
             assert!(copying.take(Instant(2), at, 1_000, 3, vec![7; 500].into()));
             (copying.describe(), copying.percent())
         };
@@ -254,7 +254,7 @@ mod tests {
             [(0, 5), (3, 6), (4, 7), (5, 8), (6, 9), (7, 9), (8, 10), (9, 11), (10, 12)]
         {
             assert!(!copying.complete, "before segment {segment}");
-            let at = CopyPlace { snapshot: 3, segment, offset: 0 };
+            let at = CopyPosition { snapshot: 3, segment, offset: 0 };
             assert!(copying.take(Instant(2), at, 500, last, vec![7; 500].into()));
         }
         // Three were left after 5, two after 8, two after 10.

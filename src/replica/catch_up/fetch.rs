@@ -60,7 +60,7 @@ impl Replica {
         bytes: usize,
     ) {
         let due = now + self.peers.round_trip_to(from).bound();
-        self.brake.received(now, bytes);
+        self.throttle.received(now, bytes);
         if let Some(fetch) = self.fetch_mut() {
             fetch.progress = now;
             fetch.again.restart(due);
@@ -114,10 +114,10 @@ impl Replica {
     /// Who may have entries: all that are heard, the source first. The one that is copied from has said that it has none in
     /// memory. Those whose copies failed are last: what they say may begin the next copy.
     fn holders(&self, source: ReplicaId, now: Instant) -> Vec<ReplicaId> {
-        let giver =
-            self.copies.copying.as_ref().map(Copying::giver).filter(|giver| *giver != source);
-        let mut holders = self.copies.givers.in_order(self.connected(now).iter().collect());
-        holders.retain(|id| *id != self.me.id && Some(*id) != giver);
+        let copied_from =
+            self.copies.copying.as_ref().map(Copying::source).filter(|id| *id != source);
+        let mut holders = self.copies.sources.in_order(self.connected(now).iter().collect());
+        holders.retain(|id| *id != self.me.id && Some(*id) != copied_from);
         holders.sort_by_key(|id| *id != source);
         holders
     }

@@ -35,7 +35,7 @@ impl Replica {
     /// Asks a member what it delivered past what was delivered here.
     pub(in crate::replica) fn inquire(&mut self, now: Instant) {
         let members = self.peers.members_heard(now, self.config.silence);
-        let members = self.copies.givers.in_order(members);
+        let members = self.copies.sources.in_order(members);
         let bounds = self.backoff_bounds(self.peers.round_trip());
         let jitter = &mut self.jitter;
         let Status::Outside(learner) = &mut self.status else {
@@ -155,10 +155,10 @@ impl Replica {
     }
 
     /// Copies what a member holds: there is nothing to fetch. A fetch that was complete before would end the copy.
-    fn copy_instead(&mut self, now: Instant, giver: ReplicaId) {
+    fn copy_instead(&mut self, now: Instant, source: ReplicaId) {
         if let Status::Outside(learner) = &mut self.status {
             learner.fetch = None;
-            self.begin_copying(now, giver);
+            self.begin_copying(now, source);
         }
     }
 

@@ -12,17 +12,17 @@
 //! brake    the members slow down, so that it gains on them
 //! ```
 
-pub(super) mod brake;
 mod copy;
 pub(super) mod copying;
 mod fetch;
-mod givers;
 mod learn;
 pub(super) mod learner;
-mod lend;
+mod serve;
+mod sources;
+pub(super) mod throttle;
 
 use self::copying::Copying;
-use self::givers::Givers;
+use self::sources::Sources;
 
 use super::log::snapshot::Snapshot;
 use crate::types::Instant;
@@ -33,7 +33,7 @@ pub(crate) struct Copies {
     copying: Option<Copying>,
     /// A copy that was read, until it can replace the log.
     copied: Option<Snapshot>,
-    givers: Givers,
+    sources: Sources,
     /// How many bytes of copies wait to be written to their files.
     unkept: usize,
 }

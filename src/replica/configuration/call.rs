@@ -9,7 +9,7 @@ use crate::types::{DiskId, Instant, address_in, ids_of};
 
 impl Replica {
     /// Completes a call's operation, if that is [`Configure`]. None if the call is answered with an objection instead.
-    pub(in crate::replica) fn screen_configure(
+    pub(in crate::replica) fn check_configure(
         &mut self,
         now: Instant,
         mut call: Call,

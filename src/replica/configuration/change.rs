@@ -38,7 +38,7 @@ impl Replica {
     ) -> Option<Possible> {
         let configuration = self.log.configuration();
         let quorum = Quorum { voters: configuration.wanted, before: configuration.voters };
-        if quorum.voters == quorum.before || self.listing.places.told.is_some() {
+        if quorum.voters == quorum.before || self.membership.slots.told.is_some() {
             return None;
         }
         let holders = self.holders_of_all(now);
@@ -76,7 +76,7 @@ impl Replica {
         if let Some(removed) = (view.set() - view.quorum.voters).iter().next() {
             return Some(format!("{removed} no longer votes"));
         }
-        let is_due = self.listing.change.not_before <= now && self.seems_ready_to_change(now);
+        let is_due = self.membership.change.not_before <= now && self.seems_ready_to_change(now);
         is_due.then(|| format!("configuration {} is wanted", self.log.configuration().number))
     }
 
@@ -92,7 +92,7 @@ impl Replica {
     pub(in crate::replica) fn note_attempt_to_change(&mut self, now: Instant) {
         let &Configuration { voters, wanted, .. } = self.log.configuration();
         if voters != wanted && self.holders_of_all(now).includes(wanted - voters) {
-            let change = &mut self.listing.change;
+            let change = &mut self.membership.change;
             change.not_before = now + self.config.view_timeout / 16 * (1 << change.failures.min(6));
             change.failures += 1;
         }
@@ -100,7 +100,7 @@ impl Replica {
 
     /// How many views kept their voters although the wanted ones seemed ready. Their promises may have come too late.
     pub(in crate::replica) fn failed_changes(&self) -> u32 {
-        self.listing.change.failures
+        self.membership.change.failures
     }
 
     /// With each heartbeat: the first member declares the configuration in force once no other machine is needed.
@@ -111,12 +111,12 @@ impl Replica {
         if configuration.is_settling()
             && view.members.first() == Some(&self.me)
             && self.log.delivered_through() >= view.start
-            && self.listing.change.next_in_force <= now
+            && self.membership.change.next_in_force <= now
             && view.set().includes(configuration.moved)
             && self.holders_of_all(now).includes(view.set())
         {
             self.service.propose(Command::InForce(configuration.number));
-            self.listing.change.next_in_force = now + REPEAT;
+            self.membership.change.next_in_force = now + REPEAT;
         }
     }
 }

@@ -12,31 +12,31 @@
 
 mod call;
 mod change;
-pub(super) mod fate;
-mod places;
+pub(super) mod exit_reason;
+mod gossip;
 pub(super) mod progress;
-mod telling;
+mod slots;
 #[cfg(test)]
 mod tests;
 
 use self::change::Change;
-use self::fate::Ends;
-use self::places::Places;
-use self::telling::Telling;
+use self::exit_reason::Ends;
+use self::gossip::Gossip;
+use self::slots::Slots;
 use crate::config::Config;
 
 /// What a replica knows about the list, besides its log. None of it is on disk.
 #[derive(Debug)]
-pub(crate) struct Listing {
-    places: Places,
-    telling: Telling,
+pub(crate) struct Membership {
+    slots: Slots,
+    gossip: Gossip,
     change: Change,
     ends: Ends,
 }
 
-impl Listing {
+impl Membership {
     pub(crate) fn new(config: &Config) -> Self {
-        let (telling, change, ends) = Default::default();
-        Self { places: Places::new(config), telling, change, ends }
+        let (gossip, change, ends) = Default::default();
+        Self { slots: Slots::new(config), gossip, change, ends }
     }
 }

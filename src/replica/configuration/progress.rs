@@ -13,18 +13,18 @@ pub struct ConfigurationReport {
     /// Whether the machines that it removes or replaces can be destroyed.
     pub in_force: bool,
     /// In id order: the wanted replicas, the voters, and removed ones until it is in force.
-    pub places: Vec<PlaceReport>,
+    pub slots: Vec<SlotReport>,
 }
 
 /// One place of a configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PlaceReport {
+pub struct SlotReport {
     /// Its id.
     pub id: ReplicaId,
     /// Where its replica takes datagrams; empty if that is not known.
     pub address: String,
     /// How often it was given an address since the first start.
-    pub tenure: u16,
+    pub generation: u16,
     /// Where its replica serves clients; none until it has said so.
     pub endpoint: Option<String>,
     /// Whether it votes.
@@ -82,17 +82,17 @@ impl fmt::Display for Progress {
 impl Replica {
     pub(in crate::replica) fn configuration_report(&self, now: Instant) -> ConfigurationReport {
         let it = self.configuration();
-        let place = |(id, address)| PlaceReport {
+        let place = |(id, address)| SlotReport {
             id,
             address,
-            tenure: it.tenure_of(id),
+            generation: it.generation_of(id),
             endpoint: self.endpoint_of(id),
             votes: it.is_first() || it.voters.contains(id),
             wanted: it.is_first() || it.wanted.contains(id),
             progress: self.progress_of(id, now),
         };
-        let places = self.addresses().into_iter().map(place).collect();
-        ConfigurationReport { number: it.number, in_force: it.in_force, places }
+        let slots = self.addresses().into_iter().map(place).collect();
+        ConfigurationReport { number: it.number, in_force: it.in_force, slots }
     }
 
     fn progress_of(&self, id: ReplicaId, now: Instant) -> Progress {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::config::Config;
 use crate::entry::{Body, Configuration, DiskState, Entry, Record};
-use crate::replica::{Effect, Event, Fate, Replica};
+use crate::replica::{Effect, Event, ExitReason, Replica};
 use crate::types::{DiskId, Incarnation, Instant, List, ReplicaId, ReplicaSet, Seq, ViewNumber};
 use crate::wire::{ClusterId, ClusterKey};
 
@@ -38,11 +38,11 @@ fn told(round: u64, first_disk: u64) -> Configuration {
     let mut told = Configuration {
         number: 2,
         view: view(round),
-        places: list(&[0, 1, 2]),
+        slots: list(&[0, 1, 2]),
         ..Configuration::default()
     };
     (told.wanted, told.voters, told.first, told.first_disk) = (all, all, all, DiskId(first_disk));
-    told.tenures[0] = 1;
+    told.generations[0] = 1;
     told
 }
 
@@ -51,9 +51,9 @@ fn a_tenure_begins_only_once_the_disk_says_that_it_is_lost() {
     let mut replica = started(&[0, 1, 2], Record::Formatted(vec![DiskId(9); 3]));
     replica.on_configuration(NOW, told(5, 9));
     replica.settle(NOW, &mut Vec::new());
-    assert_eq!((replica.disk_state(), replica.fate()), (DiskState::Lost, None));
+    assert_eq!((replica.disk_state(), replica.exit_reason()), (DiskState::Lost, None));
     replica.handle(NOW, Event::Synced { writes: 1 }, &mut Vec::new());
-    assert_eq!(replica.fate(), Some(Fate::NewTenure(1)));
+    assert_eq!(replica.exit_reason(), Some(ExitReason::NewGeneration(1)));
 }
 
 /// A machine of the cluster from whose backup this one was restored may still run.
@@ -68,7 +68,7 @@ fn a_configuration_from_before_the_last_delivered_view_is_ignored() {
 fn a_replica_that_made_a_new_cluster_by_mistake_ends() {
     let mut replica = started(&[0], Record::Formatted(vec![DiskId(8)]));
     replica.on_configuration(NOW, told(5, 9));
-    assert_eq!(replica.fate(), Some(Fate::OtherCluster));
+    assert_eq!(replica.exit_reason(), Some(ExitReason::OtherCluster));
     assert!(!replica.takes_part());
 }
 
@@ -87,8 +87,10 @@ fn an_accepted_disk_from_before_a_change_forms_no_view_alone() {
         let mut replica = started(&[0], Record::Lost);
         replica.replay(Record::Accepted);
         if is_told {
-            replica
-                .on_configuration(NOW, Configuration { tenures: Default::default(), ..told(6, 9) });
+            replica.on_configuration(
+                NOW,
+                Configuration { generations: Default::default(), ..told(6, 9) },
+            );
         }
         for step in 0..after {
             let now = NOW + Duration::from_millis(step);
@@ -104,8 +106,8 @@ fn an_accepted_disk_from_before_a_change_forms_no_view_alone() {
 #[test]
 fn a_silent_replica_is_looked_for_at_both_of_its_addresses() {
     let mut replica = started(&[0, 1, 2], Record::Recovered);
-    let mut renumbered = Configuration { tenures: Default::default(), ..told(5, 9) };
-    renumbered.places[1].1 = "old:7100".to_owned();
+    let mut renumbered = Configuration { generations: Default::default(), ..told(5, 9) };
+    renumbered.slots[1].1 = "old:7100".to_owned();
     replica.on_configuration(NOW, renumbered);
     let mut effects = Vec::new();
     for step in 0..160 {

@@ -167,7 +167,7 @@ impl Replica {
             Chunk::Garbage { runs } => self.on_garbage(now, from, runs, effects),
             Chunk::Attained(attained) => self.on_attained(sender, attained),
             Chunk::Endpoint(endpoint) => self.on_endpoint(from, endpoint),
-            Chunk::Known { lives } => self.on_known(now, from, &lives, effects),
+            Chunk::Known { incarnations } => self.on_known(now, from, &incarnations, effects),
             Chunk::NewDisks { disks } => self.on_new_disks(now, from, disks),
             Chunk::Formatted { disks } => self.on_formatted(now, disks, effects),
             Chunk::Recover => self.on_recover(sender, effects),

@@ -6,7 +6,7 @@ use std::mem::{discriminant, take};
 use crate::event::Effect;
 use crate::replica::Replica;
 use crate::replica::view::{View, new_view_chunk};
-use crate::types::{MAX_PLACES, ReplicaId, ReplicaSet};
+use crate::types::{MAX_SLOTS, ReplicaId, ReplicaSet};
 use crate::wire::{self, Chunk, Fragment, Header};
 
 /// How many fragments and pieces one replica is sent in a turn: its largest window.
@@ -16,10 +16,10 @@ const MAX_BULK: usize = 1_024;
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     all: Vec<Chunk>,
-    one: [Vec<Chunk>; MAX_PLACES],
+    one: [Vec<Chunk>; MAX_SLOTS],
     /// What fills datagrams. It leaves last, so that numbers and acks do not wait behind it.
     bulk_for_members: Vec<Chunk>,
-    bulk_for_one: [Vec<Chunk>; MAX_PLACES],
+    bulk_for_one: [Vec<Chunk>; MAX_SLOTS],
     /// Who is told of the view: once, however often that was called for.
     new_view: ReplicaSet,
 }

@@ -3,7 +3,7 @@
 
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Incarnation, Level, MAX_PLACES, Member, ReplicaId};
+use crate::types::{Incarnation, Level, MAX_SLOTS, Member, ReplicaId};
 
 /// The first byte of the newest datagrams that release 0.2.0 opens.
 const VERSION_BEFORE: u8 = 7;
@@ -12,7 +12,7 @@ const VERSION_BEFORE: u8 = 7;
 #[derive(Debug, Default)]
 pub(super) struct Upgrade {
     /// The highest level that each replica has shown, and in which incarnation. The next one may run the release before.
-    known: [Option<(Incarnation, Level)>; MAX_PLACES],
+    known: [Option<(Incarnation, Level)>; MAX_SLOTS],
 }
 
 impl Replica {
@@ -24,8 +24,9 @@ impl Replica {
     /// A replica has shown that it knows at least this level.
     pub(in crate::replica) fn note_level(&mut self, sender: Member, level: Level) {
         let known = &mut self.datagrams.upgrade.known[sender.id.index()];
-        let before = known
-            .filter(|(life, _)| *life == sender.incarnation || planted!(self, OverlookDowngrade));
+        let before = known.filter(|(incarnation, _)| {
+            *incarnation == sender.incarnation || planted!(self, OverlookDowngrade)
+        });
         *known = Some((sender.incarnation, before.map_or(level, |(_, before)| before.max(level))));
     }
 
@@ -64,8 +65,11 @@ mod tests {
         let config = Config::new(ReplicaId(0), 3).unwrap();
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
         let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-        let mut after = |id, life, level| {
-            replica.note_level(Member { id: ReplicaId(id), incarnation: Incarnation(life) }, level);
+        let mut after = |id, incarnation, level| {
+            replica.note_level(
+                Member { id: ReplicaId(id), incarnation: Incarnation(incarnation) },
+                level,
+            );
             Vec::from_iter(replica.replicas().filter(|id| replica.level_of(*id) < Level::WIDE))
         };
         let (one, two) = (ReplicaId(1), ReplicaId(2));

@@ -1,6 +1,6 @@
 //! Which replicas hear which. A view lasts only if all its members hear each other.
 
-use crate::types::{MAX_PLACES, Quorum, ReplicaSet};
+use crate::types::{MAX_SLOTS, Quorum, ReplicaSet};
 
 /// Which replicas hear which, as far as this replica knows.
 #[derive(Clone, Copy, Debug)]
@@ -8,7 +8,7 @@ pub(crate) struct Links {
     /// This replica and those that it hears.
     pub(crate) present: ReplicaSet,
     /// Which replicas each of them hears.
-    pub(crate) hears: [ReplicaSet; MAX_PLACES],
+    pub(crate) hears: [ReplicaSet; MAX_SLOTS],
     /// Which sets are a majority.
     pub(crate) quorum: Quorum,
 }
@@ -42,7 +42,7 @@ mod tests {
             ("size before low ids", "12 0234 0134 124 123", "01234", "1234"),
             ("a ring", "14 02 13 24 03", "01234", ""),
         ] {
-            let mut hears = [ReplicaSet::EMPTY; MAX_PLACES];
+            let mut hears = [ReplicaSet::EMPTY; MAX_SLOTS];
             hears.iter_mut().zip(heard.split(' ')).for_each(|(hears, ids)| *hears = set(ids));
             let quorum = Quorum::of(ReplicaSet::below(heard.split(' ').count()));
             let links = Links { present: ReplicaSet::ANY, hears, quorum };

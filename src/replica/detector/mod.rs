@@ -12,11 +12,11 @@
 //! readmission  when a replica can be added to the view
 //! ```
 
+pub(super) mod health;
 mod links;
 mod pace;
 pub(super) mod peers;
 mod readmission;
-pub(super) mod standing;
 mod stutter;
 mod suspicion;
 pub(super) mod verdict;
@@ -26,7 +26,7 @@ use self::pace::Quiet;
 use self::readmission::Readmission;
 use self::stutter::Steadiness;
 use self::suspicion::Stall;
-use crate::types::{Instant, MAX_PLACES, ReplicaId};
+use crate::types::{Instant, MAX_SLOTS, ReplicaId};
 
 /// What the detector remembers besides the last words of each replica.
 #[derive(Debug)]
@@ -45,8 +45,8 @@ impl Detector {
             heartbeat_due: now,
             quiet: Quiet::default(),
             stall: Stall::default(),
-            steadiness: Steadiness::new(MAX_PLACES),
-            readmission: vec![Readmission::default(); MAX_PLACES],
+            steadiness: Steadiness::new(MAX_SLOTS),
+            readmission: vec![Readmission::default(); MAX_SLOTS],
         }
     }
 
@@ -68,6 +68,6 @@ impl Detector {
 
     /// Forgets how long the ring has waited: that was in another view, or this replica stood still itself.
     pub(crate) fn forget_stall(&mut self) {
-        self.stall.begin_anew();
+        self.stall.reset();
     }
 }

@@ -8,7 +8,7 @@ use crate::replica::Replica;
 use crate::replica::round_trip::RoundTrip;
 use crate::replica::view::View;
 use crate::types::{
-    Incarnation, Instant, MAX_PLACES, Quorum, ReplicaId, ReplicaSet, Seq, ViewNumber,
+    Incarnation, Instant, MAX_SLOTS, Quorum, ReplicaId, ReplicaSet, Seq, ViewNumber,
 };
 use crate::wire::{Chunk, Header, Heard};
 
@@ -63,7 +63,7 @@ impl Replica {
 
     /// Whether this replica can be a member, as far as it depends on itself.
     pub(in crate::replica) fn can_take_part(&self) -> bool {
-        !self.leaving && self.takes_part() && self.lacks_room().is_none() && !self.disk_hangs()
+        !self.leaving && self.takes_part() && self.lacks_space().is_none() && !self.disk_hangs()
     }
 
     /// Another replica is there.
@@ -162,7 +162,7 @@ pub(crate) struct Peers {
 impl Peers {
     /// Of these replicas, none of them heard yet.
     pub(crate) fn new(me: ReplicaId, known: ReplicaSet, now: Instant) -> Self {
-        let all = (0..MAX_PLACES).map(|_| Peer::unheard(now)).collect();
+        let all = (0..MAX_SLOTS).map(|_| Peer::unheard(now)).collect();
         let round_trip = RoundTrip::default().bound();
         let highest_view = ViewNumber::NONE;
         Self { me, all, known, round_trip, highest_view, measures_from: now }
@@ -208,7 +208,7 @@ impl Peers {
     fn on_heartbeat(
         &mut self,
         now: Instant,
-        (me, life): (ReplicaId, Incarnation),
+        (me, incarnation): (ReplicaId, Incarnation),
         from: ReplicaId,
         heartbeat: &Heartbeat<'_>,
     ) -> bool {
@@ -223,13 +223,15 @@ impl Peers {
         let mut hears = ReplicaSet::EMPTY;
         for heard in heartbeat.heard {
             let known = self.all[heard.replica.index()].incarnation;
-            let present = if heard.replica == me { Some(life) } else { known };
+            let present = if heard.replica == me { Some(incarnation) } else { known };
             if present.is_none_or(|present| present == heard.incarnation) {
                 hears.insert(heard.replica);
             }
         }
-        let of_me =
-            heartbeat.heard.iter().find(|heard| (heard.replica, heard.incarnation) == (me, life));
+        let of_me = heartbeat
+            .heard
+            .iter()
+            .find(|heard| (heard.replica, heard.incarnation) == (me, incarnation));
         let peer = &mut self.all[from.index()];
         let leaving = heartbeat.leaving.then_some(heartbeat.promised);
         let news = peer.hears != hears || peer.leaving != leaving;
@@ -441,7 +443,7 @@ impl Peers {
 
     fn links(&self, now: Instant, silence: Duration, quorum: Quorum) -> Links {
         let mut present = ReplicaSet::of(self.me);
-        let mut hears = [ReplicaSet::EMPTY; MAX_PLACES];
+        let mut hears = [ReplicaSet::EMPTY; MAX_SLOTS];
         for (id, peer) in self.others().filter(|(_, peer)| peer.is_heard(now, silence)) {
             present.insert(id);
             hears[id.index()] = peer.hears;
@@ -488,14 +490,14 @@ mod tests {
     /// What waited in the socket while this replica stood still comes first, with the present time.
     #[test]
     fn heartbeats_after_a_long_pause_count() {
-        let (me, other, life) = (ReplicaId(0), ReplicaId(1), Incarnation(7));
-        let heard = [Heard { replica: me, incarnation: life, echo: 0, held_for: 0 }];
+        let (me, other, incarnation) = (ReplicaId(0), ReplicaId(1), Incarnation(7));
+        let heard = [Heard { replica: me, incarnation: incarnation, echo: 0, held_for: 0 }];
         let hears_me = |sent_at: u64, heard, now| {
             let sent_at = u32::try_from(sent_at & u64::from(u32::MAX)).unwrap();
             let (delivered, promised) = (Seq(0), ViewNumber::NONE);
             let heartbeat = Heartbeat { sent_at, delivered, leaving: false, promised, heard };
             let mut peers = Peers::new(me, ReplicaSet::below(3), Instant(1));
-            peers.on_heartbeat(now, (me, life), other, &heartbeat);
+            peers.on_heartbeat(now, (me, incarnation), other, &heartbeat);
             (peers, heartbeat)
         };
         let minute = 60_000_000;
@@ -504,10 +506,10 @@ mod tests {
             let (mut peers, _) = hears_me(5, &[], now);
             assert_eq!(peers.hears(other), []);
             let (_, fresh) = hears_me(5 + pause * minute, &heard, now);
-            peers.on_heartbeat(now, (me, life), other, &fresh);
+            peers.on_heartbeat(now, (me, incarnation), other, &fresh);
             assert_eq!(peers.hears(other), [me], "after {pause} minutes");
             let (_, overtaken) = hears_me(4 + pause * minute, &[], now);
-            peers.on_heartbeat(now, (me, life), other, &overtaken);
+            peers.on_heartbeat(now, (me, incarnation), other, &overtaken);
             assert_eq!(peers.hears(other), [me], "after {pause} minutes, one that was overtaken");
         }
     }

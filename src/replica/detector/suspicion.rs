@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use super::links::Links;
 use super::readmission::Times;
-use super::verdict::{Evidence, Held, Progress, Suspicion};
+use super::verdict::{Evidence, HeldUp, Progress, Suspicion};
 use crate::replica::Replica;
 use crate::types::{Instant, Member, ReplicaId, Seq};
 
 /// What the ring waits for, and since when.
 #[derive(Debug, Default)]
 pub(super) struct Stall {
-    since: Option<(Held, Instant)>,
+    since: Option<(HeldUp, Instant)>,
     /// The first number that is durable here and not delivered, and since when.
     undelivered: Option<(Seq, Instant)>,
     /// How often this replica had a view end lately for what it waited for. Where that comes again and again, it is more
@@ -21,7 +21,7 @@ pub(super) struct Stall {
 
 impl Stall {
     /// What waits now is not measured: nobody watched all the while.
-    pub(super) fn begin_anew(&mut self) {
+    pub(super) fn reset(&mut self) {
         (self.since, self.undelivered) = (None, None);
     }
 }
@@ -54,7 +54,7 @@ impl Replica {
         now: Instant,
         links: &Links,
     ) -> Vec<(ReplicaId, Suspicion)> {
-        let Some(ring) = self.status.membership() else {
+        let Some(ring) = self.status.as_member() else {
             return Vec::new();
         };
         let (view, peers) = (ring.view(), &self.peers);
@@ -72,14 +72,14 @@ impl Replica {
             some_withhold: !withholding.is_empty(),
         };
         let turn = match progress.held {
-            Some(Held::Turn(seq)) => Some(view.sequencer_of(seq)),
+            Some(HeldUp::Turn(seq)) => Some(view.sequencer_of(seq)),
             _ => None,
         };
         let judge = |&Member { id, incarnation }: &Member| {
             let in_view = peers.view_of(id) == view.number;
             let evidence = Evidence {
                 restarted: peers.incarnation_of(id) > Some(incarnation)
-                    || self.is_of_earlier_tenure(Member { id, incarnation }),
+                    || self.is_of_earlier_generation(Member { id, incarnation }),
                 leaving: peers.is_leaving_since(id, view.number),
                 unheard: self.unheard(id, now),
                 stutters: self.stutters(id, view, now),
@@ -96,7 +96,7 @@ impl Replica {
     }
 
     /// What a single member has held up for longer than it may.
-    fn held_for_too_long(&self, now: Instant) -> Option<Held> {
+    fn held_for_too_long(&self, now: Instant) -> Option<HeldUp> {
         let (held, since) = self.detector.stall.since?;
         let longer = self.detector.stall.accusations.wait(now, self.config.view_timeout);
         (now.since(since) > self.config.slot_timeout + longer).then_some(held)
@@ -128,7 +128,7 @@ impl Replica {
         self.detector.stall.undelivered = waits.then(|| since.unwrap_or((next, now)));
     }
 
-    fn held_up(&self) -> Option<Held> {
+    fn held_up(&self) -> Option<HeldUp> {
         let view = self.status.view()?;
         let next = self.highest_seq().next();
         if !self.message_waits() {
@@ -139,8 +139,8 @@ impl Replica {
             return None;
         }
         if !self.is_near_stable(next) {
-            return Some(Held::Acks(self.status.ring().acks.held_by_members().next()));
+            return Some(HeldUp::Acks(self.status.ring().acks.held_by_members().next()));
         }
-        (view.sequencer_of(next) != self.me.id).then_some(Held::Turn(next))
+        (view.sequencer_of(next) != self.me.id).then_some(HeldUp::Turn(next))
     }
 }

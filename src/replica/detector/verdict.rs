@@ -59,7 +59,7 @@ impl fmt::Display for Suspicion {
 
 /// What a single member holds up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Held {
+pub(super) enum HeldUp {
     Turn(Seq),
     Acks(Seq),
 }
@@ -74,7 +74,7 @@ pub(super) struct Progress {
     /// The first entry that is durable here and lacks a majority, and for how long it has.
     pub(super) undelivered: Option<(Seq, Duration)>,
     /// What has stopped the ring for too long.
-    pub(super) held: Option<Held>,
+    pub(super) held: Option<HeldUp>,
     /// Whether the long datagrams of some member got lost lately.
     pub(super) some_withhold: bool,
 }
@@ -139,8 +139,8 @@ impl Evidence {
         match progress.held? {
             // The member that the ring waits for probably lacks a message of the one that withholds.
             _ if progress.some_withhold => self.withholds.then_some(Suspicion::Withholds),
-            Held::Turn(seq) => self.has_turn.then_some(Suspicion::HoldsTurn(seq)),
-            Held::Acks(seq) => (self.acked < seq).then_some(Suspicion::HoldsAcks(seq)),
+            HeldUp::Turn(seq) => self.has_turn.then_some(Suspicion::HoldsTurn(seq)),
+            HeldUp::Acks(seq) => (self.acked < seq).then_some(Suspicion::HoldsAcks(seq)),
         }
     }
 }
@@ -159,8 +159,8 @@ mod tests {
         let working = Progress { in_view_for: ms(60_000), ..just_begun };
         let slow_disks = Progress { promise_time: ms(500), ..working };
         let no_majority = |time| Progress { undelivered: Some((seq, ms(time))), ..working };
-        let no_turn = Progress { held: Some(Held::Turn(seq)), ..working };
-        let no_acks = Progress { held: Some(Held::Acks(seq)), ..working };
+        let no_turn = Progress { held: Some(HeldUp::Turn(seq)), ..working };
+        let no_acks = Progress { held: Some(HeldUp::Acks(seq)), ..working };
         let bad_link = Progress { some_withhold: true, ..no_turn };
 
         let fit = Evidence { acked: seq, ..Evidence::default() };

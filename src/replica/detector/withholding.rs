@@ -31,7 +31,7 @@ impl Replica {
     /// A replica that lacks nothing of the chosen log itself, or is no member, learns only by own proposals that fail that
     /// others cannot get it.
     pub(in crate::replica) fn judge_last_proposal(&mut self, now: Instant) {
-        if let Some((source, number, start)) = self.wish.take_failed() {
+        if let Some((source, number, start)) = self.pending_change.take_failed() {
             self.blame(now, source, number, start);
         }
     }

@@ -9,12 +9,12 @@ use crate::entry::{DiskState, Record};
 use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{DiskId, Instant, MAX_PLACES, ReplicaId, Seq, ViewNumber, in_words};
+use crate::types::{DiskId, Instant, MAX_SLOTS, ReplicaId, Seq, ViewNumber, in_words};
 use crate::wire::Chunk;
 
 /// The disks that each other replica with a new one last said it has heard of; its own among them.
 #[derive(Debug, Default)]
-pub(crate) struct NewDisks([Vec<DiskId>; MAX_PLACES]);
+pub(crate) struct NewDisks([Vec<DiskId>; MAX_SLOTS]);
 
 impl NewDisks {
     /// The disk of another replica, if that is new; 0 where it is not known.

@@ -12,13 +12,13 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::backoff::Backoff;
 use crate::replica::status::{Change, Status};
-use crate::types::{Instant, MAX_PLACES, Member, ReplicaSet, Seq, ViewNumber, in_words};
+use crate::types::{Instant, MAX_SLOTS, Member, ReplicaSet, Seq, ViewNumber, in_words};
 use crate::wire::{Chunk, MAX_NUMBER};
 
 /// What others answered.
 #[derive(Debug, Default)]
 pub(crate) struct Recovering {
-    answers: [Option<Answer>; MAX_PLACES],
+    answers: [Option<Answer>; MAX_SLOTS],
     again: Backoff,
     /// When the answers are asked for again.
     stale: Option<Instant>,
@@ -80,8 +80,8 @@ impl Replica {
         }
         let bounds = self.backoff_bounds(self.peers.round_trip());
         let recovering = &mut self.own_disk.recovering;
-        let patience = self.config.view_timeout * 60;
-        if *recovering.stale.get_or_insert(now + patience) <= now {
+        let timeout = self.config.view_timeout * 60;
+        if *recovering.stale.get_or_insert(now + timeout) <= now {
             // Should one have answered what is not so, it is not for ever.
             (recovering.answers, recovering.stale) = (Default::default(), None);
         }
@@ -136,10 +136,11 @@ impl Replica {
     ) {
         let fence = fences.iter().find(|fence| fence.id == self.me.id);
         // An answer to an earlier incarnation says nothing of what was promised and acked between.
-        let of_this_life = fence.is_some_and(|fence| fence.incarnation == self.me.incarnation);
+        let of_this_incarnation =
+            fence.is_some_and(|fence| fence.incarnation == self.me.incarnation);
         // An incarnation that leaves none to come after it is a lie.
         let plausible = fences.iter().all(|fence| fence.incarnation.0 < MAX_NUMBER / 2);
-        if self.own_disk.state == DiskState::Lost && of_this_life && plausible {
+        if self.own_disk.state == DiskState::Lost && of_this_incarnation && plausible {
             let voters = voters.unwrap_or_else(|| self.first_voters());
             let answer = Answer { from, promised, end, fences, voters };
             self.own_disk.recovering.answers[from.id.index()] = Some(answer);
@@ -254,8 +255,8 @@ mod tests {
             let config = Config::new(me, 3).unwrap();
             let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
             let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-            let earlier =
-                earlier_life.map(|life| Member { incarnation: Incarnation(life), ..asker });
+            let earlier = earlier_life
+                .map(|incarnation| Member { incarnation: Incarnation(incarnation), ..asker });
             let members = [replica.me].into_iter().chain(earlier).collect();
             let number = ViewNumber { round: 1, proposer: me };
             let view = View { number, members, start: Seq(1), quorum: replica.quorum() };
@@ -274,7 +275,7 @@ mod tests {
             });
             replica.deliver_through(Seq(delivered), &mut Vec::new());
             replica.on_recover(asker, &mut Vec::new());
-            replica.log.lives().fences() == [asker]
+            replica.log.incarnations().fences() == [asker]
         };
         assert!(answers(None, DiskState::Sound, 1));
         assert!(!answers(Some(8), DiskState::Sound, 1), "an earlier life is a member");

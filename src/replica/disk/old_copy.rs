@@ -10,12 +10,12 @@ use crate::entry::DiskState;
 use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Incarnation, Instant, MAX_PLACES, Member, ReplicaId, Seq, ViewNumber};
+use crate::types::{Incarnation, Instant, MAX_SLOTS, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, Header, Known};
 
 /// What each replica was heard to say in this incarnation of ours that it holds durably.
 #[derive(Debug)]
-pub(crate) struct Heard([Said; MAX_PLACES]);
+pub(crate) struct Heard([Said; MAX_SLOTS]);
 
 /// What one said.
 #[derive(Clone, Copy, Debug)]
@@ -29,17 +29,20 @@ struct Said {
 
 impl Default for Heard {
     fn default() -> Self {
-        let (life, view) = (Incarnation(0), ViewNumber::NONE);
-        Self([Said { acked: (view, Seq(0), life), promised: (life, view) }; MAX_PLACES])
+        let (incarnation, view) = (Incarnation(0), ViewNumber::NONE);
+        Self(
+            [Said { acked: (view, Seq(0), incarnation), promised: (incarnation, view) }; MAX_SLOTS],
+        )
     }
 }
 
 impl Heard {
     /// A replica says something: who is in a view has promised it, and so has who proposes it.
     pub(crate) fn listen(&mut self, header: &Header, chunks: &[Chunk]) {
-        let life = header.incarnation;
+        let incarnation = header.incarnation;
         let said = &mut self.0[header.sender.index()];
-        let mut note_view = |through| said.acked = said.acked.max((header.view, through, life));
+        let mut note_view =
+            |through| said.acked = said.acked.max((header.view, through, incarnation));
         if header.view != ViewNumber::NONE {
             note_view(Seq(0));
         }
@@ -47,7 +50,7 @@ impl Heard {
             match chunk {
                 Chunk::Ack { through, .. } => note_view(*through),
                 Chunk::Prepare { number } | Chunk::Promise { number, .. } => {
-                    said.promised = said.promised.max((life, *number));
+                    said.promised = said.promised.max((incarnation, *number));
                 }
                 _ => {}
             }
@@ -63,11 +66,11 @@ impl Heard {
 
     /// Somebody passes on what it heard or has written down: whom it concerns may not hear that one.
     fn learn(&mut self, known: &Known) {
-        let said = &mut self.0[known.life.id.index()];
-        said.acked = said.acked.max((known.view, known.acked, known.in_life));
+        let said = &mut self.0[known.member.id.index()];
+        said.acked = said.acked.max((known.view, known.acked, known.in_incarnation));
         // A later incarnation that promised less may have had an old copy of the disk: that is no news to one who knows of more.
-        let (life, promised) = said.promised;
-        if known.promised_in >= life && known.promised >= promised {
+        let (incarnation, promised) = said.promised;
+        if known.promised_in >= incarnation && known.promised >= promised {
             said.promised = (known.promised_in, known.promised);
         }
     }
@@ -79,26 +82,26 @@ impl Replica {
     pub(in crate::replica) fn tell_known(&mut self, now: Instant) {
         // Before they take this one for silent.
         let long = self.config.silence / 2;
-        let lives: Vec<Known> = self.replicas().filter_map(|id| self.known_of(id)).collect();
+        let incarnations: Vec<Known> = self.replicas().filter_map(|id| self.known_of(id)).collect();
         for id in self.replicas().filter(|id| *id != self.me.id) {
             let view = self.status.view_number();
             let unheard = self.peers.unheard_for(id, now).is_some_and(|time| time > long);
             if view == ViewNumber::NONE || self.peers.view_of(id) != view || unheard {
-                self.outbox.for_one_once(id, Chunk::Known { lives: lives.clone() });
+                self.outbox.for_one_once(id, Chunk::Known { incarnations: incarnations.clone() });
             }
         }
     }
 
     fn known_of(&self, id: ReplicaId) -> Option<Known> {
-        let life = self.log.lives().of(id);
+        let logged = self.log.incarnations().of(id);
         let Said { acked, promised } = self.own_disk.heard.0[id.index()];
-        let (view, acked, in_life) = acked.max((life.view, Seq(0), life.named));
+        let (view, acked, in_incarnation) = acked.max((logged.view, Seq(0), logged.named));
         let (promised_in, promised) = promised;
         // What is of an earlier incarnation than was heard is not heeded.
-        let incarnation = life.fence.max(self.peers.incarnation_of(id).unwrap_or(life.fence));
+        let incarnation = logged.fence.max(self.peers.incarnation_of(id).unwrap_or(logged.fence));
         let known = incarnation.0 > 0 || view != ViewNumber::NONE;
-        let life = Member { id, incarnation };
-        known.then_some(Known { life, view, in_life, acked, promised, promised_in })
+        let member = Member { id, incarnation };
+        known.then_some(Known { member, view, in_incarnation, acked, promised, promised_in })
     }
 
     /// Another replica says what it knows of this one.
@@ -106,21 +109,23 @@ impl Replica {
         &mut self,
         now: Instant,
         from: ReplicaId,
-        lives: &[Known],
+        incarnations: &[Known],
         effects: &mut Vec<Effect>,
     ) {
-        lives.iter().for_each(|known| self.own_disk.heard.learn(known));
-        let Some(known) = lives.iter().find(|known| known.life.id == self.me.id) else {
+        incarnations.iter().for_each(|known| self.own_disk.heard.learn(known));
+        let Some(known) = incarnations.iter().find(|known| known.member.id == self.me.id) else {
             return;
         };
-        if known.life.incarnation == self.me.incarnation {
+        if known.member.incarnation == self.me.incarnation {
             // Else it may have been said to an earlier incarnation, and come late: before what this one must have.
             self.own_disk.checked_by.insert(from);
         }
-        let is_of_tenure = known.life.incarnation.tenure() == self.me.incarnation.tenure();
-        if known.life.incarnation > self.me.incarnation && is_of_tenure {
+        let is_of_generation =
+            known.member.incarnation.generation() == self.me.incarnation.generation();
+        if known.member.incarnation > self.me.incarnation && is_of_generation {
             // Only a configuration leads to a later tenure: the disk must count as lost first.
-            self.own_disk.outlived_by = self.own_disk.outlived_by.max(Some(known.life.incarnation));
+            self.own_disk.outlived_by =
+                self.own_disk.outlived_by.max(Some(known.member.incarnation));
         }
         let Some(Began { promised, end, .. }) = self.own_disk.began else {
             return;
@@ -132,10 +137,10 @@ impl Replica {
             return;
         }
         // What this incarnation said says nothing of the incarnations before.
-        let earlier = |life| life < self.me.incarnation;
+        let earlier = |incarnation| incarnation < self.me.incarnation;
         let lacks_promise = earlier(known.promised_in) && promised < known.promised;
-        let lacks_view = earlier(known.in_life) && promised < known.view;
-        let lacks_acked = earlier(known.in_life)
+        let lacks_view = earlier(known.in_incarnation) && promised < known.view;
+        let lacks_acked = earlier(known.in_incarnation)
             && promised == known.view
             && known.acked > Seq(0)
             && end < (known.view, known.acked);
@@ -176,10 +181,10 @@ mod tests {
     }
 
     /// A datagram of replica 1, in this incarnation and view.
-    fn header(life: u64, of_view: ViewNumber) -> Header {
+    fn header(incarnation: u64, of_view: ViewNumber) -> Header {
         Header {
             sender: ReplicaId(1),
-            incarnation: Incarnation(life),
+            incarnation: Incarnation(incarnation),
             view: of_view,
             promised: view(99),
             highest_seq: Seq(0),
@@ -221,11 +226,12 @@ mod tests {
         let config = Config::new(me, 3).unwrap();
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
         let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-        let mut told = |id, life| {
-            let life = Member { id, incarnation: Incarnation(life) };
-            let (in_life, acked) = (Incarnation(0), Seq(0));
-            let (view, promised, promised_in) = (ViewNumber::NONE, ViewNumber::NONE, in_life);
-            let known = Known { life, view, in_life, acked, promised, promised_in };
+        let mut told = |id, incarnation| {
+            let member = Member { id, incarnation: Incarnation(incarnation) };
+            let (in_incarnation, acked) = (Incarnation(0), Seq(0));
+            let (view, promised, promised_in) =
+                (ViewNumber::NONE, ViewNumber::NONE, in_incarnation);
+            let known = Known { member, view, in_incarnation, acked, promised, promised_in };
             replica.on_known(Instant(2), other, &[known], &mut Vec::new());
             replica.disk_checked_by(other)
         };

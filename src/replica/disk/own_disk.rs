@@ -114,7 +114,7 @@ impl Replica {
             self.own_disk.began = Some(Began { at: now, stalls: 0, promised: self.promised, end });
         }
         match self.own_disk.state {
-            DiskState::Sound if self.new_tenure().is_some() => {
+            DiskState::Sound if self.new_generation().is_some() => {
                 self.lose_disk(now, "another machine may have had its place meanwhile", effects);
             }
             DiskState::Sound | DiskState::Accepted => {}

@@ -11,7 +11,7 @@ use crate::types::{Instant, ReplicaId, Seq};
 /// How often a snapshot is made at most, only to give space back.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The same while another replica copies: each snapshot makes its copy start again.
-const INTERVAL_WHILE_LENDING: Duration = Duration::from_secs(60);
+const INTERVAL_WHILE_SERVING: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(in crate::replica) struct Snapshots {
@@ -19,7 +19,7 @@ pub(in crate::replica) struct Snapshots {
     asked_at: Option<Instant>,
     asked_with: (Seq, u64),
     /// When another replica last asked for a part of the log's files.
-    lent_at: Option<Instant>,
+    served_at: Option<Instant>,
     /// Whether a copy has failed since. Its files may need the room of this replica's log.
     copy_failed: bool,
     /// Whether the log, as it was read at the start, passes through a state that does not fit the memory twice.
@@ -55,9 +55,9 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) -> bool {
         let state = self.service.state().memory();
-        let most = self.fill_of(taker).map(|it| ServiceState::largest_in(it.memory));
+        let most = self.space_report_of(taker).map(|it| ServiceState::largest_in(it.memory));
         if most.is_some_and(|most| state <= most && most < self.snapshots.peak) {
-            if self.fill_of(self.me.id).is_some_and(|fill| fill.is_tight) {
+            if self.space_report_of(self.me.id).is_some_and(|fill| fill.is_tight) {
                 // The new files would take the room that acks need.
                 return false;
             }
@@ -72,8 +72,8 @@ impl Replica {
         self.snapshots.copy_failed = true;
     }
 
-    pub(in crate::replica) fn note_lent(&mut self, now: Instant) {
-        self.snapshots.lent_at = Some(now);
+    pub(in crate::replica) fn note_served(&mut self, now: Instant) {
+        self.snapshots.served_at = Some(now);
     }
 
     /// Once workers have shrunk an oversized state, it replaces the log. A fold would pass through its old size again.
@@ -94,8 +94,8 @@ impl Replica {
         let is_worth = self.disk_is_short()
             || last.copy_failed
             || garbage >= self.config.log_bytes.max(self.service.state().memory());
-        let lends = last.lent_at.is_some_and(|at| now.since(at) < self.config.view_timeout);
-        let interval = if lends { INTERVAL_WHILE_LENDING } else { INTERVAL };
+        let serves = last.served_at.is_some_and(|at| now.since(at) < self.config.view_timeout);
+        let interval = if serves { INTERVAL_WHILE_SERVING } else { INTERVAL };
         let with = (self.log.delivered_through(), stored);
         if is_worth
             && with != last.asked_with
@@ -117,7 +117,7 @@ mod tests {
     use crate::config::Config;
     use crate::event::{Event, Space};
     use crate::types::Incarnation;
-    use crate::wire::{ClusterId, ClusterKey, Fill};
+    use crate::wire::{ClusterId, ClusterKey, SpaceReport};
 
     const TAKER: ReplicaId = ReplicaId(1);
     const MEMORY: u64 = 64 << 20;
@@ -127,8 +127,9 @@ mod tests {
         let (config, key) =
             (Config::new(ReplicaId(0), 3).unwrap(), ClusterKey::new(0, &[1; 32], ClusterId(1)));
         let mut source = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-        let fill = source.fill_of(ReplicaId(0)).map(|own| Fill { memory: MEMORY, ..own });
-        source.note_fill(Instant(1), TAKER, fill);
+        let fill =
+            source.space_report_of(ReplicaId(0)).map(|own| SpaceReport { memory: MEMORY, ..own });
+        source.note_space_report(Instant(1), TAKER, fill);
         source.snapshots.peak = ServiceState::largest_in(MEMORY) + excess;
         source
     }
@@ -136,8 +137,8 @@ mod tests {
     /// Whether it lends its files, and whether it writes its log again.
     fn asked(source: &mut Replica) -> (bool, bool) {
         let mut effects = Vec::new();
-        let lends = source.shrink_for_copy(TAKER, &mut effects);
-        (lends, effects.iter().any(|effect| matches!(effect, Effect::Rewrite(_))))
+        let serves = source.shrink_for_copy(TAKER, &mut effects);
+        (serves, effects.iter().any(|effect| matches!(effect, Effect::Rewrite(_))))
     }
 
     #[test]

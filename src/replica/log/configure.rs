@@ -21,7 +21,7 @@ impl Configuration {
             Command::InForce(number) if *number == self.number && self.is_settling() => {
                 (self.in_force, self.view) = (true, view);
                 (self.former, self.moved) = (ReplicaSet::EMPTY, ReplicaSet::EMPTY);
-                self.places.retain(|(id, _)| self.wanted.contains(*id));
+                self.slots.retain(|(id, _)| self.wanted.contains(*id));
                 None
             }
             _ => None,
@@ -47,7 +47,7 @@ impl Configuration {
 
     /// Whether it asks for this very list.
     pub(crate) fn wants(&self, list: &List) -> bool {
-        self.places.iter().filter(|(id, _)| self.wanted.contains(*id)).eq(list)
+        self.slots.iter().filter(|(id, _)| self.wanted.contains(*id)).eq(list)
     }
 
     /// The configuration that an operation makes of this one.
@@ -63,7 +63,7 @@ impl Configuration {
         let mut next = Self { number: asked.number, in_force: false, wanted, ..self.clone() };
         if self.is_first() {
             (next.voters, next.first) = (ids_of(&asked.first), ids_of(&asked.first));
-            next.places.clone_from(&asked.first);
+            next.slots.clone_from(&asked.first);
         }
         if next.first_disk == DiskId(0) {
             next.first_disk = asked.first_disk;
@@ -76,24 +76,24 @@ impl Configuration {
     fn give_places(&mut self, list: &List) -> Result<(), Objection> {
         let leaving = (self.voters | self.former) - self.wanted;
         for (id, address) in list {
-            if address_in(&self.places, *id) == Some(address) {
+            if address_in(&self.slots, *id) == Some(address) {
                 continue;
             }
             let holder =
-                self.places.iter().find(|(other, its)| leaving.contains(*other) && its == address);
+                self.slots.iter().find(|(other, its)| leaving.contains(*other) && its == address);
             if let Some((id, _)) = holder {
                 return Err(Objection::AddressTaken { id: *id });
             }
-            if self.tenure_of(*id) == Incarnation::MAX_TENURE {
+            if self.generation_of(*id) == Incarnation::MAX_GENERATION {
                 return Err(Objection::WornOut { id: *id });
             }
-            self.tenures[id.index()] += 1;
+            self.generations[id.index()] += 1;
             self.moved.insert(*id);
         }
         self.moved = self.moved & self.voters & self.wanted;
-        self.places.retain(|(id, _)| leaving.contains(*id));
-        self.places.extend_from_slice(list);
-        self.places.sort();
+        self.slots.retain(|(id, _)| leaving.contains(*id));
+        self.slots.extend_from_slice(list);
+        self.slots.sort();
         Ok(())
     }
 }
@@ -133,11 +133,11 @@ mod tests {
         versions.push(it.version());
         take_up(&mut it);
         versions.push(it.version());
-        assert_eq!(it.places, list("0a 1b 2c 3d"));
+        assert_eq!(it.slots, list("0a 1b 2c 3d"));
         assert_eq!(set(&mut it, 3, "0a"), Err(Objection::UnderWay { number: 2 }));
         it.execute(VIEW, &Command::InForce(2));
         versions.push(it.version());
-        assert_eq!(it.places, list("0a 1b 3d"));
+        assert_eq!(it.slots, list("0a 1b 3d"));
         assert!(versions.is_sorted_by(|one, next| one < next), "{versions:?}");
 
         let mut bytes = Vec::new();
@@ -153,7 +153,7 @@ mod tests {
         assert_eq!(set(&mut it, 2, "0a"), Err(Objection::Outdated { number: 2 }));
         assert_eq!(set(&mut it, 3, "0a 1b 2c"), Ok(3), "taken back");
         assert_eq!(set(&mut it, 2, "0a 1b 3d"), Err(Objection::Outdated { number: 3 }));
-        assert_eq!(it.places, list("0a 1b 2c"));
+        assert_eq!(it.slots, list("0a 1b 2c"));
     }
 
     #[test]
@@ -161,13 +161,13 @@ mod tests {
         let mut it = Configuration::default();
         set(&mut it, 2, "0a 1x 2c 3d 4e").unwrap();
         assert_eq!(
-            (&it.tenures[..5], it.moved),
+            (&it.generations[..5], it.moved),
             (&[0, 1, 0, 1, 1][..], ReplicaSet::of(ReplicaId(1)))
         );
         set(&mut it, 3, "0a 1x 2c").unwrap();
         set(&mut it, 4, "0a 1x 3d").unwrap();
-        assert_eq!(it.tenures[..5], [0, 1, 0, 2, 1], "the same address, after a time without");
-        it.tenures[4] = Incarnation::MAX_TENURE;
+        assert_eq!(it.generations[..5], [0, 1, 0, 2, 1], "the same address, after a time without");
+        it.generations[4] = Incarnation::MAX_GENERATION;
         assert_eq!(set(&mut it, 5, "4e"), Err(Objection::WornOut { id: ReplicaId(4) }));
     }
 

@@ -3,8 +3,8 @@
 use std::io;
 
 use super::boundaries::Boundaries;
+use super::incarnations::Incarnations;
 use super::last_names::LastNames;
-use super::lives::Lives;
 use crate::codec::Writer;
 use crate::entry::{
     Configuration, DiskState, Entry, Replacement, encode_disks, encode_entry, encode_view_number,
@@ -22,7 +22,7 @@ pub(super) struct Contents<'a> {
     pub(super) promised: ViewNumber,
     pub(super) delivered_through: Seq,
     pub(super) delivered_names: &'a LastNames,
-    pub(super) lives: &'a Lives,
+    pub(super) incarnations: &'a Incarnations,
     pub(super) disk: DiskState,
     pub(super) first_disks: &'a [DiskId],
     pub(super) configuration: &'a Configuration,
@@ -76,7 +76,7 @@ impl Contents<'_> {
         encode_view_number(self.promised, &mut writer);
         writer.varint(self.delivered_through.0);
         self.delivered_names.encode(&mut writer);
-        self.lives.encode(&mut writer);
+        self.incarnations.encode(&mut writer);
         self.disk.encode(&mut writer);
         encode_disks(self.first_disks, &mut writer);
         if !self.configuration.is_first() {

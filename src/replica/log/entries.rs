@@ -2,8 +2,8 @@
 //! `trimmed_through`, and delivered.
 
 use super::boundaries::Boundaries;
+use super::incarnations::Incarnations;
 use super::last_names::LastNames;
-use super::lives::Lives;
 use super::weights::Weights;
 use crate::blocks::Blocks;
 use crate::entry::{Body, Configuration, Entry};
@@ -29,7 +29,7 @@ pub(crate) struct Log {
     /// Each origin's last message in the log.
     last_names: LastNames,
     /// What is known of the replicas' incarnations: what its entries say, dropped ones too, and more.
-    lives: Lives,
+    incarnations: Incarnations,
     /// As of the delivered entries.
     configuration: Configuration,
 }
@@ -42,7 +42,7 @@ impl Log {
         boundaries: Boundaries,
         names: &LastNames,
         entries: Blocks<Entry>,
-        lives: Lives,
+        incarnations: Incarnations,
         configuration: Configuration,
     ) -> Self {
         let mut last_names = names.clone();
@@ -59,7 +59,7 @@ impl Log {
             entries,
             boundaries,
             last_names,
-            lives,
+            incarnations,
             configuration,
         }
     }
@@ -159,13 +159,13 @@ impl Log {
     }
 
     /// What is known of the replicas' incarnations.
-    pub(crate) fn lives(&self) -> &Lives {
-        &self.lives
+    pub(crate) fn incarnations(&self) -> &Incarnations {
+        &self.incarnations
     }
 
     /// A replica's promises before this incarnation do not count any more. Says whether that is new.
-    pub(crate) fn raise_fence(&mut self, life: Member) -> bool {
-        self.lives.raise_fence(life)
+    pub(crate) fn raise_fence(&mut self, member: Member) -> bool {
+        self.incarnations.raise_fence(member)
     }
 
     /// Appends the next entry.
@@ -176,7 +176,7 @@ impl Log {
         if let Some(name) = entry.name() {
             self.last_names.note(name);
         }
-        self.lives.note(&entry);
+        self.incarnations.note(&entry);
         self.memory += entry.memory();
         self.weights.append(&entry);
         self.entries.push_back(entry);

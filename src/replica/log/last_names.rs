@@ -3,12 +3,12 @@
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::{decode_member, encode_member};
 use crate::replica::ids::by_id;
-use crate::types::{Incarnation, LocalSeq, MAX_PLACES, Member, MessageName, ReplicaId};
+use crate::types::{Incarnation, LocalSeq, MAX_SLOTS, Member, MessageName, ReplicaId};
 use crate::wire::MAX_NUMBER;
 
 /// By origin: its incarnation and local number.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct LastNames([Option<(Incarnation, LocalSeq)>; MAX_PLACES]);
+pub(crate) struct LastNames([Option<(Incarnation, LocalSeq)>; MAX_SLOTS]);
 
 impl LastNames {
     /// A message is the log's last one.
@@ -38,7 +38,7 @@ impl LastNames {
     /// Reads its bytes.
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         let mut names = Self::default();
-        for _ in 0..reader.count(MAX_PLACES)? {
+        for _ in 0..reader.count(MAX_SLOTS)? {
             let Member { id: origin, incarnation } = decode_member(reader)?;
             let local = LocalSeq(reader.varint()?);
             if local.0 > MAX_NUMBER || incarnation.0 > MAX_NUMBER {

@@ -18,13 +18,13 @@ pub struct Recovery<'a> {
 impl<'a> Recovery<'a> {
     /// For a replica that has just been made, and whose files have these bodies.
     pub fn new(replica: &'a mut Replica, stored: Stored) -> Self {
-        replica.keeper.stored = stored;
+        replica.body_store.stored = stored;
         Self { replica, snapshot: None }
     }
 
     /// Storage has no more.
     pub fn finish(self) {
-        self.replica.service.state_mut().find_missing(&self.replica.keeper.stored);
+        self.replica.service.state_mut().find_missing(&self.replica.body_store.stored);
     }
 
     fn state(&self) -> &ServiceState {
@@ -32,8 +32,9 @@ impl<'a> Recovery<'a> {
     }
 
     fn snapshot(&mut self) -> &mut Snapshot {
-        let Replica { config, keeper, .. } = &*self.replica;
-        let empty = || Snapshot::new(config.limits, config.planted).beside(keeper.stored.clone());
+        let Replica { config, body_store, .. } = &*self.replica;
+        let empty =
+            || Snapshot::new(config.limits, config.planted).beside(body_store.stored.clone());
         self.snapshot.get_or_insert_with(empty)
     }
 }

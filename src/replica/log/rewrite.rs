@@ -36,7 +36,7 @@ impl Replica {
             promised: self.promised,
             delivered_through: delivered,
             delivered_names: self.log.delivered_names(),
-            lives: self.log.lives(),
+            incarnations: self.log.incarnations(),
             disk: self.own_disk.state(),
             first_disks: self.own_disk.first_disks(),
             configuration: self.log.configuration(),

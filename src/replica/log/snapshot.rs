@@ -16,8 +16,8 @@ use bytes::Bytes;
 use super::boundaries::Boundaries;
 use super::contents::{Contents, ENTRY, HEAD, STATE, VIEWS};
 use super::entries::Log;
+use super::incarnations::Incarnations;
 use super::last_names::LastNames;
-use super::lives::Lives;
 use crate::blocks::Blocks;
 use crate::codec::{Malformed, Reader};
 use crate::entry::{
@@ -29,7 +29,7 @@ use crate::planted::PlantedBug;
 use crate::replica::Replica;
 use crate::service::{Limits, MAX_STATE_PART, ServiceState, Stored};
 use crate::types::{
-    Boundary, DiskId, Incarnation, LOST_ROUNDS, MAX_PLACES, ReplicaId, Seq, Stub, ViewNumber,
+    Boundary, DiskId, Incarnation, LOST_ROUNDS, MAX_SLOTS, ReplicaId, Seq, Stub, ViewNumber,
 };
 use crate::wire::MAX_NUMBER;
 
@@ -42,7 +42,7 @@ pub struct Snapshot {
     delivered_through: Seq,
     /// Each origin's last delivered message.
     delivered_names: LastNames,
-    lives: Lives,
+    incarnations: Incarnations,
     disk: DiskState,
     /// The disks of all replicas when the cluster was first started; none where that is not known.
     first_disks: Vec<DiskId>,
@@ -77,7 +77,7 @@ impl Snapshot {
             promised: ViewNumber::NONE,
             delivered_through: Seq(0),
             delivered_names: LastNames::default(),
-            lives: Lives::default(),
+            incarnations: Incarnations::default(),
             disk: DiskState::Empty,
             first_disks: Vec::new(),
             configuration: Configuration::default(),
@@ -130,8 +130,8 @@ impl Snapshot {
     }
 
     /// The tenure of a place as of that entry.
-    pub fn tenure_of(&self, id: ReplicaId) -> u16 {
-        self.configuration.tenure_of(id)
+    pub fn generation_of(&self, id: ReplicaId) -> u16 {
+        self.configuration.generation_of(id)
     }
 
     /// Whether the files can forget a body, now that this state `is_written` as a snapshot or found no room. While a body's
@@ -163,8 +163,8 @@ impl Snapshot {
 
     /// Whether it has numbers that no replica can say. In the first configuration, ids are below `replicas`.
     pub(in crate::replica) fn exceeds(&self, replicas: usize) -> bool {
-        let replicas = if self.configuration.is_first() { replicas } else { MAX_PLACES };
-        self.promised.round > MAX_NUMBER || self.lives.exceed(replicas)
+        let replicas = if self.configuration.is_first() { replicas } else { MAX_SLOTS };
+        self.promised.round > MAX_NUMBER || self.incarnations.exceed(replicas)
     }
 
     /// Discards the entries that were not delivered.
@@ -182,11 +182,11 @@ impl Snapshot {
     pub(in crate::replica) fn keep(
         &mut self,
         disk: DiskState,
-        lives: &Lives,
+        incarnations: &Incarnations,
         first_disks: &[DiskId],
     ) {
         self.disk = disk;
-        self.lives.merge(lives);
+        self.incarnations.merge(incarnations);
         if self.first_disks.is_empty() {
             self.first_disks = first_disks.to_vec();
         }
@@ -226,7 +226,7 @@ impl Snapshot {
             promised: self.promised,
             delivered_through: self.delivered_through,
             delivered_names: &self.delivered_names,
-            lives: &self.lives,
+            incarnations: &self.incarnations,
             disk: self.disk,
             first_disks: &self.first_disks,
             configuration: &self.configuration,
@@ -243,7 +243,7 @@ impl Snapshot {
 
     fn append(&mut self, entry: Entry) {
         self.boundaries.append(entry.seq, entry.view);
-        self.lives.note(&entry);
+        self.incarnations.note(&entry);
         self.undelivered.push_back(entry);
     }
 
@@ -286,7 +286,7 @@ impl Snapshot {
                 if self.promised.round > MAX_NUMBER || self.delivered_through.0 > MAX_NUMBER {
                     return Err(Malformed("a number is too great"));
                 }
-                self.lives = Lives::decode(reader)?;
+                self.incarnations = Incarnations::decode(reader)?;
                 self.disk = DiskState::decode(reader)?;
                 self.first_disks = decode_disks(reader)?;
                 if !reader.is_empty() {
@@ -312,7 +312,7 @@ impl Snapshot {
                 if !follows || self.boundaries.view_at(entry.seq) != Some(entry.view) {
                     return Err(Malformed("an entry does not follow the one before it"));
                 }
-                self.lives.note(&entry);
+                self.incarnations.note(&entry);
                 self.undelivered.push_back(entry);
             }
             STATE => return self.state.take_part(reader).map(|()| self.drop_bodies()),
@@ -372,7 +372,7 @@ impl Replay for Snapshot {
             Record::Delivered(through) => {
                 while self.delivered_through < through && self.deliver() {}
             }
-            Record::Fence(life) => drop(self.lives.raise_fence(life)),
+            Record::Fence(incarnation) => drop(self.incarnations.raise_fence(incarnation)),
             Record::Formatted(disks) => self.first_disks = disks,
             Record::New(_) | Record::Lost | Record::Recovered | Record::Accepted => {}
         }
@@ -386,18 +386,18 @@ impl Salvage for Snapshot {
 
     fn add_from(&mut self, mut other: Self) {
         self.raise_promise(other.promised);
-        self.lives.merge(&other.lives);
+        self.incarnations.merge(&other.incarnations);
         self.state.find_missing(&self.stored);
         self.keep_bodies_of(&mut other.state, other.undelivered.iter());
     }
 
-    fn promise_beyond_lost(&mut self, life: Incarnation) {
+    fn promise_beyond_lost(&mut self, incarnation: Incarnation) {
         // The incarnation's number is higher, as a rule: it is the time in milliseconds. But no clock need be right.
         let round = self
             .promised
             .round
             .saturating_add(LOST_ROUNDS)
-            .max(life.within_tenure())
+            .max(incarnation.within_generation())
             .min(MAX_NUMBER / 2);
         self.raise_promise(ViewNumber { round, ..self.promised });
     }
@@ -435,7 +435,7 @@ impl Replica {
             promised,
             delivered_through,
             delivered_names,
-            lives,
+            incarnations,
             disk,
             first_disks,
             configuration,
@@ -451,7 +451,7 @@ impl Replica {
             boundaries,
             &delivered_names,
             undelivered,
-            lives,
+            incarnations,
             configuration,
         );
         self.own_disk.begin_with(disk, first_disks);
@@ -463,7 +463,7 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operation::{Action, Operation};
+    use crate::operation::{IntegerOp, Operation};
     use crate::types::{Incarnation, LocalSeq, MessageName, ReplicaId};
 
     #[test]
@@ -471,7 +471,7 @@ mod tests {
         let view = ViewNumber { round: 1, proposer: ReplicaId(0) };
         let message = |seq: u64| {
             let mut payload = Vec::new();
-            Operation::new(Action::Create { label: i64::try_from(seq).unwrap() }, None)
+            Operation::new(IntegerOp::Create { label: i64::try_from(seq).unwrap() }, None)
                 .encode(&mut payload);
             let (origin, incarnation, local) = (ReplicaId(0), Incarnation(1), LocalSeq(seq));
             let name = MessageName { origin, incarnation, local };

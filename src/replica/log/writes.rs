@@ -53,18 +53,18 @@ impl Writes {
         self.durable >= self.fences
     }
 
-    /// Sees whether anything waits to become durable, and for longer than `patience`.
-    pub(crate) fn watch(&mut self, now: Instant, patience: Duration) {
+    /// Sees whether anything waits to become durable, and for longer than `timeout`.
+    pub(crate) fn watch(&mut self, now: Instant, timeout: Duration) {
         if self.all_durable() {
             self.waiting = None;
         } else {
             let since = *self.waiting.get_or_insert(now);
-            self.overdue |= now.since(since) > patience;
+            self.overdue |= now.since(since) > timeout;
         }
     }
 
     /// What waits now is not measured: nobody watched all the while.
-    pub(crate) fn begin_anew(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.waiting = None;
     }
 

@@ -29,7 +29,7 @@ impl SyncTime {
     }
 
     /// What waits now is not measured: nobody watched all the while.
-    pub(crate) fn begin_anew(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.waiting = None;
     }
 

@@ -1,7 +1,7 @@
 //! Who holds what durably: acks, and which of them commit.
 
 use crate::replica::Replica;
-use crate::types::{MAX_PLACES, Quorum, ReplicaId, ReplicaSet, Seq};
+use crate::types::{MAX_SLOTS, Quorum, ReplicaId, ReplicaSet, Seq};
 use crate::wire::Chunk;
 
 impl Replica {
@@ -35,7 +35,7 @@ impl Replica {
 #[derive(Debug)]
 pub(crate) struct Acks {
     quorum: Quorum,
-    through: [Seq; MAX_PLACES],
+    through: [Seq; MAX_SLOTS],
     members: ReplicaSet,
     /// The last number before the view: all members hold it, or are about to.
     before: Seq,
@@ -53,7 +53,7 @@ impl Acks {
     pub(crate) fn new(quorum: Quorum, members: ReplicaSet, before: Seq, committed: Seq) -> Self {
         Self {
             quorum,
-            through: [Seq(0); MAX_PLACES],
+            through: [Seq(0); MAX_SLOTS],
             members,
             before,
             committed,
@@ -110,7 +110,7 @@ impl Acks {
 
     /// The highest number that `count` of these replicas have acked, 1 of them or more.
     pub(super) fn held_by(&self, count: usize, among: ReplicaSet) -> Seq {
-        let mut sorted = [Seq(0); MAX_PLACES];
+        let mut sorted = [Seq(0); MAX_SLOTS];
         sorted.iter_mut().zip(among.iter()).for_each(|(place, id)| *place = self.of(id));
         sorted[..among.len()].sort_unstable_by(|one, other| other.cmp(one));
         sorted[count - 1]

@@ -35,7 +35,7 @@ impl Replica {
     pub(super) fn note_if_view_began(&mut self, before: Seq) {
         let start = self.status.ring().view().start;
         if before < start && start <= self.log.delivered_through() {
-            self.wish.fulfilled();
+            self.pending_change.fulfilled();
             self.view_attention = true;
         }
     }

@@ -16,7 +16,7 @@ const NEAR: Duration = Duration::from_millis(1);
 impl Replica {
     /// Packs waiting operations into this replica's next message, if one is due.
     pub(super) fn pack_message(&mut self, now: Instant) -> Option<(MessageName, Bytes)> {
-        let (only_short, pending) = (self.is_braking(now), self.service.pending());
+        let (only_short, pending) = (self.is_throttled(now), self.service.pending());
         if pending.bytes == 0 {
             return None;
         }
@@ -31,7 +31,7 @@ impl Replica {
             self.status.ring_mut().last_partial = self.last_local;
         }
         if !only_short {
-            self.brake.last_open = now;
+            self.throttle.last_open = now;
         }
         let payload = self.service.pack(now, self.last_local, limit, only_short);
         self.counters.messages_sent += 1;
@@ -87,7 +87,7 @@ impl Replica {
 
     /// Whether a message waits for its number, as far as this replica knows.
     pub(in crate::replica) fn message_waits(&self) -> bool {
-        let Some(ring) = self.status.membership() else {
+        let Some(ring) = self.status.as_member() else {
             return false;
         };
         self.unnumbered() > 0

@@ -7,7 +7,7 @@ use crate::replica::Replica;
 use crate::replica::repair::handover::Handover;
 use crate::replica::repair::nack::Gaps;
 use crate::replica::view::{NewView, View};
-use crate::types::{LocalSeq, MAX_PLACES, ReplicaId, Seq};
+use crate::types::{LocalSeq, MAX_SLOTS, ReplicaId, Seq};
 
 /// A member's state in its view.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Replica {
     /// Makes the state for a view whose first entry is in the log.
     pub(in crate::replica) fn begin_ring(&mut self, new_view: NewView) -> Box<Ring> {
         let view = &new_view.view;
-        let mut last_in_log = vec![LocalSeq(0); MAX_PLACES];
+        let mut last_in_log = vec![LocalSeq(0); MAX_SLOTS];
         for member in &view.members {
             let (id, incarnation) = (member.id, member.incarnation);
             let last = self.log.last_names().of(id, incarnation);
@@ -74,7 +74,7 @@ impl Replica {
 
     /// The state of the present view or, between views, of the last one.
     pub(in crate::replica) fn latest_ring(&self) -> Option<&Ring> {
-        self.status.membership().or(self.past_ring.as_deref())
+        self.status.as_member().or(self.past_ring.as_deref())
     }
 
     /// The highest number known to be given out in that view.

@@ -27,7 +27,7 @@ impl Replica {
         call: Call,
         effects: &mut Vec<Effect>,
     ) {
-        self.serve(|service, cluster| service.call(cluster, now, call, effects));
+        self.with_service(|service, cluster| service.call(cluster, now, call, effects));
     }
 
     /// Step 2: waiting operations leave as one message, named by this member (its origin) and a counter.

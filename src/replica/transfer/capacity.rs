@@ -4,12 +4,12 @@
 use super::window;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Instant, Level, MAX_PLACES, Member, ReplicaId};
+use crate::types::{Instant, Level, MAX_SLOTS, Member, ReplicaId};
 use crate::wire::{Capacity, Chunk, MAX_ASKED, fragment_size, max_payload};
 
 /// What each replica told last.
 #[derive(Debug, Default)]
-pub(crate) struct Capacities([Told; MAX_PLACES]);
+pub(crate) struct Capacities([Told; MAX_SLOTS]);
 
 /// In fragments.
 #[derive(Clone, Copy, Debug)]
@@ -38,8 +38,8 @@ impl Replica {
             level: self.config.level,
             windows: self.incoming.windows().take(self.known().end()).map(small).collect(),
             unasked: small(self.incoming.share(self.known().len() - 1)),
-            brake: self.wanted_brake(now),
-            fill: self.fill_of(self.me.id).expect("it knows its own"),
+            throttle: self.wanted_throttle(now),
+            fill: self.space_report_of(self.me.id).expect("it knows its own"),
             clock: self.own_clock(now),
         };
         self.outbox.for_all(Chunk::Capacity(Box::new(capacity)));
@@ -61,10 +61,10 @@ impl Replica {
         };
         self.incoming.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
-        self.note_fill(now, from.id, Some(capacity.fill));
+        self.note_space_report(now, from.id, Some(capacity.fill));
         self.note_clock(now, from.id, capacity.clock);
         self.note_level(from, capacity.level);
-        self.note_brake(from.id, capacity.brake);
+        self.note_throttle(from.id, capacity.throttle);
     }
 
     /// How long this replica's next message can be, in bytes. Two windows take about two round trips on any link, so no

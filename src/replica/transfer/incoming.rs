@@ -13,7 +13,7 @@ use crate::config::Config;
 use crate::planted::{PlantedBug, planted};
 use crate::replica::backoff::Jitter;
 use crate::replica::round_trip::RoundTrip;
-use crate::types::{Instant, MAX_PLACES, ReplicaId, ReplicaSet};
+use crate::types::{Instant, MAX_SLOTS, ReplicaId, ReplicaSet};
 use crate::wire::{Cause, Fragment, FragmentNack, Subject, Transfer};
 
 /// How many transfers can be in progress: 32 MiB at most.
@@ -59,7 +59,7 @@ impl Incoming {
         if planted!(in planted, IgnoreReceiveBuffer) {
             budget = window::MOST;
         }
-        let flows = (0..MAX_PLACES).map(|_| Flow::new(Window::new(budget, planted))).collect();
+        let flows = (0..MAX_SLOTS).map(|_| Flow::new(Window::new(budget, planted))).collect();
         Self {
             assemblies: BTreeMap::new(),
             flows,

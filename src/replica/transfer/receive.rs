@@ -131,7 +131,7 @@ impl Replica {
 
     /// A name means the same bytes in every view, so it does not matter which view the sender is in.
     fn wants_message(&self, MessageName { origin, incarnation, local }: MessageName) -> bool {
-        self.status.membership().is_some_and(|ring| {
+        self.status.as_member().is_some_and(|ring| {
             let next = ring.order.next_local(origin).0;
             origin != self.me.id
                 && ring.view().contains(origin, incarnation)

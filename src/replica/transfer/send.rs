@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::entry::{Body, Entry};
 use crate::event::Effect;
-use crate::event::Loan;
+use crate::event::ReadRequest;
 use crate::planted::planted;
 use crate::replica::Replica;
 use crate::types::{LocalSeq, MessageName, ReplicaId};
@@ -71,10 +71,13 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         if let Subject::File(at) = nack.transfer.subject {
-            return effects.push(Effect::Lend { to: from, loan: Loan::Fragments { at, nack } });
+            return effects.push(Effect::ServeCopy {
+                to: from,
+                request: ReadRequest::Fragments { at, nack },
+            });
         }
         if let Subject::Body { stub, .. } = nack.transfer.subject {
-            return self.lend_body(from, stub, nack, effects);
+            return self.serve_body(from, stub, nack, effects);
         }
         match self.held(nack.transfer.subject).filter(|held| held.len() == nack.transfer.length) {
             Some(held) => {

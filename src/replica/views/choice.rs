@@ -46,14 +46,14 @@ impl Replica {
         let served =
             |promise: &Promised| has(promise).is_some_and(|has| has.next() >= log.held_from);
         // A promise binds the incarnations that follow; a member is the one that lives.
-        let lives = |id: ReplicaId, promise: &Promised| {
+        let incarnations = |id: ReplicaId, promise: &Promised| {
             let present = self.peers.incarnation_of(id).filter(|_| id != self.me.id);
             present.is_none_or(|present| present <= promise.incarnation)
         };
         let those = |test: &dyn Fn(ReplicaId, &Promised) -> bool| -> ReplicaSet {
             promises.iter().filter(|(id, promise)| test(*id, promise)).map(|(id, _)| *id).collect()
         };
-        let living = those(&lives);
+        let living = those(&incarnations);
         let able = living & those(&|_, promise| served(promise));
         Candidates { near: able & those(&|_, promise| near(promise)), able, living }
     }
@@ -72,7 +72,7 @@ impl Replica {
         let choices = [
             Some(candidates.near.filter(welcome)),
             // Too few: try with the suspected ones, unless several views have failed, perhaps because of them.
-            Some(candidates.able).filter(|_| !self.wish.keeps_failing()),
+            Some(candidates.able).filter(|_| !self.pending_change.keeps_failing()),
             // Some must copy what the source holds, and all wait for that: else there is no view at all.
             Some(candidates.living),
         ];
@@ -81,9 +81,9 @@ impl Replica {
 
     /// The incarnations below which promises do not count.
     pub(in crate::replica) fn fences(&self) -> Vec<Member> {
-        let mut fences = self.log.lives().fences();
+        let mut fences = self.log.incarnations().fences();
         if planted!(self, NoFenceByView) {
-            fences.retain(|fence| fence.incarnation > self.log.lives().of(fence.id).named);
+            fences.retain(|fence| fence.incarnation > self.log.incarnations().of(fence.id).named);
         }
         fences
     }

@@ -19,6 +19,7 @@
 mod bugs;
 mod choice;
 mod install;
+pub(super) mod pending_change;
 mod promise;
 pub(super) mod promise_time;
 pub(super) mod proposal;
@@ -28,4 +29,3 @@ mod reasons;
 mod steps;
 mod transitions;
 mod voters;
-pub(super) mod wish;

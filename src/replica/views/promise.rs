@@ -30,11 +30,10 @@ impl Replica {
 
     /// As with pre-vote in etcd, a replica outside must not end a view that works.
     fn declines(&self, now: Instant, proposer: Member) -> bool {
-        let standing = self.judge(now);
-        let works = self.quorum().is_met_by(standing.connected) && standing.suspects.is_empty();
+        let health = self.judge(now);
+        let works = self.quorum().is_met_by(health.connected) && health.suspects.is_empty();
         let is_outside = |view: &View| !view.contains(proposer.id, proposer.incarnation);
-        works && self.status.view().is_some_and(is_outside)
-            || standing.declined.contains(proposer.id)
+        works && self.status.view().is_some_and(is_outside) || health.declined.contains(proposer.id)
     }
 
     /// Raises the promise, and emits its `Effect::Write`.

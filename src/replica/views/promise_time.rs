@@ -35,7 +35,7 @@ impl PromiseTime {
     }
 
     /// What waits now is not measured: nobody watched all the while.
-    pub(crate) fn begin_anew(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.waiting = None;
     }
 
@@ -72,7 +72,7 @@ mod tests {
         time.synced(second(9), 9);
         assert_eq!(time.last(), Duration::from_secs(4));
         time.begin(second(10), 10);
-        time.begin_anew();
+        time.reset();
         time.synced(second(11), 10);
         assert_eq!(time.last(), Duration::from_secs(4));
         time.begin(second(20), 11);

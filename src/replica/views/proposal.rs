@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::replica::backoff::Backoff;
-use crate::types::{Incarnation, Instant, MAX_PLACES, Member, ReplicaSet};
+use crate::types::{Incarnation, Instant, MAX_SLOTS, Member, ReplicaSet};
 use crate::wire::LogEnd;
 
 /// No time.
@@ -40,7 +40,7 @@ impl Proposal {
     /// Of a view that nobody has promised yet.
     pub(crate) fn new(excluded: ReplicaSet, unable: ReplicaSet) -> Self {
         Self {
-            promises: vec![None; MAX_PLACES],
+            promises: vec![None; MAX_SLOTS],
             excluded,
             unable,
             waited: false,

@@ -6,7 +6,7 @@ use super::proposal::{NEVER, Promised, Proposal};
 use crate::event::Effect;
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::replica::detector::standing::Standing;
+use crate::replica::detector::health::PeerHealth;
 use crate::replica::status::{Change, Status};
 use crate::replica::view::{NewView, View};
 use crate::types::{Instant, Member, ReplicaId, Seq, ViewNumber};
@@ -22,7 +22,7 @@ impl Replica {
         if seen.round >= MAX_NUMBER {
             // Only a member that lies can have used up all numbers.
             self.counters.impossible_views += 1;
-            self.wish.forget();
+            self.pending_change.forget();
             return None;
         }
         Some(seen.round + 1)
@@ -37,10 +37,10 @@ impl Replica {
     ) -> Proposal {
         self.note_accusation(now);
         self.judge_last_proposal(now);
-        let Standing { connected, excluded, unable, .. } = self.judge(now);
+        let PeerHealth { connected, excluded, unable, .. } = self.judge(now);
         tracing::debug!(replica = %self.me.id, view = %number, reason, "proposing a view");
         self.counters.views_proposed += 1;
-        self.wish.proposed(now, connected, self.config.view_timeout, &mut self.jitter);
+        self.pending_change.proposed(now, connected, self.config.view_timeout, &mut self.jitter);
         Proposal::new(excluded, unable)
     }
 
@@ -73,9 +73,9 @@ impl Replica {
         if !self.has_enough_promises(now, proposal) {
             return None;
         }
-        let standing = self.judge(now);
+        let health = self.judge(now);
         let of_use = self.quorum().all() | self.holders_of_all(now);
-        let wanted = (standing.connected & of_use) - standing.leaving - proposal.excluded;
+        let wanted = (health.connected & of_use) - health.leaving - proposal.excluded;
         let has_all = proposal.promised().includes(wanted);
         (has_all || proposal.waited).then_some((number, proposal))
     }
@@ -100,7 +100,7 @@ impl Replica {
         }
         let promised = proposal.promised();
         let able = promised - proposal.unable;
-        let Standing { links, failed_joins, .. } = self.judge(now);
+        let PeerHealth { links, failed_joins, .. } = self.judge(now);
         let heard = self.peers.promised_since(from).unwrap_or(now).max(proposal.prepared);
         // A single voter is a majority by itself. It knows only how long its own disk took.
         let took = if from == self.me.id { self.promise_time.last() } else { now.since(heard) };
@@ -115,7 +115,7 @@ impl Replica {
         } else {
             grace
         };
-        self.wish.answered(true);
+        self.pending_change.answered(true);
         if let Status::Changing(Change { proposal: Some(proposal), .. }) = &mut self.status
             && !proposal.waited
         {
@@ -142,7 +142,7 @@ impl Replica {
         }
         if !is_answered && now.since(proposal.prepared) > self.config.ack_timeout / 2 {
             // As is known of no disk that works: promises do not get here.
-            self.wish.answered(false);
+            self.pending_change.answered(false);
         }
         if proposal.grace <= now {
             // What is waited for from here on is a majority, by what arrives.
@@ -154,7 +154,8 @@ impl Replica {
     /// Remembers whose log was chosen, in case the view fails because of it.
     pub(super) fn note_chosen(&mut self, new_view: &NewView) {
         let proposal = self.status.proposal();
-        self.wish.concluded(proposal.and_then(|(_, proposal)| sole_source(proposal, new_view)));
+        self.pending_change
+            .concluded(proposal.and_then(|(_, proposal)| sole_source(proposal, new_view)));
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::replica::Replica;
 use crate::replica::catch_up::copying::Copying;
 use crate::replica::catch_up::learner::Fetch;
-use crate::replica::detector::standing::Standing;
+use crate::replica::detector::health::PeerHealth;
 use crate::replica::detector::verdict::Suspicion;
 use crate::replica::status::{Change, Status};
 use crate::replica::view::View;
@@ -11,24 +11,24 @@ use crate::types::{Instant, ReplicaId, ViewNumber};
 
 impl Replica {
     /// Why another view is wanted, if one is, and the detector's judgement that shows it.
-    pub(super) fn reason_for_new_view(&mut self, now: Instant) -> Option<(String, Standing)> {
+    pub(super) fn reason_for_new_view(&mut self, now: Instant) -> Option<(String, PeerHealth)> {
         self.view_attention = false;
         if !self.takes_part() || !self.disk_is_checked(now) {
             return None;
         }
-        let standing = self.judge(now);
+        let health = self.judge(now);
         let reason = match self.status {
-            Status::Member(_) => self.reason_of_member(now, &standing),
-            Status::Changing(_) => self.reason_while_changing(now, &standing),
-            Status::Installing(_) => self.reason_while_installing(now, &standing),
-            Status::Outside(_) => self.reason_outside(now, &standing),
+            Status::Member(_) => self.reason_of_member(now, &health),
+            Status::Changing(_) => self.reason_while_changing(now, &health),
+            Status::Installing(_) => self.reason_while_installing(now, &health),
+            Status::Outside(_) => self.reason_outside(now, &health),
         };
-        Some((reason?, standing))
+        Some((reason?, health))
     }
 
     /// A member wants a view without a suspect, with other voters, or with more replicas.
-    fn reason_of_member(&mut self, now: Instant, standing: &Standing) -> Option<String> {
-        if let Some(&(id, suspicion)) = standing.suspects.first() {
+    fn reason_of_member(&mut self, now: Instant, health: &PeerHealth) -> Option<String> {
+        if let Some(&(id, suspicion)) = health.suspects.first() {
             if suspicion == Suspicion::Withholds {
                 self.note_withheld(now, id);
             }
@@ -41,16 +41,16 @@ impl Replica {
         if !self.may_grow(view, now) {
             return None;
         }
-        if let Some(joins) = standing.joins {
+        if let Some(joins) = health.joins {
             return Some(format!("{joins} wants to join"));
         }
-        let larger = standing.larger?;
+        let larger = health.larger?;
         (now.since(self.status_since) > self.config.view_timeout)
             .then(|| format!("{} replicas hear each other", larger.len()))
     }
 
     /// The view that this replica promised has not come in time. If another one works, the replica goes outside instead.
-    fn reason_while_changing(&mut self, now: Instant, standing: &Standing) -> Option<String> {
+    fn reason_while_changing(&mut self, now: Instant, health: &PeerHealth) -> Option<String> {
         let Status::Changing(change) = &mut self.status else {
             return None;
         };
@@ -62,21 +62,21 @@ impl Replica {
         };
         // What others said first in that view may be here before NEWVIEW is.
         let is_told = change.formed_at.is_some_and(|at| now.since(at) <= self.config.view_timeout);
-        let patience = change.patience(&self.config, self.promise_time.last());
-        if is_told || now.since(self.status_since) <= patience {
+        let timeout = change.timeout(&self.config, self.promise_time.last());
+        if is_told || now.since(self.status_since) <= timeout {
             return None;
         }
-        if standing.hears_working_view {
+        if health.hears_working_view {
             // A view that works declines proposals from outside, but adds a replica that has caught up.
             self.enter_outside(now, "the proposed view failed, and another one works");
             return None;
         }
-        (!self.is_in_progress(change, now, standing))
+        (!self.is_in_progress(change, now, health))
             .then(|| format!("view {} failed", change.number))
     }
 
     /// The entries that this replica lacks for its view do not come. If the view works, the replica goes outside instead.
-    fn reason_while_installing(&mut self, now: Instant, standing: &Standing) -> Option<String> {
+    fn reason_while_installing(&mut self, now: Instant, health: &PeerHealth) -> Option<String> {
         let Status::Installing(install) = &self.status else {
             return None;
         };
@@ -85,7 +85,7 @@ impl Replica {
             return None;
         }
         self.judge_source(now);
-        if standing.hears_working_view {
+        if health.hears_working_view {
             self.enter_outside(
                 now,
                 "the view went on without this replica, which could not install it",
@@ -96,24 +96,24 @@ impl Replica {
     }
 
     /// No view works, or none adds this replica.
-    fn reason_outside(&self, now: Instant, standing: &Standing) -> Option<String> {
+    fn reason_outside(&self, now: Instant, health: &PeerHealth) -> Option<String> {
         let Status::Outside(learner) = &self.status else {
             return None;
         };
         let lasts = now.since(self.status_since);
         // At a start the others may be a moment late.
-        let all = standing.connected.includes(self.quorum().all());
+        let all = health.connected.includes(self.quorum().all());
         if !all && lasts < self.config.view_timeout / 5 {
             return None;
         }
         let progress = learner.fetch.as_ref().map(Fetch::progress);
         let learns_nothing_for = now.since(progress.unwrap_or_default().max(self.status_since));
-        if !standing.hears_working_view {
+        if !health.hears_working_view {
             return (!self.others_agree(now)).then(|| "it hears no view that works".to_owned());
         }
         // A promise that is in progress for an own view delays that for a view which would take this replica in.
-        let patience = self.config.view_timeout * 5 + self.promise_time.last() * 8;
-        (learns_nothing_for > patience && self.copies.in_progress().is_none())
+        let timeout = self.config.view_timeout * 5 + self.promise_time.last() * 8;
+        (learns_nothing_for > timeout && self.copies.in_progress().is_none())
             .then(|| "it was not added to the view for too long".to_owned())
     }
 
@@ -130,13 +130,13 @@ impl Replica {
     /// Whether replicas can be added to a view. It should first deliver its beginning; but if that takes longer than a few
     /// syncs, it may need just those replicas. The majority's disks count here: this replica's may be far faster.
     fn may_grow(&self, view: &View, now: Instant) -> bool {
-        let patience = self.config.view_timeout + self.promise_time.of_all() * 3;
-        self.log.delivered_through() >= view.start || now.since(self.status_since) > patience
+        let timeout = self.config.view_timeout + self.promise_time.of_all() * 3;
+        self.log.delivered_through() >= view.start || now.since(self.status_since) > timeout
     }
 
     /// Whether a promised view only needs more time: its proposer still runs, a majority has promised it, and their syncs
     /// are not overdue.
-    fn is_in_progress(&self, change: &Change, now: Instant, standing: &Standing) -> bool {
+    fn is_in_progress(&self, change: &Change, now: Instant, health: &PeerHealth) -> bool {
         if let Some(own) = change.proposal.as_ref().filter(|own| self.has_enough_promises(now, own))
         {
             return own.is_in_grace();
@@ -152,11 +152,11 @@ impl Replica {
         };
         let proposer = change.number.proposer;
         let proposes = proposer == self.me.id
-            || (standing.connected - standing.leaving).contains(proposer)
+            || (health.connected - health.leaving).contains(proposer)
                 && said(proposer)
                 && self.peers.incarnation_of(proposer) == change.proposer_incarnation;
         proposes
-            && self.quorum().is_met_by(standing.connected.iter().filter(promised).collect())
+            && self.quorum().is_met_by(health.connected.iter().filter(promised).collect())
             && now.since(self.status_since) <= self.config.ack_timeout
     }
 }

@@ -25,18 +25,18 @@ use crate::wire::{Chunk, LogEnd};
 
 impl Replica {
     /// Step 1, from `on_timeout` and `settle`: a suspected member is a reason for another view. Of the members that hear
-    /// each other, the lowest id proposes at once. The others set a timer (`wish`), in case it does not.
+    /// each other, the lowest id proposes at once. The others set a timer (`pending_change`), in case it does not.
     pub(in crate::replica) fn consider_proposing(
         &mut self,
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
-        let Some((reason, standing)) = self.reason_for_new_view(now) else {
-            return self.wish.forget();
+        let Some((reason, health)) = self.reason_for_new_view(now) else {
+            return self.pending_change.forget();
         };
-        match self.time_to_propose(now, &standing) {
+        match self.time_to_propose(now, &health) {
             Some(due) if due <= now => self.propose(now, &reason, effects),
-            later => self.wish.wait_until(later),
+            later => self.pending_change.wait_until(later),
         }
     }
 

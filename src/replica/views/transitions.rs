@@ -61,7 +61,7 @@ impl Replica {
         assert_eq!(self.log.last_view(), view.number, "the log ends in the view");
         if self.log.delivered_through() >= view.start {
             // The log was copied from a member, so the view works already.
-            self.wish.fulfilled();
+            self.pending_change.fulfilled();
         }
         self.copies.abandon();
         self.detector.forget_stall();
@@ -76,7 +76,7 @@ impl Replica {
     fn leave_ring(&mut self, now: Instant, status: Status, reason: &str) {
         self.outbox.clear();
         self.resend.begin_view();
-        self.sync_time.begin_anew();
+        self.sync_time.reset();
         self.enter(now, status, reason);
     }
 

@@ -19,7 +19,7 @@ use super::snapshots::yield_to_others;
 use crate::codec::Malformed;
 use crate::entry::{Record, Replay};
 use crate::queue::{Queues, body_part};
-use crate::replica::{Snapshot, Whereabouts};
+use crate::replica::{BodyStatus, Snapshot};
 use crate::storage::{BackupHeader, BackupWriter, Folder, Owner, Spilling, scan};
 use crate::types::{ReplicaId, Stub};
 
@@ -35,7 +35,7 @@ const SLOWEST_BYTE: Duration = Duration::from_micros(10);
 const LOOK: Duration = Duration::from_millis(2);
 /// How long the log may take to say that what was answered is delivered, and how many readings of it: far more than it
 /// does, for that is written with whatever is written next, and within a heartbeat where nothing is.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const LEAST_READINGS: u32 = 3;
 /// How long is waited for that between two readings.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -57,11 +57,11 @@ pub(crate) struct Backups {
 struct Source {
     disk: Folder,
     owner: Owner,
-    patience: Duration,
+    timeout: Duration,
 }
 
 /// The right to make a backup; another one can be made once it is dropped.
-pub(crate) struct Place {
+pub(crate) struct BackupPermit {
     permit: OwnedSemaphorePermit,
     source: Arc<Source>,
 }
@@ -81,7 +81,7 @@ impl Backups {
     /// Of a replica whose data directory is at `path`.
     pub(crate) fn new(path: &Path, cluster: String, replica: ReplicaId) -> Self {
         let owner = Owner { cluster, replica };
-        let source = Source { disk: Folder::new(path), owner, patience: PATIENCE };
+        let source = Source { disk: Folder::new(path), owner, timeout: TIMEOUT };
         Self { place: Arc::new(Semaphore::new(1)), source: Arc::new(source) }
     }
 
@@ -90,19 +90,19 @@ impl Backups {
     pub(crate) fn impatient(path: &Path, cluster: String, replica: ReplicaId) -> Self {
         let mut backups = Self::new(path, cluster, replica);
         if let Some(source) = Arc::get_mut(&mut backups.source) {
-            source.patience = Duration::ZERO;
+            source.timeout = Duration::ZERO;
         }
         backups
     }
 
     /// The right to make a backup; none while one is being made.
-    pub(crate) fn take_place(&self) -> Option<Place> {
+    pub(crate) fn take_place(&self) -> Option<BackupPermit> {
         let permit = Arc::clone(&self.place).try_acquire_owned().ok()?;
-        Some(Place { permit, source: Arc::clone(&self.source) })
+        Some(BackupPermit { permit, source: Arc::clone(&self.source) })
     }
 }
 
-impl Place {
+impl BackupPermit {
     /// Begins to make a backup that has all operations up to `sequence`, which this replica has answered, and perhaps
     /// some more. It ends when the pieces are dropped.
     ///
@@ -239,9 +239,9 @@ fn write_bodies(
     while !stubs.is_empty() {
         let mut bytes = 0;
         let fitting = stubs.iter().take(BODIES_AT_ONCE).take_while(|stub| {
-            let has_room = bytes < BYTES_AT_ONCE;
+            let has_capacity = bytes < BYTES_AT_ONCE;
             bytes += u64::from(stub.length);
-            has_room
+            has_capacity
         });
         let some;
         (some, stubs) = stubs.split_at(fitting.count());
@@ -253,8 +253,8 @@ fn write_bodies(
         for (stub, body) in some.iter().zip(read) {
             let body = match body.ok_or_else(|| found.next()) {
                 Ok(body) => body,
-                Err(Some(Whereabouts::Here(content))) => content.shared(),
-                Err(Some(Whereabouts::Lost)) => {
+                Err(Some(BodyStatus::Here(content))) => content.shared(),
+                Err(Some(BodyStatus::Lost)) => {
                     lost += 1;
                     continue;
                 }
@@ -279,7 +279,7 @@ impl Replica {
         let Some(runtime) = &self.runtime else { return Ok(0) };
         runtime.block_on(self.handle.ask_in_turn(Query::CheckBodies));
         let (mut last, mut since) = (None, Instant::now());
-        while since.elapsed() < PATIENCE {
+        while since.elapsed() < TIMEOUT {
             let Some((report, _)) = runtime.block_on(self.handle.ask_in_turn(Query::Report)) else {
                 break;
             };
@@ -299,9 +299,9 @@ impl Replica {
         Ok(0)
     }
 
-    fn find(&self, stubs: &[Stub]) -> Vec<Whereabouts> {
+    fn find(&self, stubs: &[Stub]) -> Vec<BodyStatus> {
         let runtime = self.runtime.as_ref().filter(|_| !stubs.is_empty());
-        runtime.map(|it| it.block_on(self.handle.find_bodies(stubs, PATIENCE))).unwrap_or_default()
+        runtime.map(|it| it.block_on(self.handle.find_bodies(stubs, TIMEOUT))).unwrap_or_default()
     }
 }
 
@@ -331,7 +331,7 @@ fn read_through(
             // Files go when a snapshot takes their place, perhaps between the look at their names and at themselves.
             Err(error) => error.to_string(),
         };
-        if reading >= LEAST_READINGS && began.elapsed() > source.patience {
+        if reading >= LEAST_READINGS && began.elapsed() > source.timeout {
             return Err(Ended::Failed(why));
         }
         debug!(%why, reading, "reading the log again");

@@ -4,7 +4,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::entry::{Body, Entry};
-use crate::operation::{Action, Operation};
+use crate::operation::{IntegerOp, Operation};
 use crate::queue::Limits;
 use crate::storage::{Append, BackupReader, SEGMENT_LENGTH, Storage};
 use crate::types::{Incarnation, LocalSeq, MessageName, Seq, ViewNumber};
@@ -32,8 +32,8 @@ impl Running {
         let (storage, _) = Storage::open(folder, owner, SEGMENT_LENGTH, ignored).unwrap();
         let mut running = Self { data, storage, queues: Queues::new(Limits::DEFAULT), last: 0 };
         running.write(Record::Promise(VIEW));
-        let create = Action::Create { label: 7 };
-        let push = (0..ITEMS).map(|item| Action::Push { queue: 1, item: i64::MAX - item });
+        let create = IntegerOp::Create { label: 7 };
+        let push = (0..ITEMS).map(|item| IntegerOp::Push { queue: 1, item: i64::MAX - item });
         let all: Vec<_> = [create].into_iter().chain(push).collect();
         all.chunks(PACKED).for_each(|some| running.append(some));
         running
@@ -43,7 +43,7 @@ impl Running {
         assert_eq!(self.storage.append(&[record]).unwrap(), Append::Written);
     }
 
-    fn append(&mut self, actions: &[Action]) {
+    fn append(&mut self, actions: &[IntegerOp]) {
         self.last += 1;
         let mut payload = Vec::new();
         for action in actions {
@@ -123,7 +123,7 @@ fn what_is_not_said_to_be_delivered_is_not_backed_up() {
     let mut running = Running::new();
     running.deliver();
     let (sequence, delivered) = (running.queues.sequence(), running.queues.digest());
-    running.append(&[Action::Push { queue: 1, item: 5 }]);
+    running.append(&[IntegerOp::Push { queue: 1, item: 5 }]);
     let pieces = running.backups().take_place().unwrap().begin(sequence, without_files()).unwrap();
     let (header, queues) = read(&all(pieces).unwrap());
     assert_eq!((header.sequence, queues.digest()), (sequence, delivered));

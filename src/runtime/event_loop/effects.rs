@@ -66,9 +66,11 @@ impl EventLoop {
                 Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => {
                     unreachable!("taken out before")
                 }
-                Effect::Lend { to, loan } => self.copies.give(Job::Lend { to, loan }),
-                Effect::LendBody { to, stub, nack } => {
-                    self.copies.give(Job::LendBody { to, stub, nack })
+                Effect::ServeCopy { to, request } => {
+                    self.copies.give(Job::ServeCopy { to, request })
+                }
+                Effect::ServeBody { to, stub, nack } => {
+                    self.copies.give(Job::ServeBody { to, stub, nack })
                 }
                 Effect::KeepCopied { at, bytes } => self.copies.give(Job::Keep { at, bytes }),
                 Effect::ReadCopy(copied) => self.copies.give(Job::Read(copied)),

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::replica::{Fate, Unreadable};
+use crate::replica::{ExitReason, Unreadable};
 use crate::types::Incarnation;
 
 /// Why the event loop ended before it was told to.
@@ -17,7 +17,7 @@ pub(crate) enum Failure {
     /// The others execute what this replica cannot read.
     Unreadable(Unreadable),
     /// The cluster has no place for this machine.
-    Dismissed(Fate),
+    Dismissed(ExitReason),
 }
 
 impl From<io::Error> for Failure {
@@ -31,10 +31,10 @@ impl std::fmt::Display for Failure {
         match self {
             Self::System(error) => write!(f, "the system failed: {error}"),
             Self::Storage(why) => write!(f, "storage failed: {why}"),
-            Self::Dismissed(fate) => write!(f, "{fate}"),
-            Self::Outlived(life) => write!(
+            Self::Dismissed(exit_reason) => write!(f, "{exit_reason}"),
+            Self::Outlived(incarnation) => write!(
                 f,
-                "the other replicas know a later start of this one (incarnation {life}): another process was started with \
+                "the other replicas know a later start of this one (incarnation {incarnation}): another process was started with \
                  this id, or the clock or disk was set back"
             ),
             Self::Unreadable(Unreadable { seq, why }) => write!(

@@ -7,7 +7,7 @@ use tracing::{debug, warn};
 use super::{EventLoop, Failure, keeps_pace};
 use crate::replica::Event;
 use crate::runtime::clock::wall_clock;
-use crate::runtime::copies::Done;
+use crate::runtime::copies::CopyResult;
 use crate::runtime::handle::{Query, Stopped, Submission, Wait};
 use crate::runtime::socket::Received;
 use crate::types::{Instant, ReplicaId};
@@ -109,11 +109,11 @@ impl EventLoop {
     }
 
     /// What the thread for copies has done.
-    pub(super) fn take_copy(&mut self, done: Done) {
+    pub(super) fn take_copy(&mut self, done: CopyResult) {
         let now = self.clock.now();
         match done {
-            Done::Event(event) => self.replica.handle(now, event, &mut self.effects),
-            Done::Read(copy) => self.replica.take_over(now, *copy, &mut self.effects),
+            CopyResult::Event(event) => self.replica.handle(now, event, &mut self.effects),
+            CopyResult::Read(copy) => self.replica.take_over(now, *copy, &mut self.effects),
         }
     }
 
@@ -199,18 +199,19 @@ impl EventLoop {
         DATAGRAMS_PER_TURN
     }
 
-    /// Gives a call to the replica. A `screen` is a check of rights that needs to see the queues.
+    /// Gives a call to the replica. A `access_check` is a check of rights that needs to see the queues.
     fn take_call(&mut self, now: Instant, submission: Submission) {
-        let Submission { operation, patience, wait, screen, answer } = submission;
+        let Submission { operation, timeout, wait, access_check, answer } = submission;
         if answer.is_closed() {
             // Its caller is gone: nothing of it was multicast, and nothing will be.
             self.counters.answers_unheard += 1;
             return;
         }
-        if let Some(screen) = screen
-            && let Err(held) = screen.check(&operation.command, self.replica.service().queues())
+        if let Some(access_check) = access_check
+            && let Err(held) =
+                access_check.check(&operation.command, self.replica.service().queues())
         {
-            answer.send(Err(Stopped::Held(Box::new((operation, held))))).ok();
+            answer.send(Err(Stopped::Blocked(Box::new((operation, held))))).ok();
             return;
         }
         self.counters.calls += 1;
@@ -219,7 +220,7 @@ impl EventLoop {
             self.calls.may_wait.insert(call, since);
             now + most
         });
-        let deadline = now + patience;
+        let deadline = now + timeout;
         let event = Event::Call { call, operation, deadline, wait_until };
         self.replica.handle(now, event, &mut self.effects);
     }

@@ -20,7 +20,7 @@ use super::copies::CopyThread;
 use super::counters::Counters;
 use super::disk_thread::DiskThread;
 use super::handle::{Query, Submission};
-use super::life::{NextIncarnation, Recipe};
+use super::incarnation::{NextIncarnation, Recipe};
 use super::links::Links;
 use super::peers::Peers;
 use super::scrubber::Scrubber;
@@ -50,7 +50,7 @@ pub(crate) struct EventLoop {
     pub(super) copies: CopyThread,
     pub(super) bodies: BodyThread,
     pub(super) scrubber: Scrubber,
-    /// See [`super::life::Life::threads`].
+    /// See [`super::incarnation::Running::threads`].
     pub(super) threads: mpsc::Receiver<Infallible>,
     pub(super) recipe: Recipe,
     pub(super) next_incarnation: NextIncarnation,
@@ -106,12 +106,12 @@ impl EventLoop {
             let woken = self.wait().await?;
             let more = self.take_in(woken)?;
             self.settle();
-            if let Some(life) = self.replica.outlived_by() {
+            if let Some(incarnation) = self.replica.outlived_by() {
                 self.disk.end().await.map_err(Failure::Storage)?;
-                return Err(Failure::Outlived(life));
+                return Err(Failure::Outlived(incarnation));
             }
-            if let Some(fate) = self.due_fate() {
-                self = Box::pin(self.meet(fate)).await?;
+            if let Some(exit_reason) = self.due_exit() {
+                self = Box::pin(self.meet(exit_reason)).await?;
                 self.settle();
             }
             if more || self.replica.has_work_left() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::turns::Turn;
 use crate::cron::Timetable;
-use crate::operation::Upkeep;
+use crate::operation::InternalOp;
 use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
@@ -42,19 +42,19 @@ impl Service {
         time: Option<u64>,
     ) -> Option<Instant> {
         let first = self.state.queues.firings().next().map(|(due, ..)| due);
-        let (Some(time), Some(due), Some(patience)) = (time, first, self.patience(cluster)) else {
+        let (Some(time), Some(due), Some(timeout)) = (time, first, self.timeout(cluster)) else {
             self.calendar.firings.turn.note_progress();
             return None;
         };
-        let at = self.calendar.firings.turn.comes_at(now, time, due, patience);
+        let at = self.calendar.firings.turn.comes_at(now, time, due, timeout);
         if now < at {
             return Some(at);
         }
         // Many schedules could use up the room that acks and purges need. They stay due, as through an outage.
-        let has_room = self.refusal_for_disks(cluster, now, true).is_none();
-        let fires = if has_room { self.due_firings(now, time) } else { Vec::new() };
+        let has_capacity = self.refusal_for_disks(cluster, now, true).is_none();
+        let fires = if has_capacity { self.due_firings(now, time) } else { Vec::new() };
         let firings = &mut self.calendar.firings;
-        if let Some(last @ Upkeep::Fire { version, .. }) = fires.last() {
+        if let Some(last @ InternalOp::Fire { version, .. }) = fires.last() {
             // While nothing can be multicast, no more pile up.
             if !self.calls.unsent.has_timed(last) {
                 firings.last_sent = *version;
@@ -66,18 +66,18 @@ impl Service {
             let rest = later.map_or(REST, |later| REST.min(later - time));
             firings.turn.rest_until(now + Duration::from_millis(rest));
         }
-        Some(firings.turn.comes_at(now, time, due, patience))
+        Some(firings.turn.comes_at(now, time, due, timeout))
     }
 
     /// Leaves out the schedules that only another version can read.
-    fn due_firings(&mut self, now: Instant, time: u64) -> Vec<Upkeep> {
+    fn due_firings(&mut self, now: Instant, time: u64) -> Vec<InternalOp> {
         let next_warning = &mut self.calendar.firings.next_warning;
         let due = self.state.queues.firings().take_while(|(due, ..)| *due <= time);
         let fires = due.filter_map(|(_, version, schedule)| {
             match Timetable::new(&schedule.cron, &schedule.zone) {
                 Ok(table) => {
                     let (at, next) = table.firing(schedule.next, time);
-                    return Some(Upkeep::Fire { version, now: time, at, next });
+                    return Some(InternalOp::Fire { version, now: time, at, next });
                 }
                 Err(invalid) if now >= *next_warning => {
                     *next_warning = now + WARN_EVERY;

@@ -16,7 +16,7 @@ mod turns;
 
 use self::firings::Firings;
 use self::timers::Timers;
-use crate::operation::Upkeep;
+use crate::operation::InternalOp;
 use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
@@ -48,13 +48,15 @@ impl Service {
     }
 
     /// This replica, or another one, has sent an operation that was executed just now.
-    pub(super) fn note_upkeep(&mut self, upkeep: &Upkeep, is_own: bool) {
-        match upkeep {
-            Upkeep::Due { now } => {
+    pub(super) fn note_internal(&mut self, internal: &InternalOp, is_own: bool) {
+        match internal {
+            InternalOp::Due { now } => {
                 let left_some = self.state.queues.next_timer().is_some_and(|first| first <= *now);
                 self.calendar.timers.note_executed(*now, left_some, is_own);
             }
-            Upkeep::Fire { version, .. } => self.calendar.firings.note_executed(*version, is_own),
+            InternalOp::Fire { version, .. } => {
+                self.calendar.firings.note_executed(*version, is_own)
+            }
             _ => {}
         }
     }

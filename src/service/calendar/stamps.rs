@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::cron::{NEVER, Timetable};
 use crate::event::{Refusal, Unavailable};
-use crate::operation::work::{Content, Work};
+use crate::operation::work::{Content, JobOp};
 use crate::operation::{Command, Operation};
 use crate::service::{Cluster, Service};
 use crate::types::Instant;
@@ -20,9 +20,9 @@ impl Service {
         now: Instant,
         operation: &mut Operation,
     ) -> Result<(), Refusal> {
-        let Command::Work(work) = &mut operation.command else { return Ok(()) };
+        let Command::Job(work) = &mut operation.command else { return Ok(()) };
         let mut items = work.batches().flat_map(|(_, items)| items);
-        let needs_time = matches!(**work, Work::SetSchedule { .. }) || items.any(counts_from_push);
+        let needs_time = matches!(**work, JobOp::SetSchedule { .. }) || items.any(counts_from_push);
         drop(items);
         if !needs_time {
             return Ok(());
@@ -40,11 +40,11 @@ impl Service {
             }
         };
         match Arc::make_mut(work) {
-            Work::Push { items, .. } => items.iter_mut().for_each(stamp),
-            Work::Commit { pushes, .. } => {
+            JobOp::Push { items, .. } => items.iter_mut().for_each(stamp),
+            JobOp::Commit { pushes, .. } => {
                 pushes.iter_mut().flat_map(|batch| &mut batch.items).for_each(stamp);
             }
-            Work::SetSchedule { schedule, .. } => {
+            JobOp::SetSchedule { schedule, .. } => {
                 // The API has checked both.
                 let table = Timetable::new(&schedule.cron, &schedule.zone);
                 schedule.next = table.map_or(NEVER, |table| table.first_after(time));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::config::Config;
 use crate::operation::work::{
-    Batch, Content, Done, ItemOptions, Riders, Schedule, SettingChanges, State, Work,
+    Batch, Content, ItemOptions, JobOp, JobReply, ReceiveExtras, Schedule, SettingChanges, State,
 };
 use crate::operation::{Operation, Reply};
 use crate::replica::{CallId, Effect, Event, Readiness, Refusal, Replica, Space};
@@ -27,7 +27,7 @@ struct Alone {
     offset: u64,
     writes: u64,
     calls: u64,
-    answers: BTreeMap<u64, Result<Done, Refusal>>,
+    answers: BTreeMap<u64, Result<JobReply, Refusal>>,
 }
 
 impl Alone {
@@ -64,7 +64,7 @@ impl Alone {
                 Effect::Write(_) | Effect::Replace(_) | Effect::Rewrite(_) => self.writes += 1,
                 Effect::Answer { call, result, .. } => {
                     let done = result.map(|executed| match executed.result {
-                        Ok(Reply::Done(done)) => done,
+                        Ok(Reply::Job(done)) => done,
                         other => panic!("{other:?}"),
                     });
                     self.answers.insert(call.0, done);
@@ -81,7 +81,7 @@ impl Alone {
         self.note(effects);
     }
 
-    fn begin(&mut self, work: Work) -> u64 {
+    fn begin(&mut self, work: JobOp) -> u64 {
         self.calls += 1;
         let (call, operation) = (CallId(self.calls), Operation::new(work, None));
         let (deadline, wait_until) = (at(self.now + 90_000), Some(at(self.now + 80_000)));
@@ -90,7 +90,7 @@ impl Alone {
     }
 
     /// A call's answer, and how many milliseconds that took from now.
-    fn end(&mut self, call: u64) -> (Done, u64) {
+    fn end(&mut self, call: u64) -> (JobReply, u64) {
         let began = self.now;
         while !self.answers.contains_key(&call) {
             self.pass(1);
@@ -98,15 +98,15 @@ impl Alone {
         (self.answers.remove(&call).unwrap().unwrap(), self.now - began)
     }
 
-    fn call(&mut self, work: Work) -> (Done, u64) {
+    fn call(&mut self, work: JobOp) -> (JobReply, u64) {
         let call = self.begin(work);
         self.end(call)
     }
 
     /// How many items are in a state. The call must be quick.
     fn count(&mut self, state: State) -> u64 {
-        match self.call(Work::Set { queue: "mail".into(), changes: Default::default() }) {
-            (Done::Settings(queue), ..20) => queue.count(state),
+        match self.call(JobOp::Set { queue: "mail".into(), changes: Default::default() }) {
+            (JobReply::Settings(queue), ..20) => queue.count(state),
             other => panic!("{other:?}"),
         }
     }
@@ -116,7 +116,7 @@ impl Alone {
         let (item, next) = (item(None, None), Default::default());
         let schedule =
             Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
-        self.begin(Work::SetSchedule { queue: "mail".into(), schedule })
+        self.begin(JobOp::SetSchedule { queue: "mail".into(), schedule })
     }
 }
 
@@ -124,13 +124,13 @@ fn item(delay: Option<u64>, ttl: Option<u64>) -> Content {
     Content::with_options(1, &ItemOptions { delay, ttl, ..Default::default() }, Vec::new(), b"job")
 }
 
-fn push(items: Vec<Content>) -> Work {
-    Work::Push { queue: "mail".into(), items }
+fn push(items: Vec<Content>) -> JobOp {
+    JobOp::Push { queue: "mail".into(), items }
 }
 
-fn receive(acks: &[u64]) -> Work {
-    let riders = Riders { acks: acks.to_vec(), worker: Some("ann".into()) };
-    Work::Receive { queues: vec!["mail".into()], most: 1, lease: None, riders }
+fn receive(acks: &[u64]) -> JobOp {
+    let extras = ReceiveExtras { acks: acks.to_vec(), worker: Some("ann".into()) };
+    JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras }
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn a_delay_ends_on_time_and_a_far_one_costs_nothing_until_the_clock_steps() {
     alone.begin(push(vec![item(Some(1_234), None), item(Some(HOUR), None)]));
     let (done, took) = alone.call(receive(&[]));
     assert!((1_234..1_250).contains(&took), "{took} ms");
-    alone.call(Work::Ack { leases: vec![done.handed_out()[0].lease] });
+    alone.call(JobOp::Ack { leases: vec![done.handed_out()[0].lease] });
     let waiting = alone.begin(receive(&[]));
     alone.pass(3_000);
     let writes = alone.writes;
@@ -186,7 +186,7 @@ fn all_schedules_fire_once_a_minute_beside_some_that_cannot_be_read() {
         let (item, next) = (item(None, None), Default::default());
         let schedule =
             Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
-        let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
+        let operation = Operation::new(JobOp::SetSchedule { queue: "mail".into(), schedule }, None);
         alone.replica.service_mut().state.queues.apply(&operation);
     }
     for number in 0..9_800 {
@@ -213,7 +213,7 @@ fn a_schedule_of_the_release_before_fires_only_on_the_days_of_crontab() {
     let (item, next) = (item(None, None), crate::operation::work::Occurrence { time, local: time });
     let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
     assert_eq!(crate::cron::next_time(&schedule), time + 24 * HOUR);
-    let operation = Operation::new(Work::SetSchedule { queue: "mail".into(), schedule }, None);
+    let operation = Operation::new(JobOp::SetSchedule { queue: "mail".into(), schedule }, None);
     alone.replica.service_mut().state.queues.apply(&operation);
     for fired in [0, 1, 1] {
         alone.offset += 24 * HOUR;
@@ -231,15 +231,17 @@ fn a_receive_acks_once_and_waits_unless_a_lease_was_lost() {
     alone.pass(100);
     assert_eq!(alone.count(State::Leased), 0);
     let (done, took) = alone.call(receive(&[lease]));
-    assert!(done == Done::Exchanged(1, Vec::new()) && took < 20, "{done:?} after {took} ms");
+    assert!(done == JobReply::Exchanged(1, Vec::new()) && took < 20, "{done:?} after {took} ms");
     alone.call(push(vec![item(None, None)]));
-    let (Done::Exchanged(0, items), _) = alone.end(waiting) else { panic!("the ack is not told") };
+    let (JobReply::Exchanged(0, items), _) = alone.end(waiting) else {
+        panic!("the ack is not told")
+    };
     assert_eq!(items[0].worker.as_deref(), Some("ann"));
 
     let waiting = alone.begin(receive(&[items[0].lease]));
     alone.pass(100);
     alone.tell(Event::EndWaits);
-    assert_eq!(alone.end(waiting), (Done::Exchanged(0, Vec::new()), 0));
+    assert_eq!(alone.end(waiting), (JobReply::Exchanged(0, Vec::new()), 0));
 }
 
 #[test]
@@ -250,7 +252,7 @@ fn a_commit_that_acks_can_use_some_of_the_reserve() {
     {
         alone.tell(Event::Space(Space { size: 1 << 40, free, stored: 0 }));
         let batch = Batch { queue: "mail".into(), items: vec![item(None, None)] };
-        let commit = |acks: &[u64], batches| Work::Commit {
+        let commit = |acks: &[u64], batches| JobOp::Commit {
             acks: acks.to_vec(),
             pushes: vec![batch.clone(); batches],
         };
@@ -286,7 +288,7 @@ fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
 fn hand_outs(per_hour: u32, work: u64, total: usize) -> [Vec<u64>; 2] {
     let mut alone = Alone::start();
     let changes = SettingChanges { max_per_period: Some(per_hour), ..Default::default() };
-    alone.call(Work::Set { queue: "mail".into(), changes });
+    alone.call(JobOp::Set { queue: "mail".into(), changes });
     for _ in 0..(2 * total).div_ceil(100) {
         alone.call(push(vec![item(None, None); 100]));
     }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::turns::Turn;
 use crate::event::CallId;
-use crate::operation::work::Work;
-use crate::operation::{Command, Name, Operation, Upkeep};
+use crate::operation::work::JobOp;
+use crate::operation::{Command, InternalOp, Name, Operation};
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::service::{Cluster, Service};
@@ -46,11 +46,11 @@ impl Service {
         time: Option<u64>,
     ) -> Option<Instant> {
         let is_urgent = self.calls.unsent.holds_any();
-        let patience = if is_urgent { Some(Duration::ZERO) } else { self.patience(cluster) };
+        let timeout = if is_urgent { Some(Duration::ZERO) } else { self.timeout(cluster) };
         let is_queued = cluster.waits_for_slice(self.calendar.timers.sent_in);
         let timers = &mut self.calendar.timers;
-        let (Some(time), Some(first), Some(patience)) =
-            (time, self.state.queues.next_timer(), patience)
+        let (Some(time), Some(first), Some(timeout)) =
+            (time, self.state.queues.next_timer(), timeout)
         else {
             timers.turn.note_progress();
             return None;
@@ -58,19 +58,19 @@ impl Service {
         // A `Due` from the future is from before the clocks were set back.
         let is_paced = !is_urgent && !timers.left_some && timers.last <= time + PACE;
         let due = if is_paced { first.max(timers.last + PACE) } else { first };
-        let at = timers.turn.comes_at(now, time, due, patience);
+        let at = timers.turn.comes_at(now, time, due, timeout);
         if now < at {
             return Some(at);
         }
         // While nothing can be multicast or executed, no more pile up.
-        if !self.calls.unsent.has_timed(&Upkeep::Due { now: time }) && !is_queued {
+        if !self.calls.unsent.has_timed(&InternalOp::Due { now: time }) && !is_queued {
             timers.sent_in = cluster.next_message();
             for _ in 0..if timers.left_some { BURST } else { 1 } {
-                self.calls.unsent.add_timed(Upkeep::Due { now: time });
+                self.calls.unsent.add_timed(InternalOp::Due { now: time });
             }
         }
         timers.turn.note_sent(now);
-        Some(timers.turn.comes_at(now, time, due, patience))
+        Some(timers.turn.comes_at(now, time, due, timeout))
     }
 
     /// Lets a call's operation wait to be multicast. A receive is held back while its queues have items that have expired: after
@@ -107,8 +107,8 @@ impl Service {
 
 /// When the first item expires in the queues of a receive.
 fn first_expiry(state: &Queues, operation: &Operation) -> Option<u64> {
-    let Command::Work(work) = &operation.command else { return None };
-    let Work::Receive { queues, .. } = &**work else { return None };
+    let Command::Job(work) = &operation.command else { return None };
+    let JobOp::Receive { queues, .. } = &**work else { return None };
     // Most clusters have no timer, and making a name allocates.
     state.next_timer()?;
     queues.iter().filter_map(|name| state.next_expiry(&Name::from(&**name))).min()

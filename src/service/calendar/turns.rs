@@ -22,19 +22,19 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    /// When to act on work that is due at `due` by the calendar, which shows `time`. A member waits for `patience` first.
+    /// When to act on work that is due at `due` by the calendar, which shows `time`. A member waits for `timeout` first.
     pub(super) fn comes_at(
         &mut self,
         now: Instant,
         time: u64,
         due: u64,
-        patience: Duration,
+        timeout: Duration,
     ) -> Instant {
         if time < due {
             self.waits_since = None;
             return now + Duration::from_millis(due - time);
         }
-        (*self.waits_since.get_or_insert(now) + patience).max(self.not_before)
+        (*self.waits_since.get_or_insert(now) + timeout).max(self.not_before)
     }
 
     pub(super) fn note_sent(&mut self, now: Instant) {
@@ -58,7 +58,7 @@ impl Turn {
 
 impl Service {
     /// How long this member leaves due work to those before it. None if it leaves it to them altogether.
-    pub(super) fn patience(&self, cluster: &impl Cluster) -> Option<Duration> {
+    pub(super) fn timeout(&self, cluster: &impl Cluster) -> Option<Duration> {
         let rank = cluster.rank().filter(|_| !cluster.is_leaving())?;
         if rank > 0 && planted!(self, FirstMemberKeepsCalendarAlone) {
             return None;

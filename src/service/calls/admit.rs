@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{CallId, Reason, Refusal};
-use crate::operation::work::Work;
-use crate::operation::{Action, Command, Operation};
+use crate::operation::work::JobOp;
+use crate::operation::{Command, IntegerOp, Operation};
 use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
@@ -25,7 +25,7 @@ impl Service {
         now: Instant,
         mut call: Call,
     ) -> Result<Call, Refusal> {
-        self.strip_unknown_riders(cluster, &mut call);
+        self.strip_unknown_extras(cluster, &mut call);
         if let Some(refusal) = self.refusal_of(cluster, now, &call) {
             return Err(refusal);
         }
@@ -35,11 +35,11 @@ impl Service {
 
     /// Until all replicas know riders, a receive goes without them, so that workers go on during an upgrade. Its answer shows
     /// that the acks are still to do, and comes at once: their leases run meanwhile.
-    pub(in crate::service) fn strip_unknown_riders(&self, cluster: &impl Cluster, call: &mut Call) {
+    pub(in crate::service) fn strip_unknown_extras(&self, cluster: &impl Cluster, call: &mut Call) {
         if self.awaits_upgrade(cluster, &call.operation).is_some()
-            && let Command::Work(work) = &mut call.operation.command
-            && let Work::Receive { riders, .. } = Arc::make_mut(work)
-            && !std::mem::take(riders).acks.is_empty()
+            && let Command::Job(work) = &mut call.operation.command
+            && let JobOp::Receive { extras, .. } = Arc::make_mut(work)
+            && !std::mem::take(extras).acks.is_empty()
         {
             call.wait_until = None;
         }
@@ -48,9 +48,8 @@ impl Service {
     fn refusal_of(&mut self, cluster: &impl Cluster, now: Instant, call: &Call) -> Option<Refusal> {
         let operation = &call.operation;
         let adds_items = may_be_long(operation)
-            || matches!(operation.command, Command::Action(Action::Push { .. }));
-        let acks =
-            || matches!(&operation.command, Command::Work(work) if !work.leases().is_empty());
+            || matches!(operation.command, Command::Integer(IntegerOp::Push { .. }));
+        let acks = || matches!(&operation.command, Command::Job(work) if !work.leases().is_empty());
         Some(if cluster.disk_is_full() || self.headroom().lack == Some(Reason::StorageFull) {
             Refusal::StorageFull
         } else if let Some((reason, detail)) = cluster.cannot_answer(now) {
@@ -65,7 +64,7 @@ impl Service {
         } else if may_be_long(operation) && self.calls.unsent.bytes() >= self.config.unsent_bytes {
             self.refused.overloaded += 1;
             Refusal::Backlogged { limit: self.config.unsent_bytes }
-        } else if let Some(limit) = self.exceeded_room(cluster, operation) {
+        } else if let Some(limit) = self.exceeded_space(cluster, operation) {
             self.refused.overloaded += 1;
             Refusal::Backlogged { limit }
         } else if self.calls.waiting() + self.calls.unsent.uploads() >= self.config.max_waiting {
@@ -77,16 +76,16 @@ impl Service {
     }
 
     /// The disk's room for pushes in progress, if this one would exceed it. One push alone always fits.
-    fn exceeded_room(&self, cluster: &impl Cluster, operation: &Operation) -> Option<usize> {
+    fn exceeded_space(&self, cluster: &impl Cluster, operation: &Operation) -> Option<usize> {
         let (more, open) = (push_bytes(operation)?, self.calls.push_bytes());
-        Some(self.room_for_pushes(cluster)).filter(|room| open > 0 && open + more > *room)
+        Some(self.space_for_pushes(cluster)).filter(|room| open > 0 && open + more > *room)
     }
 }
 
 /// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
 fn may_be_long(operation: &Operation) -> bool {
-    let Command::Work(work) = &operation.command else { return false };
-    work.batches().next().is_some() || matches!(**work, Work::SetSchedule { .. })
+    let Command::Job(work) = &operation.command else { return false };
+    work.batches().next().is_some() || matches!(**work, JobOp::SetSchedule { .. })
 }
 
 /// The length of a push. None for other operations.

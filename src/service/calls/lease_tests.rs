@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::config::Config;
 use crate::event::{CallId, Effect, Event, Readiness};
 use crate::operation::Operation;
-use crate::operation::work::{Content, Work};
+use crate::operation::work::{Content, JobOp};
 use crate::replica::Replica;
 use crate::types::{Incarnation, Instant, ReplicaId};
 use crate::wire::{ClusterId, ClusterKey};
@@ -29,7 +29,7 @@ impl Alone {
         alone
     }
 
-    fn call(&mut self, work: Work) {
+    fn call(&mut self, work: JobOp) {
         self.last_call += 1;
         let operation = Operation::new(work, None);
         let deadline = self.now + Duration::from_secs(60);
@@ -79,14 +79,14 @@ impl Alone {
 #[test]
 fn an_answer_tells_how_long_ago_its_leases_can_have_begun() {
     let mut alone = Alone::start();
-    let receive = || Work::Receive {
+    let receive = || JobOp::Receive {
         queues: vec!["mail".into()],
         most: 1,
         lease: None,
-        riders: Default::default(),
+        extras: Default::default(),
     };
     let push =
-        || Work::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), b"job")] };
+        || JobOp::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), b"job")] };
     let second = Duration::from_secs(1);
     alone.call(push());
     alone.pass(second, true);

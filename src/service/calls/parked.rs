@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use crate::event::{CallId, Effect, Refusal, Unavailable};
 use crate::operation::work::limits::MAX_IDS;
-use crate::operation::work::{Done, Riders, Work};
-use crate::operation::{Command, Executed, Name, Operation, Reply, Upkeep};
+use crate::operation::work::{JobOp, JobReply, ReceiveExtras};
+use crate::operation::{Command, Executed, InternalOp, Name, Operation, Reply};
 use crate::planted::planted;
 use crate::service::{Cluster, Service};
 use crate::types::Instant;
@@ -112,15 +112,15 @@ impl Parked {
 impl Service {
     /// A call may wait for items until this time.
     pub(super) fn may_wait(&mut self, call: CallId, operation: &Operation, until: Instant) {
-        let Command::Work(work) = &operation.command else {
+        let Command::Job(work) = &operation.command else {
             return;
         };
-        if let Work::Receive { queues, most, lease, riders } = &**work {
+        if let JobOp::Receive { queues, most, lease, extras } = &**work {
             let receive = Receive {
                 queues: queues.clone(),
                 most: *most,
                 lease: *lease,
-                worker: riders.worker.clone(),
+                worker: extras.worker.clone(),
                 has_acked: false,
                 until,
                 empty: None,
@@ -147,21 +147,21 @@ impl Service {
         self.parked.returned(call);
         if let Some(receive) = self.parked.receives.get_mut(&call) {
             let found_nothing = match &executed.result {
-                Ok(Reply::Done(Done::Received(items))) => items.is_empty(),
+                Ok(Reply::Job(JobReply::Received(items))) => items.is_empty(),
                 // A worker must hear at once that it has lost a lease.
-                Ok(Reply::Done(Done::Exchanged(lost, items))) => {
+                Ok(Reply::Job(JobReply::Exchanged(lost, items))) => {
                     items.is_empty() && (*lost == 0 || planted!(self, WaitAfterLostAck))
                 }
                 _ => false,
             };
             if receive.has_acked && !planted!(self, WakeForgetsAcks) {
                 let items = match executed.result {
-                    Ok(Reply::Done(Done::Received(items))) => items,
+                    Ok(Reply::Job(JobReply::Received(items))) => items,
                     _ => Vec::new(),
                 };
-                executed.result = Ok(Reply::Done(Done::Exchanged(0, items)));
+                executed.result = Ok(Reply::Job(JobReply::Exchanged(0, items)));
             }
-            receive.has_acked |= matches!(executed.result, Ok(Reply::Done(Done::Exchanged(..))));
+            receive.has_acked |= matches!(executed.result, Ok(Reply::Job(JobReply::Exchanged(..))));
             if found_nothing && !receive.is_over && self.calls.is_open(call) {
                 receive.empty = Some(executed);
                 if !planted!(self, WaitUnwatched) {
@@ -186,7 +186,7 @@ impl Service {
     /// Nobody heard that these items were handed out: others may have them at once.
     pub(in crate::service) fn give_back(&mut self, leases: Vec<u64>) {
         for leases in leases.chunks(MAX_IDS) {
-            self.calls.unsent.add_upkeep(Upkeep::GiveBack { leases: leases.to_vec() });
+            self.calls.unsent.add_internal(InternalOp::GiveBack { leases: leases.to_vec() });
         }
     }
 
@@ -200,11 +200,11 @@ impl Service {
 
     /// Sends parked receives again for which there may be items: of each queue as many as it lacks, who waits longest first.
     pub(in crate::service) fn wake_parked(&mut self, cluster: &impl Cluster, now: Instant) {
-        let mut stirred = self.state.queues.take_stirred();
-        stirred.extend(std::mem::take(&mut self.parked.looked_at_again));
+        let mut woken = self.state.queues.take_woken();
+        woken.extend(std::mem::take(&mut self.parked.looked_at_again));
         // Counting what is available takes time in a queue with groups.
-        stirred.retain(|name| self.parked.waiting.contains_key(name));
-        for name in stirred {
+        woken.retain(|name| self.parked.waiting.contains_key(name));
+        for name in woken {
             let available = self.state.queues.available(&name);
             let asked = self.parked.asked.get(&name).copied().unwrap_or(0);
             let mut free = available.saturating_sub(asked);
@@ -248,8 +248,8 @@ impl Service {
         receive.woken = Some((name.clone(), most.into()));
         *self.parked.asked.entry(name.clone()).or_default() += u64::from(most);
         let (queues, lease) = (receive.queues.clone(), receive.lease);
-        let riders = Riders { acks: Vec::new(), worker: receive.worker.clone() };
-        let again = Operation::new(Work::Receive { queues, most, lease, riders }, None);
+        let extras = ReceiveExtras { acks: Vec::new(), worker: receive.worker.clone() };
+        let again = Operation::new(JobOp::Receive { queues, most, lease, extras }, None);
         self.send_or_hold(cluster, now, call, again);
         most.into()
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::operation::{SlotBatch, Upkeep};
+use crate::operation::{InternalOp, SlotBatch};
 use crate::planted::planted;
 use crate::queue::Taken;
 use crate::service::{Cluster, Service};
@@ -51,7 +51,7 @@ impl Service {
         while let Some(first) = self.refills.due.first_entry().filter(|it| it.key().0 <= now) {
             let ((_, batch), count) = first.remove_entry();
             if self.state.queues.holds(batch) && !cluster.is_leaving() {
-                self.calls.unsent.add_timed(Upkeep::Refill { batch, count });
+                self.calls.unsent.add_timed(InternalOp::Refill { batch, count });
             }
         }
     }

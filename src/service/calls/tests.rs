@@ -6,8 +6,8 @@ use super::admit::Call;
 use crate::config::{Config, UNSENT_BYTES};
 use crate::event::{CallId, Effect, Refusal, Unavailable};
 use crate::operation::work::limits::MAX_IDS;
-use crate::operation::work::{Content, Riders, Work};
-use crate::operation::{Action, Command, Operation, Upkeep, decode_operations};
+use crate::operation::work::{Content, JobOp, ReceiveExtras};
+use crate::operation::{Command, IntegerOp, InternalOp, Operation, decode_operations};
 use crate::service::{Cluster, Service};
 use crate::types::{Incarnation, Instant, Level, LocalSeq, Member, Quorum, ReplicaId, ReplicaSet};
 
@@ -88,21 +88,21 @@ fn service() -> Service {
 
 fn push() -> Operation {
     let items = vec![Content::new(1, Vec::new(), b"a")];
-    Operation::new(Work::Push { queue: "mail".into(), items }, None)
+    Operation::new(JobOp::Push { queue: "mail".into(), items }, None)
 }
 
 /// What waits to be multicast and is no caller's, as the others will read it.
-fn upkeep(service: &mut Service) -> Vec<Upkeep> {
+fn internal(service: &mut Service) -> Vec<InternalOp> {
     let mut payload = Vec::new();
-    if service.calls.unsent.has_upkeep() {
+    if service.calls.unsent.has_internal() {
         payload = service.calls.pack(START, LocalSeq(1), usize::MAX, Level::WIDE, false);
     }
     let operations = decode_operations(&payload).expect("replicas read what replicas write");
-    let upkeep = |operation: Operation| match operation.command {
-        Command::Upkeep(upkeep) => Upkeep::clone(&upkeep),
+    let internal = |operation: Operation| match operation.command {
+        Command::Internal(internal) => InternalOp::clone(&internal),
         other => panic!("{other:?}"),
     };
-    operations.into_iter().map(upkeep).collect()
+    operations.into_iter().map(internal).collect()
 }
 
 /// An operation with more leases would be unreadable.
@@ -111,8 +111,8 @@ fn however_much_was_handed_to_one_that_is_gone_is_given_back() {
     let mut service = service();
     let handed: Vec<u64> = (1..=2 * MAX_IDS as u64 + 5).collect();
     service.give_back(handed.clone());
-    let given_back = upkeep(&mut service).into_iter().flat_map(|upkeep| match upkeep {
-        Upkeep::GiveBack { leases } => leases,
+    let given_back = internal(&mut service).into_iter().flat_map(|internal| match internal {
+        InternalOp::GiveBack { leases } => leases,
         other => panic!("{other:?}"),
     });
     assert_eq!(given_back.collect::<Vec<_>>(), handed);
@@ -122,11 +122,11 @@ fn however_much_was_handed_to_one_that_is_gone_is_given_back() {
 #[test]
 fn ticks_that_cannot_leave_do_not_pile_up() {
     let mut service = service();
-    let receive = Work::Receive {
+    let receive = JobOp::Receive {
         queues: vec!["mail".into()],
         most: 1,
         lease: None,
-        riders: Default::default(),
+        extras: Default::default(),
     };
     for operation in [push(), Operation::new(receive, None)] {
         service.state.replay(ME, &operation);
@@ -134,7 +134,7 @@ fn ticks_that_cannot_leave_do_not_pile_up() {
     for second in 1..=100 {
         service.tick(ALONE, START + Duration::from_secs(second));
     }
-    assert_eq!(upkeep(&mut service), [Upkeep::Tick { from: 0 }]);
+    assert_eq!(internal(&mut service), [InternalOp::Tick { from: 0 }]);
 }
 
 /// Otherwise, a producer that uploads much would keep workers from acking.
@@ -148,7 +148,7 @@ fn long_pushes_that_wait_refuse_only_pushes() {
         service.call(ALONE, START, call, &mut effects);
         if id == 1 {
             let bytes = vec![0; UNSENT_BYTES].into();
-            service.calls.unsent.add_upkeep(Upkeep::Piece { upload: 1, bytes });
+            service.calls.unsent.add_internal(InternalOp::Piece { upload: 1, bytes });
         }
         match effects.as_slice() {
             [] => false,
@@ -158,18 +158,18 @@ fn long_pushes_that_wait_refuse_only_pushes() {
     };
     assert!(!is_refused(1, push()));
     assert!(is_refused(2, push()));
-    assert!(!is_refused(3, Operation::new(Work::Ack { leases: vec![1] }, None)));
-    assert!(!is_refused(4, Operation::new(Action::Create { label: 7 }, None)));
+    assert!(!is_refused(3, Operation::new(JobOp::Ack { leases: vec![1] }, None)));
+    assert!(!is_refused(4, Operation::new(IntegerOp::Create { label: 7 }, None)));
 }
 
 #[test]
 fn during_an_upgrade_a_receive_goes_without_riders() {
     for (acks, waits) in [(&[][..], true), (&[1], false)] {
-        let riders = Riders { acks: acks.to_vec(), worker: Some("w".into()) };
-        let receive = Work::Receive { queues: vec!["mail".into()], most: 1, lease: None, riders };
+        let extras = ReceiveExtras { acks: acks.to_vec(), worker: Some("w".into()) };
+        let receive = JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras };
         let (id, operation) = (CallId(1), Operation::new(receive, None));
         let mut call = Call { id, operation, deadline: Instant(9), wait_until: Some(Instant(8)) };
-        service().strip_unknown_riders(&Alone(Level::WORK), &mut call);
+        service().strip_unknown_extras(&Alone(Level::WORK), &mut call);
         assert_eq!(call.operation.level(), Level::WORK);
         assert_eq!(call.wait_until.is_some(), waits);
     }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::refills::Refills;
-use crate::operation::Upkeep;
+use crate::operation::InternalOp;
 use crate::planted::planted;
 use crate::service::{Cluster, Service};
 use crate::types::{Instant, LocalSeq};
@@ -72,11 +72,11 @@ impl Service {
         let shows = self.state.queues.clock();
         let is_overdue = self.state.queues.is_overdue();
         // While nothing can be multicast one waits, not one for each second.
-        if !self.calls.unsent.has_upkeep() && !cluster.waits_for_slice(self.ticks.sent_in) {
+        if !self.calls.unsent.has_internal() && !cluster.waits_for_slice(self.ticks.sent_in) {
             self.ticks.sent_in = cluster.next_message();
-            self.calls.unsent.add_upkeep(match is_overdue {
-                true => Upkeep::Sweep { at: shows },
-                false => Upkeep::Tick { from: shows },
+            self.calls.unsent.add_internal(match is_overdue {
+                true => InternalOp::Sweep { at: shows },
+                false => InternalOp::Tick { from: shows },
             });
         }
         self.ticks.not_before = now + if is_overdue { RANK } else { SECOND };

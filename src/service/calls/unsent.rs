@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::uploads::Upload;
 use crate::event::CallId;
-use crate::operation::{Command, Operation, Upkeep, decode_operations};
+use crate::operation::{Command, InternalOp, Operation, decode_operations};
 use crate::types::Level;
 
 /// Lengths are compared in steps of so many bytes. An operation below one step is short.
@@ -68,9 +68,9 @@ pub(super) struct Packed {
 #[derive(Debug, Default)]
 pub(crate) struct Unsent {
     /// What is no caller's. It goes first: there is little of it.
-    upkeep: VecDeque<Waiting>,
+    internal: VecDeque<Waiting>,
     /// What the calendar and rates call for. There can be much of it, so it takes at most half of a message.
-    timed: VecDeque<(Discriminant<Upkeep>, Waiting)>,
+    timed: VecDeque<(Discriminant<InternalOp>, Waiting)>,
     /// Receives that must not leave yet, each with the time of the calendar when it came, once that is known.
     held: BTreeMap<CallId, (Operation, Option<u64>)>,
     /// Callers' operations. Ids rise with time.
@@ -112,29 +112,30 @@ impl Unsent {
     }
 
     /// Sends what is no caller's.
-    pub(crate) fn add_upkeep(&mut self, upkeep: Upkeep) {
-        self.add_own(upkeep.into());
+    pub(crate) fn add_internal(&mut self, internal: InternalOp) {
+        self.add_own(internal.into());
     }
 
     /// The same for any command.
     pub(crate) fn add_own(&mut self, command: Command) {
         let raises =
-            matches!(&command, Command::Upkeep(it) if matches!(**it, Upkeep::Raise { .. }));
-        let place = if raises { 0 } else { self.upkeep.len() };
+            matches!(&command, Command::Internal(it) if matches!(**it, InternalOp::Raise { .. }));
+        let place = if raises { 0 } else { self.internal.len() };
         let waiting = Waiting::new(Operation::new(command, None));
         self.bytes += waiting.len();
-        self.upkeep.insert(place, waiting);
+        self.internal.insert(place, waiting);
     }
 
     /// Sends `Due`, `Fire` or `Refill`.
-    pub(crate) fn add_timed(&mut self, upkeep: Upkeep) {
-        let (kind, waiting) = (discriminant(&upkeep), Waiting::new(Operation::new(upkeep, None)));
+    pub(crate) fn add_timed(&mut self, internal: InternalOp) {
+        let (kind, waiting) =
+            (discriminant(&internal), Waiting::new(Operation::new(internal, None)));
         self.bytes += waiting.len();
         self.timed.push_back((kind, waiting));
     }
 
     /// Whether one of that kind waits.
-    pub(crate) fn has_timed(&self, like: &Upkeep) -> bool {
+    pub(crate) fn has_timed(&self, like: &InternalOp) -> bool {
         self.timed.iter().any(|(kind, _)| *kind == discriminant(like))
     }
 
@@ -159,13 +160,13 @@ impl Unsent {
     }
 
     /// Whether anything waits that is no caller's, and not the calendar's.
-    pub(super) fn has_upkeep(&self) -> bool {
-        !self.upkeep.is_empty()
+    pub(super) fn has_internal(&self) -> bool {
+        !self.internal.is_empty()
     }
 
     /// The least room in which [`Self::pack`] takes something while long operations must wait, in bytes. None if only those wait.
-    pub(crate) fn least_room(&self) -> Option<usize> {
-        if self.has_upkeep() || !self.timed.is_empty() {
+    pub(crate) fn least_message(&self) -> Option<usize> {
+        if self.has_internal() || !self.timed.is_empty() {
             return Some(0);
         }
         self.shortest_first().next().map(|(_, length)| length).filter(|length| *length < STEP)
@@ -207,13 +208,13 @@ impl Unsent {
     pub(super) fn pack(&mut self, limit: usize, level: Level, only_short: bool) -> Packed {
         let room = if only_short { 0 } else { limit.min(self.bytes()) };
         let mut message = Packed { level, payload: Vec::with_capacity(room), calls: Vec::new() };
-        while let Some(next) = self.upkeep.front()
+        while let Some(next) = self.internal.front()
             && (message.payload.len() + next.len() <= limit || message.calls.is_empty())
         {
             next.write(&mut message.payload);
             message.calls.push(None);
             self.bytes -= next.len();
-            self.upkeep.pop_front();
+            self.internal.pop_front();
         }
         if let Some(&call) = self.configures.first() {
             if message.calls.is_empty() {
@@ -342,6 +343,6 @@ mod tests {
         add(&mut unsent, 0, 2_000);
         add(&mut unsent, 1, 900);
         assert_eq!(next(&mut unsent, true), [1]);
-        assert_eq!(unsent.least_room(), None);
+        assert_eq!(unsent.least_message(), None);
     }
 }

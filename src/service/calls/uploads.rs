@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use crate::event::CallId;
-use crate::operation::{Operation, Upkeep};
+use crate::operation::{InternalOp, Operation};
 use crate::queue::check_of;
 use crate::types::Level;
 
@@ -29,29 +29,30 @@ impl Upload {
 
     /// How many bytes have yet to leave, the end included.
     pub(super) fn rest(&self) -> usize {
-        self.operation.len() - self.sent + Upkeep::PIECE_OVERHEAD + Upkeep::WHOLE_LEN
+        self.operation.len() - self.sent + InternalOp::PIECE_OVERHEAD + InternalOp::WHOLE_LEN
     }
 
     /// Appends the next piece, as far as there is room. Says whether it did.
     pub(super) fn pack_piece(&mut self, limit: usize, payload: &mut Vec<u8>) -> bool {
         let rest = self.operation.len() - self.sent;
-        let room = limit.saturating_sub(payload.len() + Upkeep::PIECE_OVERHEAD);
+        let room = limit.saturating_sub(payload.len() + InternalOp::PIECE_OVERHEAD);
         if rest == 0 || room < LEAST_PIECE.min(rest) {
             return false;
         }
         let bytes = self.operation.slice(self.sent..self.sent + rest.min(room));
         self.sent += bytes.len();
-        Operation::new(Upkeep::Piece { upload: self.number, bytes }, None).encode(payload);
+        Operation::new(InternalOp::Piece { upload: self.number, bytes }, None).encode(payload);
         true
     }
 
     /// Appends the end, if all pieces have left and there is room. Says whether it did.
     pub(super) fn pack_end(&self, limit: usize, level: Level, payload: &mut Vec<u8>) -> bool {
-        if self.sent < self.operation.len() || payload.len() + Upkeep::WHOLE_LEN > limit {
+        if self.sent < self.operation.len() || payload.len() + InternalOp::WHOLE_LEN > limit {
             return false;
         }
         let (length, check) = (self.operation.len() as u64, check_of(&self.operation, level));
-        Operation::new(Upkeep::Whole { upload: self.number, length, check }, None).encode(payload);
+        Operation::new(InternalOp::Whole { upload: self.number, length, check }, None)
+            .encode(payload);
         true
     }
 }

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use crate::event::{Reason, Refusal, Space};
-use crate::operation::Upkeep;
+use crate::operation::InternalOp;
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::service::{Cluster, Service};
 use crate::types::{Instant, Level, ReplicaId, ReplicaSet};
-use crate::wire::Fill;
+use crate::wire::SpaceReport;
 
 /// How soon a limit is sent again: it can get lost with a view.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -21,8 +21,8 @@ pub(in crate::service) fn slack(memory: u64) -> u64 {
 
 impl Service {
     /// How full this replica is.
-    pub(in crate::service) fn fill(&self, cluster: &impl Cluster) -> Fill {
-        Fill {
+    pub(in crate::service) fn fill(&self, cluster: &impl Cluster) -> SpaceReport {
+        SpaceReport {
             memory: self.config.memory,
             state: self.state.queues.state_memory(),
             bodies: self.state.queues.bodies().bytes(),
@@ -33,16 +33,17 @@ impl Service {
 
     /// Storage tells how much room there is.
     pub(in crate::service) fn on_space(&mut self, space: Space) {
-        self.fills.space = Some(space);
+        self.space_usage.space = Some(space);
         self.judge_disk();
     }
 
     pub(in crate::service) fn judge_disk(&mut self) {
-        let Some(space) = self.fills.space else { return };
+        let Some(space) = self.space_usage.space else { return };
         // A quarter more ends the shortage, so that it does not come and go with each write.
-        let needed = self.reserve() + if self.fills.is_short { self.reserve() / 4 } else { 0 };
+        let needed =
+            self.reserve() + if self.space_usage.is_short { self.reserve() / 4 } else { 0 };
         let is_short = space.free < needed && !planted!(self, NoReserve);
-        if std::mem::replace(&mut self.fills.is_short, is_short) == is_short {
+        if std::mem::replace(&mut self.space_usage.is_short, is_short) == is_short {
             return;
         }
         let (replica, free) = (self.me.id, space.free);
@@ -56,7 +57,7 @@ impl Service {
 
     /// How much of the disk must stay free, in bytes: room for the next snapshot, and for the log until then.
     pub(super) fn reserve(&self) -> u64 {
-        let Some(Space { size, .. }) = self.fills.space else { return 0 };
+        let Some(Space { size, .. }) = self.space_usage.space else { return 0 };
         let snapshot = self.state.queues.state_memory() + self.state.queues.bodies().loose_bytes();
         snapshot + self.log_reserve(size)
     }
@@ -67,8 +68,8 @@ impl Service {
 
     /// How many bytes of pushes can be in progress here before the disk is tight. Each voter may have as many, and each byte
     /// goes to the log and to a file.
-    pub(in crate::service) fn room_for_pushes(&self, cluster: &impl Cluster) -> usize {
-        let Some(Space { size, free, .. }) = self.fills.space else { return usize::MAX };
+    pub(in crate::service) fn space_for_pushes(&self, cluster: &impl Cluster) -> usize {
+        let Some(Space { size, free, .. }) = self.space_usage.space else { return usize::MAX };
         let room = free.saturating_add(self.log_reserve(size) / 2).saturating_sub(self.reserve());
         usize::try_from(room).unwrap_or(usize::MAX) / (2 * cluster.quorum().voters.len())
     }
@@ -77,12 +78,13 @@ impl Service {
     fn disk_is_tight(&self, cluster: &impl Cluster) -> bool {
         let is_tight =
             |space: Space| space.free + self.log_reserve(space.size) / 2 < self.reserve();
-        self.fills.is_short && self.fills.space.is_some_and(is_tight) || cluster.cannot_spill()
+        self.space_usage.is_short && self.space_usage.space.is_some_and(is_tight)
+            || cluster.cannot_spill()
     }
 
     /// Whether its disk is nearly full.
     pub(in crate::service) fn disk_is_short(&self, cluster: &impl Cluster) -> bool {
-        self.fills.is_short || cluster.cannot_spill()
+        self.space_usage.is_short || cluster.cannot_spill()
     }
 
     /// The refusal of a push, if disks are too full for one. A push that also acks can use some of the reserve: otherwise, the
@@ -93,21 +95,21 @@ impl Service {
         now: Instant,
         acks: bool,
     ) -> Option<Refusal> {
-        let is_full = |fill: Fill| if acks { fill.is_tight } else { fill.is_short };
+        let is_full = |fill: SpaceReport| if acks { fill.is_tight } else { fill.is_short };
         let voters = cluster.quorum().voters;
         let short = (cluster.connected(now) & voters)
-            .filter(|id| self.known_fill(cluster, id).is_some_and(is_full));
+            .filter(|id| self.known_space_report(cluster, id).is_some_and(is_full));
         (!short.is_empty() && !voters.has_majority_in(cluster.able(now) - short))
             .then(|| Refusal::DisksShort { replicas: short.iter().collect() })
     }
 
     /// None for a replica that has told nothing, such as one of the release before.
-    pub(in crate::service) fn known_fill(
+    pub(in crate::service) fn known_space_report(
         &self,
         cluster: &impl Cluster,
         id: ReplicaId,
-    ) -> Option<Fill> {
-        if id == self.me.id { Some(self.fill(cluster)) } else { self.fills.told[id.index()] }
+    ) -> Option<SpaceReport> {
+        if id == self.me.id { Some(self.fill(cluster)) } else { self.space_usage.told[id.index()] }
     }
 
     pub(in crate::service) fn consider_stepping_aside(
@@ -117,14 +119,16 @@ impl Service {
     ) {
         let own = self.fill(cluster);
         // The fullest state that this replica may have to catch up with.
-        let sources = cluster.sources(now).iter().filter_map(|id| self.known_fill(cluster, id));
+        let sources =
+            cluster.sources(now).iter().filter_map(|id| self.known_space_report(cluster, id));
         let (ahead, is_member) =
             (sources.max_by_key(|fill| fill.state).unwrap_or(own), cluster.rank().is_some());
         let holds = |memory: u64, slack: u64| ahead.state <= Queues::largest_state(memory) + slack;
-        let has_room = |fill: Fill| !fill.is_short && holds(fill.memory, 0);
+        let has_capacity = |fill: SpaceReport| !fill.is_short && holds(fill.memory, 0);
         let others = cluster.able(now) - ReplicaSet::of(self.me.id);
-        let others = others.filter(|id| self.known_fill(cluster, id).is_some_and(has_room));
-        let slack = if self.fills.aside.is_some() { 0 } else { slack(own.memory) };
+        let others =
+            others.filter(|id| self.known_space_report(cluster, id).is_some_and(has_capacity));
+        let slack = if self.space_usage.aside.is_some() { 0 } else { slack(own.memory) };
         // A copy is held twice, decoded and encoded, beside the state that it replaces.
         let largest = Queues::largest_state(own.memory);
         let is_crowded = !is_member && own.state > largest + slack && ahead.state > largest / 2;
@@ -137,33 +141,33 @@ impl Service {
             lack == Some(Reason::MemoryFull) && ahead.state > own.state + own.memory / 16;
         let is_spare = cluster.quorum().is_met_by(others) && !planted!(self, NeverStepAside);
         let aside = lack.filter(|_| is_spare || is_outgrown);
-        let held = |fill: Fill| fill.state + fill.bodies;
-        self.fills.learns_to_free =
+        let held = |fill: SpaceReport| fill.state + fill.bodies;
+        self.space_usage.learns_to_free =
             aside == Some(Reason::StorageFull) && held(ahead) < held(own) / 4 * 3;
-        self.fills.was_outgrown =
-            aside == Some(Reason::MemoryFull) || self.fills.was_outgrown && !is_member;
-        self.fills.aside = aside;
+        self.space_usage.was_outgrown =
+            aside == Some(Reason::MemoryFull) || self.space_usage.was_outgrown && !is_member;
+        self.space_usage.aside = aside;
     }
 
     /// The first member keeps the state's limit at the memory that a majority of the voters has.
     pub(in crate::service) fn send_limit(&mut self, cluster: &impl Cluster, now: Instant) {
         if cluster.rank() != Some(0)
             || self.state.queues.level() < Level::WIDE
-            || now < self.fills.next_limit
+            || now < self.space_usage.next_limit
         {
             return;
         }
         let voters = cluster.quorum().voters;
         let mut memories: Vec<u64> = (cluster.connected(now) & voters)
             .iter()
-            .filter_map(|id| Some(self.known_fill(cluster, id)?.memory))
+            .filter_map(|id| Some(self.known_space_report(cluster, id)?.memory))
             .collect();
         memories.sort_unstable_by(|one, other| other.cmp(one));
         if let Some(&memory) = memories.get(voters.majority() - 1).filter(|memory| **memory > 0)
             && self.state.queues.memory_limit() != Some(memory)
         {
-            self.calls.unsent.add_upkeep(Upkeep::Limit { memory });
-            self.fills.next_limit = now + LIMIT_INTERVAL;
+            self.calls.unsent.add_internal(InternalOp::Limit { memory });
+            self.space_usage.next_limit = now + LIMIT_INTERVAL;
         }
     }
 }

@@ -22,16 +22,16 @@ pub(crate) struct Headroom {
 
 impl Headroom {
     pub(in crate::service) fn of(service: &Service) -> Self {
-        let fills = &service.fills;
+        let space_usage = &service.space_usage;
         let for_file =
-            fills.space.map(|it| it.free.saturating_sub(service.log_reserve(it.size) / 4));
+            space_usage.space.map(|it| it.free.saturating_sub(service.log_reserve(it.size) / 4));
         Self {
-            lack: fills.aside,
-            can_learn: fills.aside.is_none() || fills.learns_to_free,
-            needs_copy: fills.learns_to_free || fills.was_outgrown,
-            is_short: fills.is_short,
+            lack: space_usage.aside,
+            can_learn: space_usage.aside.is_none() || space_usage.learns_to_free,
+            needs_copy: space_usage.learns_to_free || space_usage.was_outgrown,
+            is_short: space_usage.is_short,
             for_file: for_file.unwrap_or(u64::MAX),
-            stored: fills.space.map(|space| space.stored),
+            stored: space_usage.space.map(|space| space.stored),
         }
     }
 }

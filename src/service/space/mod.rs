@@ -11,14 +11,14 @@ pub(super) mod headroom;
 pub(super) mod usage;
 
 use crate::event::{Reason, Space};
-use crate::types::{Instant, MAX_PLACES, ReplicaId};
-use crate::wire::Fill;
+use crate::types::{Instant, MAX_SLOTS, ReplicaId};
+use crate::wire::SpaceReport;
 
 /// What this replica knows about its room, and that of the others.
 #[derive(Debug, Default)]
-pub(crate) struct Fills {
+pub(crate) struct SpaceUsage {
     /// What each of the others told last.
-    told: [Option<Fill>; MAX_PLACES],
+    told: [Option<SpaceReport>; MAX_SLOTS],
     /// What storage told last.
     space: Option<Space>,
     is_short: bool,
@@ -32,14 +32,14 @@ pub(crate) struct Fills {
     next_limit: Instant,
 }
 
-impl Fills {
+impl SpaceUsage {
     /// A copy has replaced the state.
     pub(crate) fn note_copy(&mut self) {
         self.was_outgrown = false;
     }
 
     /// Another replica has told how full it is. None if its place has another machine, or none.
-    pub(crate) fn note(&mut self, id: ReplicaId, fill: Option<Fill>) {
+    pub(crate) fn note(&mut self, id: ReplicaId, fill: Option<SpaceReport>) {
         self.told[id.index()] = fill;
     }
 }

@@ -45,7 +45,8 @@ pub struct Usage {
 
 impl Service {
     pub(in crate::service) fn usage(&self, cluster: &impl Cluster) -> Usage {
-        let (bodies, space) = (self.state.queues.bodies(), self.fills.space.unwrap_or_default());
+        let (bodies, space) =
+            (self.state.queues.bodies(), self.space_usage.space.unwrap_or_default());
         let (items_memory, items_memory_limit) = self.state.queues.fill();
         Usage {
             memory: self.config.memory,

@@ -11,13 +11,13 @@ const BUCKET: u64 = 256;
 
 /// Where a body is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub(super) stub: Stub,
     pub(super) file: u32,
     pub(super) offset: u32,
 }
 
-impl Place {
+impl Location {
     fn end(self) -> u64 {
         u64::from(self.offset) + u64::from(self.stub.length)
     }
@@ -38,7 +38,7 @@ pub(super) struct File {
 #[derive(Debug, Default)]
 pub(super) struct Catalog {
     /// By number / [`BUCKET`], each list in the order of the stubs.
-    places: BTreeMap<u64, Vec<Place>>,
+    places: BTreeMap<u64, Vec<Location>>,
     pub(super) files: BTreeMap<u32, File>,
     /// The bytes of all bodies that it points to.
     pub(super) bytes: u64,
@@ -59,7 +59,8 @@ impl Catalog {
             let mut places = self.places.remove(&bucket).unwrap_or_default();
             places.reserve_exact(neighbours.len());
             for &stub in neighbours {
-                let new = Place { stub, file, offset: u32::try_from(offset).unwrap_or(u32::MAX) };
+                let new =
+                    Location { stub, file, offset: u32::try_from(offset).unwrap_or(u32::MAX) };
                 offset += u64::from(stub.length);
                 let at = places.partition_point(|place| place.stub < stub);
                 match places.get_mut(at).filter(|place| place.stub == stub) {
@@ -73,13 +74,13 @@ impl Catalog {
         }
     }
 
-    pub(super) fn find(&self, stub: Stub) -> Option<Place> {
+    pub(super) fn find(&self, stub: Stub) -> Option<Location> {
         let places = self.places.get(&(stub.number / BUCKET))?;
         places.get(places.binary_search_by_key(&stub, |place| place.stub).ok()?).copied()
     }
 
     /// The places that it has in a file.
-    pub(super) fn places_in(&self, file: u32) -> Vec<Place> {
+    pub(super) fn places_in(&self, file: u32) -> Vec<Location> {
         let Some(File { numbers, .. }) = self.files.get(&file) else { return Vec::new() };
         let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
         near.flat_map(|(_, places)| places).filter(|place| place.file == file).copied().collect()
@@ -93,7 +94,7 @@ impl Catalog {
     }
 
     /// Forgets a place that cannot be read. False if the body has moved meanwhile, or was forgotten.
-    pub(super) fn forget_damaged(&mut self, damaged: Place) -> bool {
+    pub(super) fn forget_damaged(&mut self, damaged: Location) -> bool {
         let is_known = self.find(damaged.stub) == Some(damaged);
         if is_known {
             self.forget_near(damaged.stub.number, |place| place == damaged);
@@ -117,9 +118,13 @@ impl Catalog {
     }
 
     /// Forgets the places that pass a test in one list: the first with numbers from `from` on. Gives where the next begins.
-    pub(super) fn forget_near(&mut self, from: u64, goes: impl Fn(Place) -> bool) -> Option<u64> {
+    pub(super) fn forget_near(
+        &mut self,
+        from: u64,
+        goes: impl Fn(Location) -> bool,
+    ) -> Option<u64> {
         let (&bucket, places) = self.places.range_mut(from / BUCKET..).next()?;
-        let gone: Vec<Place> = places.extract_if(.., |place| goes(*place)).collect();
+        let gone: Vec<Location> = places.extract_if(.., |place| goes(*place)).collect();
         places.shrink_to_fit();
         if places.is_empty() {
             self.places.remove(&bucket);
@@ -128,7 +133,7 @@ impl Catalog {
         (bucket + 1).checked_mul(BUCKET)
     }
 
-    fn release(&mut self, place: Place) {
+    fn release(&mut self, place: Location) {
         let length = u64::from(place.stub.length);
         self.bytes -= length;
         self.files.entry(place.file).and_modify(|file| file.needed -= length);

@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use self::catalog::{Catalog, Place};
+use self::catalog::{Catalog, Location};
 use self::check::Check;
 use self::file::{MAX_BODIES, length_of, name_of, number_of};
 pub use self::spilling::{SpillLimits, Spilling};
@@ -136,13 +136,13 @@ impl BodyFiles {
     /// # Errors
     /// If the system fails for another reason than damage, such as too many open files.
     pub fn read(&self, disk: &impl Disk, stubs: &[Stub]) -> io::Result<Vec<Option<Bytes>>> {
-        let places: Vec<Option<Place>> = {
+        let places: Vec<Option<Location>> = {
             let shared = self.lock();
             stubs.iter().map(|stub| shared.catalog.find(*stub)).collect()
         };
         let mut bodies = Vec::with_capacity(stubs.len());
         for run in places.chunk_by(|one, next| one.zip(*next).is_some_and(is_followed)) {
-            let run: Vec<Place> = run.iter().flatten().copied().collect();
+            let run: Vec<Location> = run.iter().flatten().copied().collect();
             if run.is_empty() {
                 bodies.push(None);
             }
@@ -180,14 +180,14 @@ impl BodyFiles {
 }
 
 /// Whether two bodies are read together.
-fn is_followed((one, next): (Place, Place)) -> bool {
+fn is_followed((one, next): (Location, Location)) -> bool {
     one.file == next.file
         && one.offset.checked_add(one.stub.length) == Some(next.offset)
         && one.offset / READ_AT_ONCE == next.offset / READ_AT_ONCE
 }
 
 /// The bodies at places that follow each other. None for each that is not there as its stub says.
-fn read_run(disk: &impl Disk, run: &[Place]) -> io::Result<Vec<Option<Bytes>>> {
+fn read_run(disk: &impl Disk, run: &[Location]) -> io::Result<Vec<Option<Bytes>>> {
     let Some(first) = run.first() else { return Ok(Vec::new()) };
     let length = run.iter().map(|place| place.stub.length as usize).sum();
     let mut bytes = match disk.read_at(&name_of(first.file), first.offset.into(), length) {
@@ -197,7 +197,7 @@ fn read_run(disk: &impl Disk, run: &[Place]) -> io::Result<Vec<Option<Bytes>>> {
         }
         Err(error) => return Err(error),
     };
-    let body = |Place { stub, .. }: &Place| {
+    let body = |Location { stub, .. }: &Location| {
         let body = bytes.split_to(bytes.len().min(stub.length as usize));
         stub.matches(&body).then_some(body)
     };

@@ -4,7 +4,7 @@
 use std::ops::RangeInclusive;
 use std::sync::PoisonError;
 
-use super::catalog::{File, Place};
+use super::catalog::{File, Location};
 use super::file::name_of;
 use super::{BodyFiles, Shared, unless_absent};
 use crate::storage::disk::Disk;
@@ -74,7 +74,7 @@ impl BodyFiles {
             // A list at a time, so that readers do not wait.
             let mut shared = self.lock();
             let held = shared.held.unwrap_or(0);
-            let goes = |Place { stub, .. }| stub.number > held && is_garbage(stub.number);
+            let goes = |Location { stub, .. }| stub.number > held && is_garbage(stub.number);
             next = shared.catalog.forget_near(from, goes);
         }
     }

@@ -46,7 +46,7 @@ use window::{Seen, Window};
 
 use super::dropped::{Dropped, Rival};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::types::{Incarnation, Level, MAX_PLACES, Member, ReplicaId};
+use crate::types::{Incarnation, Level, MAX_SLOTS, Member, ReplicaId};
 
 /// The versions of the datagram format that are opened. Version 7 can carry operations of `Queues`, and version 8 has the
 /// chunks of transfers. A replica of the release before opens all but the last.
@@ -349,7 +349,7 @@ struct KeptKey {
 impl Opener {
     /// The opener of replica `own` among `replicas`.
     pub fn new(cluster_key: &ClusterKey, own: ReplicaId, replicas: usize) -> Self {
-        let peers = std::iter::repeat_with(|| None).take(MAX_PLACES).collect();
+        let peers = std::iter::repeat_with(|| None).take(MAX_SLOTS).collect();
         Self {
             cluster_key: cluster_key.clone(),
             own,
@@ -372,7 +372,7 @@ impl Opener {
         self.replicas
     }
 
-    /// Changes that, to at most [`MAX_PLACES`].
+    /// Changes that, to at most [`MAX_SLOTS`].
     pub(crate) fn set_replicas(&mut self, replicas: usize) {
         self.replicas = replicas;
     }
@@ -422,8 +422,8 @@ impl Opener {
         let Prefix { sender, incarnation, counter, .. } = fields;
         if let Some(present) = peer.as_ref().filter(|peer| peer.incarnation < incarnation) {
             // A later tenure is no rival: the cluster gave it the place.
-            let is_same_tenure = present.incarnation.tenure() == incarnation.tenure();
-            if is_same_tenure && present.address != from && is_there(sender) {
+            let is_same_generation = present.incarnation.generation() == incarnation.generation();
+            if is_same_generation && present.address != from && is_there(sender) {
                 return Err(Dropped::IdInUse(Rival { id: sender, incarnation, number: counter }));
             }
             *peer = None;
@@ -442,7 +442,7 @@ impl Opener {
     pub(super) fn open_notice(&self, datagram: &[u8]) -> Result<OpenedNotice, Dropped> {
         let (prefix, sealed) = split(datagram).map_err(Dropped::Malformed)?;
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
-        self.check_address(&fields, &[NOTICE], MAX_PLACES)?;
+        self.check_address(&fields, &[NOTICE], MAX_SLOTS)?;
         let Prefix { sender, incarnation, counter: number, .. } = fields;
         let (body, _) = self.cluster_key.decrypt(&fields, prefix, sealed)?;
         Ok(OpenedNotice { sender, incarnation, number, body })

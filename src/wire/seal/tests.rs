@@ -9,8 +9,8 @@ use crate::test_tools::{Random, hex};
 const REPLICAS: usize = 3;
 const OWN: ReplicaId = ReplicaId(0);
 const SENDER: ReplicaId = ReplicaId(1);
-const LIFE: Incarnation = Incarnation(7);
-const KEY_LIFE: u64 = 1 << KEY_SHIFT;
+const INCARNATION: Incarnation = Incarnation(7);
+const KEY_LIFETIME: u64 = 1 << KEY_SHIFT;
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 
@@ -28,9 +28,9 @@ fn sealer(sender: ReplicaId, incarnation: Incarnation) -> Sealer {
 
 /// A sealer whose next datagram has this counter.
 fn sealer_at(counter: u64) -> Sealer {
-    let mut sealer = sealer(SENDER, LIFE);
+    let mut sealer = sealer(SENDER, INCARNATION);
     sealer.prefix.counter = counter - 1;
-    sealer.key = sealer.cluster_key.derive(SENDER, LIFE, sealer.prefix.key_number());
+    sealer.key = sealer.cluster_key.derive(SENDER, INCARNATION, sealer.prefix.key_number());
     sealer
 }
 
@@ -72,7 +72,7 @@ fn datagrams_have_these_bytes() {
         hex(&sealer.seal(b"body")),
         "06059f86d081884c7d6501080706050403020001000000000000004fce0d37a166d8419eb83d6b3717f6a87aa6b301"
     );
-    sealer.prefix.counter = KEY_LIFE - 1;
+    sealer.prefix.counter = KEY_LIFETIME - 1;
     assert_eq!(
         hex(&sealer.seal(b"body")),
         "06059f86d081884c7d650108070605040302000000400000000000d0e831eec88a6d2df7d01969af115f998e125f24"
@@ -81,13 +81,13 @@ fn datagrams_have_these_bytes() {
 
 #[test]
 fn a_datagram_opens_once() {
-    let (mut sealer, mut opener) = (sealer(SENDER, LIFE), opener());
+    let (mut sealer, mut opener) = (sealer(SENDER, INCARNATION), opener());
     let bodies: [&[u8]; 3] = [b"", b"one", &[0; 2_000]];
     for body in bodies {
         let datagram = sealer.seal(body);
         assert_eq!(datagram.len(), body.len() + SEAL_LEN);
         let opened = open(&mut opener, &datagram).unwrap();
-        assert_eq!((opened.sender, opened.incarnation), (SENDER, LIFE));
+        assert_eq!((opened.sender, opened.incarnation), (SENDER, INCARNATION));
         assert_eq!(opened.body, body);
         assert_eq!(dropped(&mut opener, &datagram), Dropped::Replayed);
     }
@@ -95,7 +95,7 @@ fn a_datagram_opens_once() {
 
 #[test]
 fn datagrams_may_overtake_each_other_within_the_window() {
-    let (mut sealer, mut opener) = (sealer(SENDER, LIFE), opener());
+    let (mut sealer, mut opener) = (sealer(SENDER, INCARNATION), opener());
     let datagrams: Vec<_> = (0..=WINDOW).map(|_| sealer.seal(b"x")).collect();
     let (oldest, others) = datagrams.split_first().unwrap();
     for datagram in others.iter().rev() {
@@ -111,7 +111,7 @@ fn datagrams_may_overtake_each_other_within_the_window() {
 #[test]
 fn whatever_the_order_each_opens_at_most_once() {
     let mut random = Random::new(1);
-    let (mut sealer, mut opener) = (sealer(SENDER, LIFE), opener());
+    let (mut sealer, mut opener) = (sealer(SENDER, INCARNATION), opener());
     let (mut sent, mut opened) = (Vec::new(), vec![false; 20_000]);
     for _ in 0..20_000 {
         sent.push(sealer.seal(b""));
@@ -126,7 +126,7 @@ fn whatever_the_order_each_opens_at_most_once() {
 #[test]
 fn a_new_life_ends_the_old_one() {
     let mut opener = opener();
-    let (mut old, mut new) = (sealer(SENDER, LIFE), sealer(SENDER, Incarnation(8)));
+    let (mut old, mut new) = (sealer(SENDER, INCARNATION), sealer(SENDER, Incarnation(8)));
     let (first, second, late) = (old.seal(b"1"), old.seal(b"2"), old.seal(b"3"));
     assert!(open(&mut opener, &second).is_ok());
     let born = new.seal(b"4");
@@ -137,13 +137,13 @@ fn a_new_life_ends_the_old_one() {
     assert_eq!(dropped(&mut opener, &born), Dropped::Replayed);
     // Its counters start anew, and another sender's life is its own affair.
     assert!(open(&mut opener, &new.seal(b"5")).is_ok());
-    assert!(open(&mut opener, &sealer(ReplicaId(2), LIFE).seal(b"6")).is_ok());
+    assert!(open(&mut opener, &sealer(ReplicaId(2), INCARNATION).seal(b"6")).is_ok());
 }
 
 #[test]
 fn a_later_incarnation_elsewhere_waits_until_the_present_one_is_gone() {
     let mut opener = opener();
-    let (mut present, mut later) = (sealer(SENDER, LIFE), sealer(SENDER, Incarnation(8)));
+    let (mut present, mut later) = (sealer(SENDER, INCARNATION), sealer(SENDER, Incarnation(8)));
     assert!(open(&mut opener, &present.seal(b"1")).is_ok());
     let (there, gone) = (|id| id == SENDER, |id| id != SENDER);
     let refused = later.seal(b"2");
@@ -161,7 +161,7 @@ fn a_later_incarnation_elsewhere_waits_until_the_present_one_is_gone() {
 
     // The present one may move. Where it is now, its next incarnation is known for it.
     assert!(opener.open(&present.seal(b"3"), ELSEWHERE, there).is_ok());
-    assert_eq!(opener.present(SENDER), Some((LIFE, ELSEWHERE)));
+    assert_eq!(opener.present(SENDER), Some((INCARNATION, ELSEWHERE)));
     assert!(opener.open(&refused, ELSEWHERE, there).is_ok());
     // One that is gone is in nobody's way.
     let mut last = sealer(SENDER, Incarnation(9));
@@ -173,7 +173,7 @@ fn a_later_incarnation_elsewhere_waits_until_the_present_one_is_gone() {
 #[test]
 fn what_is_not_ours_is_told_apart() {
     let mut opener = opener();
-    let good = sealer(SENDER, LIFE).seal(b"body");
+    let good = sealer(SENDER, INCARNATION).seal(b"body");
     let changed = |at: usize, to: u8| {
         let mut bytes = good.to_vec();
         bytes[at] = to;
@@ -186,7 +186,7 @@ fn what_is_not_ours_is_told_apart() {
     assert_eq!(dropped(&mut opener, &changed(10, 255)), Dropped::UnknownSender);
     assert_eq!(dropped(&mut opener, &changed(10, 0)), Dropped::OwnSender);
     assert_eq!(dropped(&mut opener, &changed(10, 2)), Dropped::BadTag);
-    assert_eq!(dropped(&mut opener, &sealer(OWN, LIFE).seal(b"body")), Dropped::OwnSender);
+    assert_eq!(dropped(&mut opener, &sealer(OWN, INCARNATION).seal(b"body")), Dropped::OwnSender);
     // No counter is 0.
     assert_eq!(dropped(&mut opener, &changed(19, 0)), Dropped::BadTag);
     assert!(open(&mut opener, &good).is_ok());
@@ -197,12 +197,12 @@ fn what_is_not_ours_is_told_apart() {
 fn another_secret_or_another_cluster_opens_nothing() {
     let mut opener = opener();
     let wrong_secret = ClusterKey::new(5, &[8; 32], ClusterId(1));
-    let datagram = Sealer::new(&wrong_secret, SENDER, LIFE).seal(b"body");
+    let datagram = Sealer::new(&wrong_secret, SENDER, INCARNATION).seal(b"body");
     assert_eq!(dropped(&mut opener, &datagram), Dropped::BadTag);
 
     // One secret for two clusters: the key differs, not just what the prefix says.
     let other_cluster = ClusterKey::new(5, &[9; 32], ClusterId(2));
-    let mut datagram = Sealer::new(&other_cluster, SENDER, LIFE).seal(b"body").to_vec();
+    let mut datagram = Sealer::new(&other_cluster, SENDER, INCARNATION).seal(b"body").to_vec();
     assert_eq!(dropped(&mut opener, &datagram), Dropped::ForeignCluster);
     datagram[2] = 1;
     assert_eq!(dropped(&mut opener, &datagram), Dropped::BadTag);
@@ -219,7 +219,7 @@ fn no_two_datagrams_share_key_and_nonce() {
             for incarnation in [1, 256, 1 << 40] {
                 let (sender, incarnation) = (ReplicaId(sender), Incarnation(incarnation));
                 let mut sealer = Sealer::new(&cluster_key, sender, incarnation);
-                for start in [0, KEY_LIFE - 3, 2 * KEY_LIFE - 3] {
+                for start in [0, KEY_LIFETIME - 3, 2 * KEY_LIFETIME - 3] {
                     sealer.prefix.counter = start;
                     let stream = |sealer: &mut Sealer| {
                         sealer.seal(&[0; 32])[PREFIX_LEN..PREFIX_LEN + 32].to_vec()
@@ -238,7 +238,7 @@ fn no_two_datagrams_share_key_and_nonce() {
 #[test]
 fn no_bit_of_a_datagram_may_change() {
     let mut opener = opener();
-    let mut sealer = sealer(SENDER, LIFE);
+    let mut sealer = sealer(SENDER, INCARNATION);
     // With and without knowledge of the sender, and with its key kept or not.
     for _ in 0..2 {
         let good = sealer.seal(b"a body of some length");
@@ -254,7 +254,7 @@ fn no_bit_of_a_datagram_may_change() {
 #[test]
 fn no_byte_of_a_datagram_may_be_missing_or_added() {
     let mut opener = opener();
-    let good = sealer(SENDER, LIFE).seal(b"body");
+    let good = sealer(SENDER, INCARNATION).seal(b"body");
     for length in 0..good.len() {
         let expected = if length < SEAL_LEN {
             Dropped::Malformed(Malformed("shorter than a seal"))
@@ -264,9 +264,9 @@ fn no_byte_of_a_datagram_may_be_missing_or_added() {
         assert_eq!(dropped(&mut opener, &good[..length]), expected);
     }
     assert_eq!(dropped(&mut opener, &[&good[..], &[0]].concat()), Dropped::BadTag);
-    let longer = sealer(SENDER, LIFE).seal(&vec![0; MAX_DATAGRAM - SEAL_LEN + 1]);
+    let longer = sealer(SENDER, INCARNATION).seal(&vec![0; MAX_DATAGRAM - SEAL_LEN + 1]);
     assert!(matches!(dropped(&mut opener, &longer), Dropped::Malformed(_)));
-    let largest = sealer(SENDER, LIFE).seal(&vec![0; MAX_DATAGRAM - SEAL_LEN]);
+    let largest = sealer(SENDER, INCARNATION).seal(&vec![0; MAX_DATAGRAM - SEAL_LEN]);
     assert!(open(&mut opener, &largest).is_ok());
 }
 
@@ -275,7 +275,7 @@ fn no_byte_of_a_datagram_may_be_missing_or_added() {
 fn a_flood_of_junk_moves_no_window_and_evicts_no_key() {
     let mut random = Random::new(2);
     let mut opener = opener();
-    let mut sealer = sealer_at(KEY_LIFE - 2);
+    let mut sealer = sealer_at(KEY_LIFETIME - 2);
     let (before, after) = (sealer.seal(b""), [(); 4].map(|()| sealer.seal(b"")));
     assert!(open(&mut opener, &before).is_ok());
     assert!(open(&mut opener, &after[2]).is_ok());
@@ -284,10 +284,11 @@ fn a_flood_of_junk_moves_no_window_and_evicts_no_key() {
     for _ in 0..5_000 {
         let mut prefix = sealer.prefix;
         prefix.sender = ReplicaId(u8::try_from(random.below(4)).unwrap());
-        prefix.incarnation = Incarnation(LIFE.0 - 1 + random.below(3) * random.of_any_length(60));
+        prefix.incarnation =
+            Incarnation(INCARNATION.0 - 1 + random.below(3) * random.of_any_length(60));
         prefix.counter = match random.below(3) {
             0 => random.of_any_length(64),
-            1 => random.below(5) * KEY_LIFE + random.below(5),
+            1 => random.below(5) * KEY_LIFETIME + random.below(5),
             _ => sealer.prefix.counter + random.below(5),
         };
         let mut junk = Vec::new();
@@ -304,7 +305,7 @@ fn a_flood_of_junk_moves_no_window_and_evicts_no_key() {
 #[test]
 fn keys_change_in_passing() {
     let mut opener = opener();
-    let mut sealer = sealer_at(KEY_LIFE - 2);
+    let mut sealer = sealer_at(KEY_LIFETIME - 2);
     let datagrams: Vec<_> = (0..4).map(|_| sealer.seal(b"body")).collect();
     // The third is the first under the new key; those of the old one still come in after it.
     for (number, kept) in [
@@ -316,10 +317,10 @@ fn keys_change_in_passing() {
         assert!(open(&mut opener, &datagrams[number]).is_ok());
         assert_eq!(kept_keys(&opener), kept);
     }
-    assert!(open(&mut opener, &sealer_at(2 * KEY_LIFE).seal(b"body")).is_ok());
+    assert!(open(&mut opener, &sealer_at(2 * KEY_LIFETIME).seal(b"body")).is_ok());
     assert_eq!(kept_keys(&opener), [Some(2), Some(1)]);
     // A receiver that heard nothing for several keys' lives catches up.
-    assert!(open(&mut opener, &sealer_at(9 * KEY_LIFE + 5).seal(b"body")).is_ok());
+    assert!(open(&mut opener, &sealer_at(9 * KEY_LIFETIME + 5).seal(b"body")).is_ok());
     assert_eq!(kept_keys(&opener), [Some(2), Some(9)]);
     // A new life begins with its own keys, not with numbers that happen to be the same.
     assert!(open(&mut opener, &self::sealer(SENDER, Incarnation(8)).seal(b"body")).is_ok());
@@ -330,7 +331,7 @@ fn keys_change_in_passing() {
 fn a_secret_is_replaced_in_three_steps_and_then_opens_nothing() {
     let new = || ClusterKey::new(5, &[1; 32], ClusterId(1));
     let steps = [cluster_key().also_opening(&[1; 32]), new().also_opening(&[9; 32]), new()];
-    let (mut sealer, mut opener) = (sealer(SENDER, LIFE), opener());
+    let (mut sealer, mut opener) = (sealer(SENDER, INCARNATION), opener());
     for step in &steps {
         sealer.rekey(step);
         let before = sealer.seal(b"the sender is a step ahead");

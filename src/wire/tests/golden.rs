@@ -7,7 +7,7 @@ use crate::types::Level;
 
 const NO_VIEW: Header = Header {
     sender: SENDER,
-    incarnation: LIFE,
+    incarnation: INCARNATION,
     view: ViewNumber::NONE,
     promised: ViewNumber::NONE,
     highest_seq: Seq(0),
@@ -192,29 +192,29 @@ fn inquiry_and_summary() {
 
 #[test]
 fn known() {
-    let life =
+    let member =
         |id, incarnation| Member { id: ReplicaId(id), incarnation: Incarnation(incarnation) };
     let view = ViewNumber { round: 2, proposer: ReplicaId(1) };
-    let lives = vec![
+    let incarnations = vec![
         Known {
-            life: life(0, 300),
+            member: member(0, 300),
             view,
-            in_life: Incarnation(299),
+            in_incarnation: Incarnation(299),
             acked: Seq(128),
             promised: ViewNumber { round: 3, proposer: ReplicaId(0) },
             promised_in: Incarnation(298),
         },
         Known {
-            life: life(4, 0),
+            member: member(4, 0),
             view: ViewNumber::NONE,
-            in_life: Incarnation(0),
+            in_incarnation: Incarnation(0),
             acked: Seq(0),
             promised: ViewNumber::NONE,
             promised_in: Incarnation(0),
         },
     ];
     assert_chunk(
-        Chunk::Known { lives },
+        Chunk::Known { incarnations },
         "0f  02  00 ac02  02 01  ab02  8001  03 00  aa02  04 00  00 00  00  00  00 00  00",
     );
 }
@@ -284,7 +284,7 @@ fn recover_and_recovery() {
 
 #[test]
 fn copy_request_and_copy() {
-    let at = CopyPlace { snapshot: 3, segment: 0, offset: 128 };
+    let at = CopyPosition { snapshot: 3, segment: 0, offset: 128 };
     assert_chunk(Chunk::CopyRequest { at }, "0d  03 00 8001");
     let bytes = Bytes::from_static(b"piece");
     assert_chunk(
@@ -320,19 +320,19 @@ fn transfers() {
     assert_chunk(last(Cause::Unasked(3)).into(), "15  01 02ac0201 8210 8008  02 03  6162");
     assert_chunk(last(Cause::Request(7)).into(), "15  01 02ac0201 8210 8008  02 00 07000000  6162");
 
-    let transfer = transfer(Subject::File(CopyPlace { snapshot: 3, segment: 4, offset: 0 }));
+    let transfer = transfer(Subject::File(CopyPosition { snapshot: 3, segment: 4, offset: 0 }));
     let nack = FragmentNack { request: 7, transfer, first: 0, wanted: 0b101 };
     assert_chunk(
         Chunk::FragmentNack(Box::new(nack)),
         "16  0e 030400 8210 8008  07000000 00 0500000000000000",
     );
 
-    let fill = Fill { memory: 300, state: 2, bodies: 3, is_short: true, is_tight: false };
+    let fill = SpaceReport { memory: 300, state: 2, bodies: 3, is_short: true, is_tight: false };
     let capacity = Capacity {
         level: Level::WIDE,
         windows: vec![16, 300],
         unasked: 69,
-        brake: 0,
+        throttle: 0,
         fill,
         clock: 129,
     };

@@ -111,8 +111,9 @@ fn a_chunk_that_breaks_a_limit_is_not_written() {
         let sequences = vec![SeqRange { from: Seq(from), to: Seq(to) }];
         Chunk::Nack { sequences, messages: Vec::new() }
     };
-    let heard = |id| Heard { replica: ReplicaId(id), incarnation: LIFE, echo: 0, held_for: 0 };
-    let member = |id| Member { id: ReplicaId(id), incarnation: LIFE };
+    let heard =
+        |id| Heard { replica: ReplicaId(id), incarnation: INCARNATION, echo: 0, held_for: 0 };
+    let member = |id| Member { id: ReplicaId(id), incarnation: INCARNATION };
     let new_view = |round, members: &[u8], start| Chunk::NewView {
         number: ViewNumber { round, proposer: ReplicaId(0) },
         members: members.iter().map(|id| member(*id)).collect(),

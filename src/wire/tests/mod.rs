@@ -19,7 +19,7 @@ use crate::types::{
 
 const REPLICAS: u8 = 5;
 const SENDER: ReplicaId = ReplicaId(1);
-const LIFE: Incarnation = Incarnation(7);
+const INCARNATION: Incarnation = Incarnation(7);
 
 /// Opens a datagram from wherever it came.
 fn open(opener: &mut Opener, datagram: &[u8]) -> Result<Datagram, Dropped> {
@@ -36,7 +36,7 @@ impl Pair {
     fn new() -> Self {
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
         Self {
-            sealer: Sealer::new(&key, SENDER, LIFE),
+            sealer: Sealer::new(&key, SENDER, INCARNATION),
             opener: Opener::new(&key, ReplicaId(0), usize::from(REPLICAS)),
         }
     }
@@ -112,7 +112,7 @@ fn random_header(random: &mut Random) -> Header {
     };
     Header {
         sender: SENDER,
-        incarnation: LIFE,
+        incarnation: INCARNATION,
         view: view(random),
         promised: view(random),
         highest_seq: Seq(number(random)),
@@ -163,8 +163,8 @@ fn random_chunk(random: &mut Random) -> Chunk {
             held_from: Seq(positive(random)),
             boundaries: random_boundaries(random),
         },
-        12 => Chunk::CopyRequest { at: random_place(random) },
-        13 => Chunk::Known { lives: random_lives(random) },
+        12 => Chunk::CopyRequest { at: random_position(random) },
+        13 => Chunk::Known { incarnations: random_incarnations(random) },
         14 => Chunk::NewDisks { disks: random_disks(random, 1) },
         15 => Chunk::Formatted { disks: random_disks(random, 0) },
         16 => Chunk::Recover,
@@ -175,7 +175,7 @@ fn random_chunk(random: &mut Random) -> Chunk {
         _ => {
             let length = random.index(300);
             Chunk::Copy {
-                at: random_place(random),
+                at: random_position(random),
                 length: number(random),
                 last_segment: number(random),
                 bytes: random.bytes(length).into(),
@@ -184,16 +184,16 @@ fn random_chunk(random: &mut Random) -> Chunk {
     }
 }
 
-fn random_place(random: &mut Random) -> CopyPlace {
-    CopyPlace { snapshot: number(random), segment: number(random), offset: number(random) }
+fn random_position(random: &mut Random) -> CopyPosition {
+    CopyPosition { snapshot: number(random), segment: number(random), offset: number(random) }
 }
 
-fn random_lives(random: &mut Random) -> Vec<Known> {
+fn random_incarnations(random: &mut Random) -> Vec<Known> {
     let ids = replicas(random, 0);
     let known = |id| Known {
-        life: Member { id, incarnation: Incarnation(number(random)) },
+        member: Member { id, incarnation: Incarnation(number(random)) },
         view: view_number(random),
-        in_life: Incarnation(number(random)),
+        in_incarnation: Incarnation(number(random)),
         acked: Seq(number(random)),
         promised: view_number(random),
         promised_in: Incarnation(number(random)),
@@ -339,7 +339,7 @@ fn a_payload_does_not_hold_on_to_its_datagram() {
         let filler = Chunk::Data { name: name(2, 3, 5), payload: Bytes::from(vec![0; 600]) };
         let body = Bytes::from(body(&header, &[data, filler]));
         let mut decoder = decode::Decoder::new(&body, usize::from(REPLICAS));
-        decoder.header(SENDER, LIFE).unwrap();
+        decoder.header(SENDER, INCARNATION).unwrap();
         let chunks = decoder.chunks().unwrap();
         let Chunk::Data { payload, .. } = &chunks[0] else { panic!("not DATA") };
         let shared = body.as_ptr_range().contains(&payload.as_ptr());
@@ -357,7 +357,7 @@ fn each_cause_of_a_drop_has_its_name() {
         Dropped::UnknownSender,
         Dropped::OwnSender,
         Dropped::OldIncarnation,
-        Dropped::IdInUse(Rival { id: SENDER, incarnation: LIFE, number: 1 }),
+        Dropped::IdInUse(Rival { id: SENDER, incarnation: INCARNATION, number: 1 }),
         Dropped::Late,
         Dropped::Replayed,
         Dropped::BadTag,

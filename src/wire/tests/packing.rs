@@ -1,7 +1,7 @@
 //! As few datagrams as the order allows, none too large, and room for what must travel together.
 
 use super::*;
-use crate::types::MAX_PLACES;
+use crate::types::MAX_SLOTS;
 
 const ALL: Quorum = Quorum { voters: ReplicaSet::ANY, before: ReplicaSet::ANY };
 const GREATEST: ViewNumber = ViewNumber { round: MAX_NUMBER, proposer: ReplicaId(4) };
@@ -10,7 +10,7 @@ const GREATEST: ViewNumber = ViewNumber { round: MAX_NUMBER, proposer: ReplicaId
 fn longest_header() -> Header {
     Header {
         sender: SENDER,
-        incarnation: LIFE,
+        incarnation: INCARNATION,
         view: GREATEST,
         promised: GREATEST,
         highest_seq: Seq(MAX_NUMBER),
@@ -61,7 +61,7 @@ fn any_chunk_but_a_message_fits_in_the_smallest_datagram() {
         };
         MAX_RANGES
     ];
-    let ids = || (0..u8::try_from(MAX_PLACES).unwrap()).map(ReplicaId);
+    let ids = || (0..u8::try_from(MAX_SLOTS).unwrap()).map(ReplicaId);
     let incarnation = Incarnation(MAX_NUMBER);
     let first = MAX_NUMBER - MAX_BOUNDARIES as u64;
     let boundaries: Vec<_> = (first..MAX_NUMBER)
@@ -103,11 +103,11 @@ fn any_chunk_but_a_message_fits_in_the_smallest_datagram() {
             }),
         },
         Chunk::Known {
-            lives: ids()
+            incarnations: ids()
                 .map(|id| Known {
-                    life: Member { id, incarnation },
+                    member: Member { id, incarnation },
                     view: GREATEST,
-                    in_life: incarnation,
+                    in_incarnation: incarnation,
                     acked: Seq(MAX_NUMBER),
                     promised: GREATEST,
                     promised_in: incarnation,
@@ -116,7 +116,7 @@ fn any_chunk_but_a_message_fits_in_the_smallest_datagram() {
         },
         Chunk::Summary { through: Seq(MAX_NUMBER), held_from: Seq(MAX_NUMBER), boundaries },
         Chunk::Copy {
-            at: CopyPlace { snapshot: MAX_NUMBER, segment: MAX_NUMBER, offset: MAX_NUMBER },
+            at: CopyPosition { snapshot: MAX_NUMBER, segment: MAX_NUMBER, offset: MAX_NUMBER },
             length: MAX_NUMBER,
             last_segment: MAX_NUMBER,
             bytes: vec![7; max_payload(MIN_MAX_DATAGRAM)].into(),

@@ -80,7 +80,7 @@ fn step(input: &mut Unstructured<'_>, town: &mut Town) -> Result<()> {
             town.deliver(node, bytes);
         }
         _ => match byte(input) % 32 {
-            0 => town.start_anew(),
+            0 => town.restart(),
             1 => town.move_liar(),
             2 => town.turn_away(node, byte(input).into()),
             3..12 => {

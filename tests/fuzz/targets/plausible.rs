@@ -2,13 +2,13 @@
 //! in the replica is reached only by those.
 
 use arbitrary::Unstructured;
-use ftqueue::testing::work::{Content, Work};
+use ftqueue::testing::work::{Content, JobOp};
 use ftqueue::testing::{
-    Action, Body, Boundary, Capacity, Cause, Chunk, CopyPlace, DiskId, Entry, Fill, Fragment,
-    FragmentNack, Header, Heard, Incarnation, Known, Level, LocalSeq, LogEnd, MAX_ASKED,
+    Body, Boundary, Capacity, Cause, Chunk, CopyPosition, DiskId, Entry, Fragment, FragmentNack,
+    Header, Heard, Incarnation, IntegerOp, InternalOp, Known, Level, LocalSeq, LogEnd, MAX_ASKED,
     MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_RANGES, MAX_TRANSFER, MIN_FRAGMENT, Member,
-    MessageName, MessageRange, Operation, Quorum, ReplicaId, ReplicaSet, Seq, SeqRange, Stub,
-    Subject, Transfer, Upkeep, ViewNumber, block_of,
+    MessageName, MessageRange, Operation, Quorum, ReplicaId, ReplicaSet, Seq, SeqRange,
+    SpaceReport, Stub, Subject, Transfer, ViewNumber, block_of,
 };
 
 /// The largest payload that is made up: some of a datagram's length, most short.
@@ -113,7 +113,7 @@ impl Plausible {
                 last_segment: self.number(input),
                 bytes: vec![byte(input); usize::from(byte(input))].into(),
             },
-            16 => Chunk::Known { lives: self.known(input) },
+            16 => Chunk::Known { incarnations: self.known(input) },
             17 => Chunk::NewDisks { disks: self.disks(input, 1) },
             18 => Chunk::Formatted { disks: self.disks(input, 0) },
             19 if kind < 112 => Chunk::Recover,
@@ -140,8 +140,8 @@ impl Plausible {
                 level: Level(byte(input)),
                 windows: self.some_replicas(input).map(|_| number32(input)).collect(),
                 unasked: number32(input),
-                brake: number32(input),
-                fill: Fill {
+                throttle: number32(input),
+                fill: SpaceReport {
                     memory: amount(input),
                     state: amount(input),
                     bodies: amount(input),
@@ -208,8 +208,8 @@ impl Plausible {
         Fragment { transfer, index, cause, bytes: vec![3; transfer.range_of(index).len()].into() }
     }
 
-    fn place(&self, input: &mut Unstructured<'_>) -> CopyPlace {
-        CopyPlace {
+    fn place(&self, input: &mut Unstructured<'_>) -> CopyPosition {
+        CopyPosition {
             snapshot: u64::from(byte(input) % 3),
             segment: u64::from(byte(input) % 4),
             offset: self.number(input),
@@ -269,9 +269,9 @@ impl Plausible {
     fn known(&self, input: &mut Unstructured<'_>) -> Vec<Known> {
         let ids: Vec<_> = self.some_replicas(input).collect();
         let known = |id| Known {
-            life: Member { id, incarnation: self.incarnation(input, id) },
+            member: Member { id, incarnation: self.incarnation(input, id) },
             view: self.view_number(input),
-            in_life: self.incarnation(input, id),
+            in_incarnation: self.incarnation(input, id),
             acked: Seq(self.number(input)),
             promised: self.view_number(input),
             promised_in: self.incarnation(input, id),
@@ -421,7 +421,7 @@ fn amount(input: &mut Unstructured<'_>) -> u64 {
 pub(crate) fn long_push(filling: u8) -> Operation {
     let body = vec![filling; 300 + 8 * usize::from(filling)];
     let items = vec![Content::new(0, Vec::new(), &body)];
-    Operation::new(Work::Push { queue: "long".into(), items }, None)
+    Operation::new(JobOp::Push { queue: "long".into(), items }, None)
 }
 
 /// An operation: on queues that there may be.
@@ -429,13 +429,13 @@ pub(crate) fn operation(input: &mut Unstructured<'_>) -> Operation {
     let kind = byte(input);
     let (label, queue, item) = (i64::from(kind / 64), i64::from(kind / 64), i64::from(kind));
     let action = match kind % 7 {
-        0 => Action::Create { label },
-        1 => Action::Destroy { queue },
-        2 => Action::Id { label },
-        3 => Action::Push { queue, item },
-        4 => Action::Pop { queue },
-        5 => Action::Top { queue },
-        _ => Action::Size { queue },
+        0 => IntegerOp::Create { label },
+        1 => IntegerOp::Destroy { queue },
+        2 => IntegerOp::Id { label },
+        3 => IntegerOp::Push { queue, item },
+        4 => IntegerOp::Pop { queue },
+        5 => IntegerOp::Top { queue },
+        _ => IntegerOp::Size { queue },
     };
     Operation::new(action, None)
 }
@@ -446,7 +446,7 @@ fn payload(input: &mut Unstructured<'_>) -> Vec<u8> {
     match byte(input) % 8 {
         0 => payload.resize(1 + LARGE_PAYLOAD * usize::from(byte(input)) / 255, byte(input)),
         1 => payload.extend(input.arbitrary::<[u8; 4]>().unwrap_or_default()),
-        2 => Operation::new(Upkeep::Limit { memory: amount(input).max(1) }, None)
+        2 => Operation::new(InternalOp::Limit { memory: amount(input).max(1) }, None)
             .encode(&mut payload),
         3 => long_push(byte(input) % 64).encode(&mut payload),
         _ => operation(input).encode(&mut payload),

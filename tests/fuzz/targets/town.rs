@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    CallId, Config, CopyPlace, Dropped, Effect, Event, Incarnation, Instant, MAX_NUMBER,
+    CallId, Config, CopyPosition, Dropped, Effect, Event, Incarnation, Instant, MAX_NUMBER,
     MIN_MAX_DATAGRAM, Notice, Opener, Operation, Readiness, Recovery, Replica, ReplicaId, Sealer,
     Seq, Snapshot, Stored, Stub, ViewNumber, fragment_size, is_notice, keep_piece, open, read_copy,
     seal_notice,
@@ -196,7 +196,7 @@ impl Town {
     }
 
     /// From now on the liar's lies are of its next incarnation.
-    pub(super) fn start_anew(&mut self) {
+    pub(super) fn restart(&mut self) {
         let next = Incarnation(self.sealer.incarnation().0 + 1);
         self.sealer = Sealer::new(&key(), self.liar(), next);
     }
@@ -328,12 +328,12 @@ fn carry_out(
                 node.writes += 1;
                 synced = Some(Event::Synced { writes: node.writes });
             }
-            Effect::Lend { to, loan } => {
+            Effect::ServeCopy { to, request } => {
                 reached.insert("pieces lent");
-                let (at, _) = loan.span();
-                let at = CopyPlace { offset: at.offset.min(MAX_NUMBER - 7), ..at };
-                let pieces = loan.answer(at, (at.offset + 7, 1), Bytes::from_static(b"a piece"));
-                node.inbox.push(Event::Lent { to, pieces });
+                let (at, _) = request.span();
+                let at = CopyPosition { offset: at.offset.min(MAX_NUMBER - 7), ..at };
+                let pieces = request.answer(at, (at.offset + 7, 1), Bytes::from_static(b"a piece"));
+                node.inbox.push(Event::CopyRead { to, pieces });
             }
             Effect::KeepCopied { at, bytes } => {
                 keep_piece(&mut node.copied, at.snapshot, (at.segment, at.offset), &bytes)
@@ -345,7 +345,7 @@ fn carry_out(
                 node.bodies.lock().expect("one thread").extend(bodies);
                 node.inbox.push(Event::BodiesStored(true));
             }
-            Effect::LendBody { to, stub, nack } => {
+            Effect::ServeBody { to, stub, nack } => {
                 reached.insert("bodies lent");
                 let body = node.bodies.lock().expect("one thread").get(&stub).cloned();
                 node.inbox.push(Event::BodyRead { to, nack, body });

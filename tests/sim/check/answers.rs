@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ftqueue::testing::{
-    Action, Answer, Body, Command, Entry, Executed, Member, Operation, Rejection, Reply,
-    RequestName, Upkeep, decode_operations, history,
+    Answer, Body, Command, Entry, Executed, IntegerOp, InternalOp, Member, Operation, Rejection,
+    Reply, RequestName, decode_operations, history,
 };
 
 use super::ledger::Ledger;
@@ -16,12 +16,12 @@ use super::times::{Receives, answer_due, check_expiries, check_times};
 use crate::options::Options;
 use crate::workers::{WorkCall, check_leases};
 use crate::workload::{Call, Outcome};
-use ftqueue::testing::work::Work;
+use ftqueue::testing::work::JobOp;
 
 /// What one of the seven calls was answered.
 pub(super) fn answer_of(executed: &Executed) -> Result<Answer, Rejection> {
     match &executed.result {
-        Ok(Reply::Answer(answer)) => Ok(*answer),
+        Ok(Reply::Integer(answer)) => Ok(*answer),
         Ok(reply) => panic!("a call of FTQueue is answered {reply:?}"),
         Err(rejection) => Err(*rejection),
     }
@@ -50,13 +50,13 @@ fn operations(entries: &[Entry]) -> impl Iterator<Item = (&Entry, Operation)> {
         let origin = Member { id: name.origin, incarnation: name.incarnation };
         let operations = decode_operations(payload).expect("replicas write what can be read");
         let whole = operations.into_iter().filter_map(|operation| {
-            let Command::Upkeep(upkeep) = &operation.command else { return Some(operation) };
-            match &**upkeep {
-                Upkeep::Piece { upload, bytes } => {
+            let Command::Internal(internal) = &operation.command else { return Some(operation) };
+            match &**internal {
+                InternalOp::Piece { upload, bytes } => {
                     uploads.entry((origin, *upload)).or_default().extend_from_slice(bytes);
                     None
                 }
-                Upkeep::Whole { upload, length, .. } => {
+                InternalOp::Whole { upload, length, .. } => {
                     let bytes = uploads.remove(&(origin, *upload))?;
                     let is_whole = bytes.len() as u64 == *length;
                     is_whole
@@ -79,19 +79,19 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
         let sequence = places.len() as u64 + 1;
         let (asked, name) = (operation.command.clone(), operation.request.clone());
         let (result, repeats) = match &operation.command {
-            Command::Upkeep(upkeep) => {
-                model.upkeep(upkeep);
+            Command::Internal(internal) => {
+                model.internal(internal);
                 continue;
             }
             Command::Configure(_) | Command::InForce(_) => continue,
-            Command::Work(work) => match name.as_ref().and_then(|name| named.get(name)) {
+            Command::Job(work) => match name.as_ref().and_then(|name| named.get(name)) {
                 Some(first) => (places[*first as usize - 1].result.clone(), Some(*first)),
                 None => {
                     named.extend(name.clone().map(|name| (name, sequence)));
-                    (model.work(work).map(Reply::Done), None)
+                    (model.work(work).map(Reply::Job), None)
                 }
             },
-            Command::Action(action) => {
+            Command::Integer(action) => {
                 let due = name.as_ref();
                 let due = due.map_or(Due::Execute, |name| table.due(name, &operation, sequence));
                 match due {
@@ -99,7 +99,7 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
                         if let Some(name) = &name {
                             table.executes(name, &operation, sequence);
                         }
-                        (model.act(*action).map(Reply::Answer), None)
+                        (model.act(*action).map(Reply::Integer), None)
                     }
                     Due::Repeat(first) => (places[first as usize - 1].result.clone(), Some(first)),
                     Due::Refuse(rejection) => (Err(rejection), None),
@@ -114,11 +114,11 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
 fn receives(places: &[Place]) -> Receives<'_> {
     let mut receives = Receives::new();
     for (sequence, place) in (1..).zip(places) {
-        if let Command::Work(work) = &place.asked
-            && let Work::Receive { riders, .. } = &**work
-            && let Some(name) = &riders.worker
+        if let Command::Job(work) = &place.asked
+            && let JobOp::Receive { extras, .. } = &**work
+            && let Some(name) = &extras.worker
         {
-            receives.entry(name).or_default().push((sequence, &riders.acks, &place.result));
+            receives.entry(name).or_default().push((sequence, &extras.acks, &place.result));
         }
     }
     receives
@@ -248,7 +248,7 @@ pub(crate) fn check_answers(
     // How often each answer may be repeated.
     let mut repeats: BTreeMap<u64, usize> = BTreeMap::new();
     for place in &places {
-        if let (Some(name), Command::Action(action)) = (&place.name, &place.asked) {
+        if let (Some(name), Command::Integer(action)) = (&place.name, &place.asked) {
             *named.entry((&*name.client, name.number, *action)).or_default() += 1;
         }
         if let Some(first) = place.repeats {
@@ -263,7 +263,7 @@ pub(crate) fn check_answers(
         let sequence = executed.sequence;
         let place = &places[sequence as usize - 1];
         assert_eq!(
-            Command::Action(call.action),
+            Command::Integer(call.action),
             place.asked,
             "sequence {sequence} answers another operation"
         );
@@ -313,7 +313,7 @@ pub(crate) fn check_answers(
 fn check_pushes(calls: &[Call], places: &[Place], table: &Table) {
     let mut pushed: BTreeMap<i64, usize> = BTreeMap::new();
     for place in places {
-        if let Command::Action(Action::Push { item, .. }) = place.asked
+        if let Command::Integer(IntegerOp::Push { item, .. }) = place.asked
             && place.repeats.is_none()
             && !is_refusal(place.result.as_ref().map(drop).map_err(|rejection| *rejection))
         {
@@ -323,7 +323,7 @@ fn check_pushes(calls: &[Call], places: &[Place], table: &Table) {
     // How often at least and at most, by all that was told of each.
     let mut told: BTreeMap<i64, (usize, usize)> = BTreeMap::new();
     for call in calls {
-        let Action::Push { item, .. } = call.action else {
+        let IntegerOp::Push { item, .. } = call.action else {
             continue;
         };
         if call.name.as_ref().is_some_and(|name| table.begun_again(name)) {

@@ -156,7 +156,7 @@ impl Ledger {
         });
         let operations = |payload| {
             let all = decode_operations(payload).expect("what was written").into_iter();
-            all.filter(|operation| !matches!(operation.command, Command::Upkeep(_))).count()
+            all.filter(|operation| !matches!(operation.command, Command::Internal(_))).count()
         };
         payloads.map(|payload| operations(payload) as u64).sum()
     }

@@ -59,7 +59,7 @@ impl DiskLog {
     /// A disk with the first `count` records alone.
     pub(crate) fn first(&self, count: usize) -> Self {
         let mut first = Self::default();
-        self.records.iter().take(count).cloned().for_each(|written| first.write_anew(written));
+        self.records.iter().take(count).cloned().for_each(|written| first.write_again(written));
         first.durable = first.records.len();
         first
     }
@@ -80,7 +80,7 @@ impl DiskLog {
             return Some([].into());
         }
         for written in self.records.iter().cloned() {
-            log.write_anew(written);
+            log.write_again(written);
             if log.end() == (view, last.0) {
                 return Some(log.entries.into_iter().map(|(entry, _)| entry).collect());
             }
@@ -112,7 +112,7 @@ impl DiskLog {
         }
     }
 
-    fn write_anew(&mut self, written: Written) {
+    fn write_again(&mut self, written: Written) {
         match written {
             Written::Record(record) => self.write(record),
             Written::Replacement(replacement, entries) => self.replace(replacement, entries),
@@ -135,7 +135,7 @@ impl DiskLog {
         }
         self.records.truncate(count);
         let lost = self.lost.take();
-        std::mem::take(self).records.into_iter().for_each(|written| self.write_anew(written));
+        std::mem::take(self).records.into_iter().for_each(|written| self.write_again(written));
         self.durable = self.records.len();
         self.lost = lost;
     }
@@ -203,16 +203,16 @@ impl DiskLog {
 
     /// Whether it is durable here that promises of a replica before this life do not count. Whom a view names is another
     /// matter; and what was copied says what it says, once it is durable.
-    pub(crate) fn is_fenced(&self, life: Member) -> bool {
+    pub(crate) fn is_fenced(&self, member: Member) -> bool {
         let named = |written: &Written| match written {
             Written::Record(Record::Append(entry)) => match &entry.body {
-                Body::View(members, _) => members.contains(&life),
+                Body::View(members, _) => members.contains(&member),
                 Body::Message { .. } => false,
             },
             _ => false,
         };
         let fenced = |written: &Written| match written {
-            Written::Record(Record::Fence(fence)) => *fence == life,
+            Written::Record(Record::Fence(fence)) => *fence == member,
             Written::Record(_) => false,
             Written::Replacement(..) => true,
         };

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ftqueue::testing::work::{Done, Item, ItemOptions, Settings, State, Work};
+use ftqueue::testing::work::{Item, ItemOptions, JobOp, JobReply, Settings, State};
 use ftqueue::testing::{
-    Action, Answer, Command, Incarnation, Level, Limits, Member, Operation, Queues, Rejection,
-    ReplicaId, Reply, Upkeep,
+    Answer, Command, Incarnation, IntegerOp, InternalOp, Level, Limits, Member, Operation, Queues,
+    Rejection, ReplicaId, Reply,
 };
 
 use crate::jobs::SCHEDULED;
@@ -77,17 +77,17 @@ impl Promises {
         self.state.deliver(origin, operation).map(|it| (it.duplicate, it.result))
     }
 
-    fn ask(&mut self, work: Work) -> Option<Done> {
+    fn ask(&mut self, work: JobOp) -> Option<JobReply> {
         match self.execute(&Operation::new(work, None)) {
-            Some((_, Ok(Reply::Done(done)))) => Some(done),
+            Some((_, Ok(Reply::Job(done)))) => Some(done),
             _ => None,
         }
     }
 
     fn lists(&mut self) -> [Vec<Listed>; QUEUES.len()] {
         QUEUES.map(|queue| {
-            let list = Work::ListItems { queue: queue.into(), state: None, after: 0, most: 1_000 };
-            let Some(Done::Items(items, _)) = self.ask(list) else { return Vec::new() };
+            let list = JobOp::ListItems { queue: queue.into(), state: None, after: 0, most: 1_000 };
+            let Some(JobReply::Items(items, _)) = self.ask(list) else { return Vec::new() };
             items.into_iter().map(|item| Listed { options: item.content.options(), item }).collect()
         })
     }
@@ -96,21 +96,21 @@ impl Promises {
     pub(super) fn follow(&mut self, operation: &Operation, executed_at: u64) {
         self.now = executed_at;
         match &operation.command {
-            Command::Work(work) => self.follow_work(operation, work),
-            Command::Upkeep(upkeep) if matches!(**upkeep, Upkeep::Fire { .. }) => {
-                self.follow_firing(operation, upkeep);
+            Command::Job(work) => self.follow_work(operation, work),
+            Command::Internal(internal) if matches!(**internal, InternalOp::Fire { .. }) => {
+                self.follow_firing(operation, internal);
             }
             other => {
                 let answer = self.execute(operation);
                 let has_item =
-                    matches!(answer, Some((_, Ok(Reply::Answer(Answer::Item(Some(_)))))));
+                    matches!(answer, Some((_, Ok(Reply::Integer(Answer::Item(Some(_)))))));
                 // These calls name a queue by its id, so they can reach both.
                 match other {
                     // A pop serves a group, and does not say which.
-                    Command::Action(Action::Pop { .. }) if has_item => {
+                    Command::Integer(IntegerOp::Pop { .. }) if has_item => {
                         self.queues.iter_mut().for_each(|watched| watched.passed_over.clear());
                     }
-                    Command::Action(Action::Destroy { .. }) => {
+                    Command::Integer(IntegerOp::Destroy { .. }) => {
                         (0..QUEUES.len()).for_each(|queue| self.forget_if_gone(queue));
                     }
                     _ => {}
@@ -120,22 +120,25 @@ impl Promises {
     }
 
     fn forget_if_gone(&mut self, queue: usize) {
-        let list = Work::ListSchedules { queue: QUEUES[queue].into(), after: "".into(), most: 9 };
+        let list = JobOp::ListSchedules { queue: QUEUES[queue].into(), after: "".into(), most: 9 };
         if self.ask(list).is_none() {
             self.queues[queue] = Watched::default();
             self.fired.retain(|(of, _), _| *of != queue);
         }
     }
 
-    fn follow_work(&mut self, operation: &Operation, work: &Work) {
+    fn follow_work(&mut self, operation: &Operation, work: &JobOp) {
         let is_judged = matches!(
             work,
-            Work::Receive { .. } | Work::Renew { .. } | Work::Commit { .. } | Work::Retry { .. }
+            JobOp::Receive { .. }
+                | JobOp::Renew { .. }
+                | JobOp::Commit { .. }
+                | JobOp::Retry { .. }
         );
         let before = if is_judged { self.lists() } else { Default::default() };
         let Some((false, result)) = self.execute(operation) else { return };
-        let Ok(Reply::Done(done)) = result else {
-            if matches!(work, Work::Commit { .. }) {
+        let Ok(Reply::Job(done)) = result else {
+            if matches!(work, JobOp::Commit { .. }) {
                 self.hit("commit_refused");
                 assert!(before == self.lists(), "a refused commit changes something: {work:?}");
             }
@@ -143,7 +146,7 @@ impl Promises {
         };
         self.note_acks(work, &done);
         match (work, &done) {
-            (Work::Set { queue, .. }, Done::Settings(summary)) => {
+            (JobOp::Set { queue, .. }, JobReply::Settings(summary)) => {
                 let watched = &mut self.queues[place(queue)];
                 let rate = |it: &Settings| (it.max_per_period, it.rate_period);
                 if rate(&watched.settings) != rate(&summary.settings) {
@@ -153,11 +156,11 @@ impl Promises {
                 watched.settings = summary.settings;
                 watched.has_kept_keys |= summary.settings.keep_keys > 0;
             }
-            (Work::Delete { queue }, _) => self.forget_if_gone(place(queue)),
-            (Work::DeleteSchedule { queue, name }, _) => {
+            (JobOp::Delete { queue }, _) => self.forget_if_gone(place(queue)),
+            (JobOp::DeleteSchedule { queue, name }, _) => {
                 self.fired.remove(&(place(queue), (**name).into()));
             }
-            (Work::Retry { queue, .. }, _) => {
+            (JobOp::Retry { queue, .. }, _) => {
                 let dead = before[place(queue)].iter().filter(|it| it.item.state == State::Dead);
                 let (dead, watched) =
                     (Vec::from_iter(dead.map(|it| it.item.id)), &mut self.queues[place(queue)]);
@@ -168,15 +171,15 @@ impl Promises {
                     .for_each(|all| all.retain(|(_, id)| !dead.contains(id)));
                 watched.retried.extend(dead);
             }
-            (Work::Renew { .. }, _) => {
+            (JobOp::Renew { .. }, _) => {
                 self.queues.iter_mut().for_each(|watched| watched.passed_over.clear());
                 self.check_leases(&before);
             }
-            (Work::Receive { .. }, _) if !done.handed_out().is_empty() => {
+            (JobOp::Receive { .. }, _) if !done.handed_out().is_empty() => {
                 let after = self.check_leases(&before);
                 self.check_hand_outs(after, done.handed_out());
             }
-            (_, Done::Stored(_)) => self.check_skipped(work, &done),
+            (_, JobReply::Stored(_)) => self.check_skipped(work, &done),
             _ => {}
         }
     }
@@ -195,8 +198,8 @@ impl Promises {
                 assert!(is_within(leased().count(), max_leased), "too many leases: {:?}", new.item);
                 let group = &new.options.group;
                 let of_group = leased().filter(|it| group.is_some() && it.options.group == *group);
-                let has_room = is_within(of_group.count(), max_leased_per_group);
-                assert!(has_room, "too many leases in {group:?}: {:?}", new.item);
+                let has_capacity = is_within(of_group.count(), max_leased_per_group);
+                assert!(has_capacity, "too many leases in {group:?}: {:?}", new.item);
             }
         }
         lists
@@ -224,7 +227,7 @@ impl Promises {
     }
 
     /// A push is skipped only for an item that waits.
-    fn check_skipped(&mut self, work: &Work, done: &Done) {
+    fn check_skipped(&mut self, work: &JobOp, done: &JobReply) {
         let lengths: Vec<_> = work.batches().map(|(_, items)| items.len()).collect();
         let items =
             work.batches().flat_map(|(queue, items)| items.iter().map(move |it| (queue, it)));
@@ -244,10 +247,10 @@ impl Promises {
     }
 
     /// An ack of a lease from before a skipped push does not end the last item that could do its work.
-    fn note_acks(&mut self, work: &Work, done: &Done) {
+    fn note_acks(&mut self, work: &JobOp, done: &JobReply) {
         let lost = match (work, done) {
-            (Work::Ack { .. }, Done::Lost(lost)) | (_, Done::Exchanged(lost, _)) => *lost,
-            (Work::Commit { .. }, _) => 0,
+            (JobOp::Ack { .. }, JobReply::Lost(lost)) | (_, JobReply::Exchanged(lost, _)) => *lost,
+            (JobOp::Commit { .. }, _) => 0,
             _ => return,
         };
         for (_, lease) in work.leases().iter().enumerate().filter(|(at, _)| lost >> at & 1 == 0) {
@@ -259,8 +262,8 @@ impl Promises {
     }
 
     /// A schedule pushes one item at most, and each for a later time than the last.
-    fn follow_firing(&mut self, operation: &Operation, fire: &Upkeep) {
-        let Upkeep::Fire { version, at, .. } = *fire else { return };
+    fn follow_firing(&mut self, operation: &Operation, fire: &InternalOp) {
+        let InternalOp::Fire { version, at, .. } = *fire else { return };
         let schedule = self.state.firings().find(|(_, of, _)| *of == version);
         let name = schedule.map(|(.., schedule)| schedule.name.clone());
         let before = self.lists().map(|list| list.last().map_or(0, |last| last.item.id));

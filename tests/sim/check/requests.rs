@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ftqueue::testing::{Action, Command, Limits, Operation, Rejection, RequestName};
+use ftqueue::testing::{Command, IntegerOp, Limits, Operation, Rejection, RequestName};
 
 use super::answers::answer_of;
 use crate::workload::{Call, Outcome};
@@ -22,7 +22,7 @@ struct Client {
     /// The sequence at which it was last used.
     last_use: u64,
     forgotten: u64,
-    answers: BTreeMap<u64, (Action, u64)>,
+    answers: BTreeMap<u64, (IntegerOp, u64)>,
 }
 
 /// See the module.
@@ -68,7 +68,7 @@ impl Table {
     }
 
     pub(super) fn due(&mut self, name: &RequestName, operation: &Operation, sequence: u64) -> Due {
-        let Command::Action(action) = operation.command else { panic!("{operation:?}") };
+        let Command::Integer(action) = operation.command else { panic!("{operation:?}") };
         let Some(client) = self.clients.get_mut(&name.client) else {
             let late = name.number == 1 && operation.unknown_at < self.forgotten_use;
             if name.number == 1 && !late {
@@ -97,7 +97,7 @@ impl Table {
     /// A request is executed: for the first time, or else its client was forgotten since and begins again: with what was
     /// asked after that.
     pub(super) fn executes(&mut self, name: &RequestName, operation: &Operation, sequence: u64) {
-        let Command::Action(action) = operation.command else { panic!("{operation:?}") };
+        let Command::Integer(action) = operation.command else { panic!("{operation:?}") };
         if name.number == 1
             && let Some(forgotten_at) = self.forgotten.get(&name.client)
         {
@@ -177,7 +177,7 @@ impl Table {
 }
 
 /// What was asked by a name: client, number, action.
-pub(super) type Asked<'a> = (&'a str, u64, Action);
+pub(super) type Asked<'a> = (&'a str, u64, IntegerOp);
 
 /// Whether a name was refused: it is not what came of its execution.
 pub(super) fn is_refusal<T>(result: Result<T, Rejection>) -> bool {

@@ -14,7 +14,7 @@ pub(crate) struct Said {
 impl Said {
     /// What a datagram says.
     pub(crate) fn in_datagram(datagram: &Datagram) -> Self {
-        let (view, life) = (datagram.header.view, datagram.header.incarnation.0);
+        let (view, incarnation) = (datagram.header.view, datagram.header.incarnation.0);
         let mut said = Self::default();
         if view != ViewNumber::NONE {
             said.acked = Some((view, 0));
@@ -23,7 +23,7 @@ impl Said {
             match chunk {
                 Chunk::Ack { through, .. } => said.acked = said.acked.max(Some((view, through.0))),
                 Chunk::Prepare { number } | Chunk::Promise { number, .. } => {
-                    said.promised = said.promised.max(Some((life, *number)));
+                    said.promised = said.promised.max(Some((incarnation, *number)));
                 }
                 _ => {}
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    Chunk, ClusterKey, Datagram, Incarnation, MAX_PLACES, MessageName, Opener, ReplicaId, Subject,
+    Chunk, ClusterKey, Datagram, Incarnation, MAX_SLOTS, MessageName, Opener, ReplicaId, Subject,
     View, ViewNumber, open,
 };
 
@@ -100,7 +100,7 @@ impl Spy {
     }
 
     /// A replica's next life is not after those before.
-    pub(crate) fn forget_life(&mut self, sender: usize, id: ReplicaId) {
+    pub(crate) fn forget_incarnation(&mut self, sender: usize, id: ReplicaId) {
         self.openers[sender] = opener(&self.key, id.index());
     }
 
@@ -218,5 +218,5 @@ impl Spy {
 /// An opener drops its own replica's datagrams: each sender is spied on by another.
 fn opener(key: &ClusterKey, sender: usize) -> Opener {
     let own = if sender == 0 { 1 } else { 0 };
-    Opener::new(key, ReplicaId(own), MAX_PLACES)
+    Opener::new(key, ReplicaId(own), MAX_SLOTS)
 }

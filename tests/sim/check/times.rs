@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use ftqueue::testing::work::{Done, Work};
-use ftqueue::testing::{Command, Executed, Operation, Rejection, Reply, Upkeep};
+use ftqueue::testing::work::{JobOp, JobReply};
+use ftqueue::testing::{Command, Executed, InternalOp, Operation, Rejection, Reply};
 
 use crate::options::{Fault, Jobs, MILLISECOND, Options, RIGHT_WITHIN, SECOND};
 use crate::workers::WorkCall;
@@ -24,12 +24,12 @@ pub(super) fn check_times(operation: &Operation, delivered: u64, options: &Optio
     let error = RIGHT_WITHIN + 2 + delivered / MILLISECOND / 500;
     let latest = jobs.time(delivered) + error + jumps;
     match &operation.command {
-        Command::Upkeep(upkeep) => {
-            if let Upkeep::Due { now } | Upkeep::Fire { now, .. } = **upkeep {
-                assert!(now <= latest, "{upkeep:?} is {} ms early", now - jobs.time(delivered));
+        Command::Internal(internal) => {
+            if let InternalOp::Due { now } | InternalOp::Fire { now, .. } = **internal {
+                assert!(now <= latest, "{internal:?} is {} ms early", now - jobs.time(delivered));
             }
         }
-        Command::Work(work) => {
+        Command::Job(work) => {
             for item in work.batches().flat_map(|(_, items)| items) {
                 let options = item.options();
                 if options.due_time.is_none() && options.delay.or(options.ttl).is_some() {
@@ -54,20 +54,23 @@ pub(super) fn answer_due(
     (sequence, result): (u64, &Result<Reply, Rejection>),
     receives: &Receives<'_>,
 ) -> Result<Reply, Rejection> {
-    let Work::Receive { riders, .. } = &call.work else { return result.clone() };
+    let JobOp::Receive { extras, .. } = &call.work else { return result.clone() };
     // During an upgrade it goes without riders.
     let Some([first, later @ ..]) =
-        riders.worker.as_deref().and_then(|name| receives.get(name)).map(Vec::as_slice)
+        extras.worker.as_deref().and_then(|name| receives.get(name)).map(Vec::as_slice)
     else {
         return result.clone();
     };
-    assert_eq!(first.1, riders.acks, "the first operation of a receive has its acks");
+    assert_eq!(first.1, extras.acks, "the first operation of a receive has its acks");
     assert!(later.iter().all(|(_, acks, _)| acks.is_empty()), "a receive acks twice");
     assert!(sequence == first.0 || later.iter().any(|it| it.0 == sequence), "a name is dropped");
     match (first.2, result) {
-        (Ok(Reply::Done(Done::Exchanged(lost, _))), Ok(Reply::Done(Done::Received(items)))) => {
+        (
+            Ok(Reply::Job(JobReply::Exchanged(lost, _))),
+            Ok(Reply::Job(JobReply::Received(items))),
+        ) => {
             assert_eq!(*lost, 0, "a receive waits although one of its acks was lost");
-            Ok(Reply::Done(Done::Exchanged(0, items.clone())))
+            Ok(Reply::Job(JobReply::Exchanged(0, items.clone())))
         }
         _ => result.clone(),
     }
@@ -80,8 +83,7 @@ pub(super) fn check_expiries(calls: &[WorkCall], jobs: &Jobs) {
         return;
     }
     for call in calls {
-        let Outcome::Executed(Executed { result: Ok(Reply::Done(done)), .. }) = &call.outcome
-        else {
+        let Outcome::Executed(Executed { result: Ok(Reply::Job(done)), .. }) = &call.outcome else {
             continue;
         };
         let asked = jobs.time(call.invoked) - RIGHT_WITHIN;

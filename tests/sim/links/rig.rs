@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ftqueue::testing::work::{Content, Work};
+use ftqueue::testing::work::{Content, JobOp};
 use ftqueue::testing::{
-    Action, Body, CallId, ClusterId, ClusterKey, Config, Effect, Event, Incarnation, Instant,
+    Body, CallId, ClusterId, ClusterKey, Config, Effect, Event, Incarnation, Instant, IntegerOp,
     MIN_PATH, Operation, PlantedBug, Record, Refusal, Replica, ReplicaId, Seq, ViewNumber,
 };
 
@@ -248,11 +248,11 @@ impl Rig {
 
     fn call(&mut self, at: u64, node: usize, length: usize) {
         let operation = if length == 0 {
-            Operation::new(Action::Id { label: 1 }, None)
+            Operation::new(IntegerOp::Id { label: 1 }, None)
         } else {
             let body = self.random.next().to_le_bytes().repeat(length / 8);
             let items = vec![Content::new(1, Vec::new(), &body)];
-            Operation::new(Work::Push { queue: "jobs".into(), items }, None)
+            Operation::new(JobOp::Push { queue: "jobs".into(), items }, None)
         };
         // Ids rise with time.
         let call = CallId((at << 16) + self.counter % (1 << 16));

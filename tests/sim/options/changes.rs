@@ -2,7 +2,7 @@
 
 use super::{EVERY_SIZE_FROM, Fault, Loss, Options, SECOND};
 use crate::random::Random;
-use ftqueue::testing::{MAX_PLACES, MAX_TRANSFER};
+use ftqueue::testing::{MAX_SLOTS, MAX_TRANSFER};
 
 /// One in so many seeds of the nightly hunts changes its list.
 const ONE_IN: u64 = 4;
@@ -16,7 +16,7 @@ pub(crate) fn seed_with_changes(number: u64) -> u64 {
 pub(super) fn machines_of(seed: u64) -> Option<(usize, usize)> {
     let mut random = Random::new(seed ^ 0x6c69_7374_0000_0000);
     let first = random.pick(&[1, 1, 3, 3, 3, 3, 3, 5, 5, 5, 7, 9]);
-    let machines = MAX_PLACES.min(first + random.pick(&[2, 3, 4]));
+    let machines = MAX_SLOTS.min(first + random.pick(&[2, 3, 4]));
     (seed >= EVERY_SIZE_FROM && seed % ONE_IN == ONE_IN - 1).then_some((first, machines))
 }
 

@@ -177,13 +177,13 @@ impl World {
     fn accept_loss(&mut self, index: usize, end: (ViewNumber, Seq)) {
         self.probes.hit("loss_accepted");
         let cut_short = self.random.per_mille(500).then(|| self.random.below(30));
-        let life = Incarnation(CLOCK + self.now / MILLISECOND);
+        let incarnation = Incarnation(CLOCK + self.now / MILLISECOND);
         let node = &mut self.nodes[index];
         // As the command does. That makes the names of the files durable.
         BodyFiles::open(&mut node.disk.bodies()).expect("nothing fails any more");
         if let Some(operations) = cut_short {
             node.disk.fail_after(operations);
-            let accepted = node.find_loss(index).expect("it was just found").accept(life);
+            let accepted = node.find_loss(index).expect("it was just found").accept(incarnation);
             node.disk.work();
             if accepted.is_err() {
                 self.probes.hit("loss_accepted_in_part");
@@ -191,7 +191,7 @@ impl World {
             }
         }
         if let Some(loss) = node.find_loss(index) {
-            loss.accept(life).expect("nothing fails any more");
+            loss.accept(incarnation).expect("nothing fails any more");
         }
         node.accepted(index, self.options.segment, end);
     }

@@ -1,7 +1,7 @@
 //! An answer with stubs waits for its bodies, as in the API: they come from the files, from memory, or from other replicas.
 
-use ftqueue::testing::work::{Released, Work};
-use ftqueue::testing::{Executed, Whereabouts};
+use ftqueue::testing::work::{JobOp, Released};
+use ftqueue::testing::{BodyStatus, Executed};
 
 use super::World;
 use super::store::Chore;
@@ -9,7 +9,7 @@ use crate::options::{MILLISECOND, SECOND};
 use crate::workload::Outcome;
 
 /// How long an answer waits for its bodies: half of the shortest lease.
-const PATIENCE: u64 = SECOND / 2;
+const TIMEOUT: u64 = SECOND / 2;
 /// The first and the longest pause between two looks.
 const FIRST_PAUSE: u64 = 2 * MILLISECOND;
 const LONGEST_PAUSE: u64 = 50 * MILLISECOND;
@@ -21,7 +21,7 @@ pub(super) struct Incomplete {
     call: usize,
     answer: Executed,
     /// What is known of the body of each of its items.
-    found: Vec<Whereabouts>,
+    found: Vec<BodyStatus>,
     until: u64,
     pause: u64,
 }
@@ -30,13 +30,13 @@ impl World {
     /// A call of `Queues` was executed. It ends once its answer has the bodies, or has waited long enough.
     pub(super) fn end_with_bodies(&mut self, node: usize, call: usize, mut answer: Executed) {
         let found = answer.items_mut().iter().map(|item| match item.content.stub() {
-            Some(_) => Whereabouts::Coming,
-            None => Whereabouts::Here(item.content.clone()),
+            Some(_) => BodyStatus::Coming,
+            None => BodyStatus::Here(item.content.clone()),
         });
         let found: Vec<_> = found.collect();
-        let (until, pause) = (self.now + PATIENCE, FIRST_PAUSE);
+        let (until, pause) = (self.now + TIMEOUT, FIRST_PAUSE);
         let answer = Incomplete { call, answer, found, until, pause };
-        if answer.found.contains(&Whereabouts::Coming) {
+        if answer.found.contains(&BodyStatus::Coming) {
             let after = self.body_random.below(MILLISECOND);
             self.begin_chore(node, after, Chore::Complete(Box::new(answer)));
         } else {
@@ -52,7 +52,7 @@ impl World {
         };
         for (item, found) in open.answer.items_mut().iter().zip(&mut open.found) {
             let Some(stub) = item.content.stub() else { continue };
-            if *found != Whereabouts::Coming || node.hangs {
+            if *found != BodyStatus::Coming || node.hangs {
                 continue;
             }
             let read = node.store.files.read(&node.disk.bodies(), &[stub]);
@@ -61,12 +61,12 @@ impl World {
                     self.probes.hit("body_read_for_answer");
                     let pushed = self.bodies.content(stub);
                     assert!(body == pushed.shared(), "r{index} reads other bytes for {stub:?}");
-                    Whereabouts::Here(pushed.clone())
+                    BodyStatus::Here(pushed.clone())
                 }
                 None => replica.look_for_body(stub),
             };
         }
-        if open.found.contains(&Whereabouts::Coming) && self.now < open.until {
+        if open.found.contains(&BodyStatus::Coming) && self.now < open.until {
             self.probes.hit("answer_waits_for_body");
             self.wake_soon(index);
             let pause = open.pause;
@@ -81,11 +81,11 @@ impl World {
         let (mut late, mut lost) = (Vec::new(), Vec::new());
         for (item, found) in answer.items_mut().iter_mut().zip(found) {
             let Some(stub) = item.content.stub() else { continue };
-            if let Whereabouts::Here(content) = found {
+            if let BodyStatus::Here(content) = found {
                 item.content = content;
                 continue;
             }
-            if found == Whereabouts::Lost {
+            if found == BodyStatus::Lost {
                 self.probes.hit("body_lost");
                 self.check_lost(index, stub);
                 lost.push(item.lease);
@@ -99,11 +99,11 @@ impl World {
         self.nodes[index].working.remove(&call);
         let workers = self.workers.as_mut().expect("it is their call");
         let mut releases = Vec::new();
-        if matches!(workers.calls[call].work, Work::Receive { .. }) {
+        if matches!(workers.calls[call].work, JobOp::Receive { .. }) {
             workers.calls[call].withheld = [&late[..], &lost].concat();
             let kinds = [(late, Released::Untried(DELAY), ""), (lost, Released::Dead, "body lost")];
             for (leases, as_what, error) in kinds.into_iter().filter(|(all, ..)| !all.is_empty()) {
-                let release = Work::Release { leases, as_what, error: error.into() };
+                let release = JobOp::Release { leases, as_what, error: error.into() };
                 releases.push(workers.tell(index, release, None));
             }
         }

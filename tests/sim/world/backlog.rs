@@ -1,6 +1,6 @@
 //! Scripted backlogs: disks and memory run short, and files of bodies are slow. Random faults seldom last long enough for that.
 
-use ftqueue::testing::work::{Done, Work};
+use ftqueue::testing::work::{JobOp, JobReply};
 use ftqueue::testing::{Event, Executed, Readiness, Reason, Reply};
 
 use super::{Report, World};
@@ -212,7 +212,7 @@ impl World {
         let is_push = |call: &&WorkCall| {
             matches!(
                 call.outcome,
-                Outcome::Executed(Executed { result: Ok(Reply::Done(Done::Pushed { .. })), .. })
+                Outcome::Executed(Executed { result: Ok(Reply::Job(JobReply::Pushed { .. })), .. })
             )
         };
         let (from, until) = (self.crew_calls().len(), self.now + STEP);
@@ -229,7 +229,7 @@ impl World {
         self.step_within(STEP, "the queues are drained", |world| {
             let replica = world.nodes.last().and_then(|node| node.replica.as_ref());
             let asked = world.crew_calls().last().map(|call| &call.work);
-            matches!(asked, Some(Work::Receive { .. }))
+            matches!(asked, Some(JobOp::Receive { .. }))
                 && replica
                     .is_some_and(|it| it.service().queues().bodies().bytes() < SMALL_DISK / 10)
         });

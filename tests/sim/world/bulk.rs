@@ -1,8 +1,8 @@
 //! Work on many items, on machines that are a hundred times too slow. Each kind of it takes far longer than a replica may be
 //! silent, and the view must stay.
 
-use ftqueue::testing::work::{Content, ItemOptions, State, Which, Work};
-use ftqueue::testing::{Body, Command, MAX_TRANSFER, PlantedBug, Upkeep, decode_operations};
+use ftqueue::testing::work::{Content, ItemOptions, JobOp, State, Which};
+use ftqueue::testing::{Body, Command, InternalOp, MAX_TRANSFER, PlantedBug, decode_operations};
 
 use super::{Report, World};
 use crate::options::{MICROSECOND, MILLISECOND, Options, SECOND};
@@ -41,12 +41,12 @@ pub(crate) fn run_bulk(replicas: usize, planted: Option<PlantedBug>) -> Report {
             .flat_map(|node| &node.replica)
             .all(|it| it.service().queues().next_timer().is_none())
     });
-    world.at_once(ITEMS / 1_000, || Work::Retry { queue: "q".into(), ids: Vec::new() });
-    world.at_once(ITEMS / 100, || Work::Receive {
+    world.at_once(ITEMS / 1_000, || JobOp::Retry { queue: "q".into(), ids: Vec::new() });
+    world.at_once(ITEMS / 100, || JobOp::Receive {
         queues: vec!["q".into()],
         most: 100,
         lease: Some(2),
-        riders: Default::default(),
+        extras: Default::default(),
     });
     world.until_upkeep_ends("all leases have ended", |world| {
         world
@@ -55,14 +55,14 @@ pub(crate) fn run_bulk(replicas: usize, planted: Option<PlantedBug>) -> Report {
             .flat_map(|node| &node.replica)
             .all(|it| !it.service().queues().needs_clock())
     });
-    world.at_once(ITEMS / 1_000, || Work::ListItems {
+    world.at_once(ITEMS / 1_000, || JobOp::ListItems {
         queue: "q".into(),
         state: None,
         after: 0,
         most: 1_000,
     });
     let which = || Which::State(State::Ready);
-    world.at_once(ITEMS / 1_000, || Work::Remove { queue: "q".into(), which: which() });
+    world.at_once(ITEMS / 1_000, || JobOp::Remove { queue: "q".into(), which: which() });
 
     world.push_all(ItemOptions { delay: Some(3_600_000), ..ItemOptions::default() });
     world.delete();
@@ -73,11 +73,11 @@ pub(crate) fn run_bulk(replicas: usize, planted: Option<PlantedBug>) -> Report {
 impl World {
     fn push_all(&mut self, options: ItemOptions) {
         let items = vec![Content::with_options(1, &options, Vec::new(), b"job"); 100];
-        self.at_once(ITEMS / 100, || Work::Push { queue: "q".into(), items: items.clone() });
+        self.at_once(ITEMS / 100, || JobOp::Push { queue: "q".into(), items: items.clone() });
     }
 
     /// Makes so many calls, which share a message, and waits until all have succeeded.
-    fn at_once(&mut self, count: u64, work: impl Fn() -> Work) {
+    fn at_once(&mut self, count: u64, work: impl Fn() -> JobOp) {
         let workers = self.workers.as_mut().expect("they were made");
         let calls: Vec<_> = (0..count).map(|_| workers.tell(0, work(), None)).collect();
         calls.iter().for_each(|call| self.ask_work(*call));
@@ -95,7 +95,7 @@ impl World {
     fn until_upkeep_ends(&mut self, what: &str, done: impl Fn(&Self) -> bool) {
         let before = self.ledger.entries().len();
         self.step_within(LIMIT, what, done);
-        let is_bulk = |command: &Command| matches!(command, Command::Upkeep(it) if matches!(**it, Upkeep::Due { .. } | Upkeep::Sweep { .. }));
+        let is_bulk = |command: &Command| matches!(command, Command::Internal(it) if matches!(**it, InternalOp::Due { .. } | InternalOp::Sweep { .. }));
         let has_bulk = |body: &Body| {
             let Body::Message { payload, .. } = body else { return false };
             decode_operations(payload)
@@ -111,12 +111,12 @@ impl World {
     /// Nobody waits for a deleted queue to be freed: calls pass that work, and it leaves most of the time to others.
     fn delete(&mut self) {
         let steps = |world: &Self| world.nodes[0].replica.as_ref().expect("it runs").steps();
-        self.at_once(1, || Work::Set { queue: "other".into(), changes: Default::default() });
+        self.at_once(1, || JobOp::Set { queue: "other".into(), changes: Default::default() });
         let (began, before) = (self.now, steps(self));
-        self.at_once(1, || Work::Delete { queue: "q".into() });
+        self.at_once(1, || JobOp::Delete { queue: "q".into() });
         while steps(self) < before + ITEMS + 100 {
             let asked = self.now;
-            self.at_once(1, || Work::Set { queue: "other".into(), changes: Default::default() });
+            self.at_once(1, || JobOp::Set { queue: "other".into(), changes: Default::default() });
             let took = self.now - asked;
             assert!(took < 4 * SLICE, "a call waits {} ms for a deleted queue", took / MILLISECOND);
             self.step_within(LIMIT, "time has passed", |world| world.now > asked + SLICE);

@@ -54,14 +54,14 @@ impl World {
     pub(super) fn ask(&mut self, index: usize) {
         self.workload.calls[index].node = self.in_use(self.workload.calls[index].node);
         let call = &self.workload.calls[index];
-        let (node, action, patience) = (call.node, call.action, call.patience);
+        let (node, action, timeout) = (call.node, call.action, call.timeout);
         if self.nodes[node].replica.is_none() {
             // Nobody listens there.
             return self.end_call(index, Outcome::NotExecuted);
         }
         self.nodes[node].open.insert(index);
         self.note(&[3, node as u64, index as u64]);
-        let deadline = Instant(self.nodes[node].local(self.now).0 + patience);
+        let deadline = Instant(self.nodes[node].local(self.now).0 + timeout);
         let request = self.workload.calls[index].name.clone();
         let operation = Operation::new(action, request);
         self.nodes[node].inbox.push(Event::Call {

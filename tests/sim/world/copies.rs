@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use ftqueue::testing::{
-    Copied, CopyPlace, Event, Loan, Piece, ReplicaId, Snapshot, keep_piece, read_copy, read_piece,
+    Copied, CopyPosition, Event, Piece, ReadRequest, ReplicaId, Snapshot, keep_piece, read_copy,
+    read_piece,
 };
 
 use super::{Happening, World};
@@ -13,26 +14,27 @@ const PAUSE_IF_FAILED: u64 = SECOND;
 
 impl World {
     /// A replica reads its disk for another one, a little later.
-    pub(super) fn lend(&mut self, index: usize, to: ReplicaId, loan: Loan) {
+    pub(super) fn serve(&mut self, index: usize, to: ReplicaId, request: ReadRequest) {
         if self.nodes[index].hangs {
             return self.probes.hit("lent_nothing");
         }
-        let (at, most) = loan.span();
+        let (at, most) = request.span();
         let read = read_piece(&self.nodes[index].disk, at.snapshot, (at.segment, at.offset), most);
         let Ok(Piece { snapshot, segment, offset, length: file, last_segment, bytes }) = read
         else {
             // The file went with a newer snapshot.
             return self.probes.hit("lent_nothing");
         };
-        let at = CopyPlace { snapshot, segment, offset };
-        let pieces = loan.answer(at, (file, last_segment), bytes.into());
-        let (life, event) = (self.nodes[index].incarnation.0, Event::Lent { to, pieces });
+        let at = CopyPosition { snapshot, segment, offset };
+        let pieces = request.answer(at, (file, last_segment), bytes.into());
+        let (incarnation, event) =
+            (self.nodes[index].incarnation.0, Event::CopyRead { to, pieces });
         let later = self.now + self.random.below(MILLISECOND);
-        self.schedule(later, Happening::Read { node: index, life, event });
+        self.schedule(later, Happening::Read { node: index, incarnation, event });
     }
 
     /// A replica adds bytes to the files of a copy.
-    pub(super) fn keep_copied(&mut self, index: usize, at: CopyPlace, bytes: &Bytes) {
+    pub(super) fn keep_copied(&mut self, index: usize, at: CopyPosition, bytes: &Bytes) {
         let node = &mut self.nodes[index];
         node.inbox.push(Event::CopyKept(bytes.len()));
         node.has_copied_files = true;
@@ -45,8 +47,11 @@ impl World {
             node.copy_has_failed = true;
             folder.clear();
             self.probes.hit("copy_not_kept");
-            let (life, event) = (node.incarnation.0, Event::CopyUnreadable);
-            self.schedule(self.now + PAUSE_IF_FAILED, Happening::Read { node: index, life, event });
+            let (incarnation, event) = (node.incarnation.0, Event::CopyUnreadable);
+            self.schedule(
+                self.now + PAUSE_IF_FAILED,
+                Happening::Read { node: index, incarnation, event },
+            );
         }
     }
 
@@ -64,28 +69,29 @@ impl World {
         let node = &self.nodes[index];
         let state = self.empty_state()().beside(node.store.stored());
         let mut state = state.keeping(self.options.keeping.copied_loose);
-        let (life, mut folder) = (node.incarnation.0, node.disk.copied());
+        let (incarnation, mut folder) = (node.incarnation.0, node.disk.copied());
         let later = self.now + self.random.below(50 * MILLISECOND);
         let read = read_copy(&mut folder, copied.snapshot, &copied.segments, &mut state);
         folder.clear();
         let happening = match read {
             Ok(()) if !node.copy_has_failed => {
                 state.encode_ahead();
-                Happening::TakeOver { node: index, life, state: Box::new(state) }
+                Happening::TakeOver { node: index, incarnation, state: Box::new(state) }
             }
             _ => {
                 self.probes.hit("copy_unreadable");
-                Happening::Read { node: index, life, event: Event::CopyUnreadable }
+                Happening::Read { node: index, incarnation, event: Event::CopyUnreadable }
             }
         };
         self.schedule(later, happening);
     }
 
     /// What was copied takes the place of a replica's own.
-    pub(super) fn take_over(&mut self, index: usize, life: u64, state: Snapshot) {
+    pub(super) fn take_over(&mut self, index: usize, incarnation: u64, state: Snapshot) {
         let node = &mut self.nodes[index];
         let local = node.local(self.now);
-        let Some(replica) = node.replica.as_mut().filter(|_| node.incarnation.0 == life) else {
+        let Some(replica) = node.replica.as_mut().filter(|_| node.incarnation.0 == incarnation)
+        else {
             return;
         };
         let mut effects = Vec::new();

@@ -1,6 +1,6 @@
 //! What breaks in a run, and what of it stays for good when the other faults end.
 
-use ftqueue::testing::{Action, Event};
+use ftqueue::testing::{Event, IntegerOp};
 
 use super::first_start::OPERATOR_LOOKS;
 use super::node::Node;
@@ -122,7 +122,7 @@ impl World {
     pub(super) fn call_at_each(&mut self) {
         for node in self.whole() {
             self.wake_soon(node);
-            let call = self.workload.tell(node, Action::Create { label: -1 });
+            let call = self.workload.tell(node, IntegerOp::Create { label: -1 });
             self.schedule(self.now + SECOND / 2, Happening::Told { node, call });
         }
     }

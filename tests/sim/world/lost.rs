@@ -145,7 +145,7 @@ impl World {
         if goes_back && self.nodes[index].incarnation.0 > 1 << 30 {
             // No life had that number.
             self.nodes[index].incarnation.0 -= 1 << 20;
-            self.spy.forget_life(index, self.nodes[index].machine.id);
+            self.spy.forget_incarnation(index, self.nodes[index].machine.id);
         }
         self.schedule(self.now + down_for, Happening::Restart { node: index });
     }
@@ -207,10 +207,10 @@ impl World {
     /// A replica that hears of a later life of its own ends, and comes back after that one.
     pub(super) fn end_if_outlived(&mut self, index: usize) {
         let outlived = self.nodes[index].replica.as_ref().and_then(|replica| replica.outlived_by());
-        if let Some(life) = outlived {
+        if let Some(incarnation) = outlived {
             self.probes.hit("outlived");
             self.crash(index, false);
-            self.nodes[index].incarnation = life;
+            self.nodes[index].incarnation = incarnation;
             self.schedule(self.now + 1, Happening::Restart { node: index });
         }
     }

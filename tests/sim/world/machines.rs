@@ -2,7 +2,8 @@
 //! was destroyed can be set up again for any place.
 
 use ftqueue::testing::{
-    Configuration, Fate, Incarnation, List, MAX_PLACES, Member, ReplicaId, ReplicaSet, address_in,
+    Configuration, ExitReason, Incarnation, List, MAX_SLOTS, Member, ReplicaId, ReplicaSet,
+    address_in,
 };
 
 use super::node::Node;
@@ -20,7 +21,7 @@ pub(super) struct Machine {
     pub(super) list: List,
     pub(super) joins: bool,
     /// The machine and port to which it sends for each id.
-    routes: [Option<(usize, u16)>; MAX_PLACES],
+    routes: [Option<(usize, u16)>; MAX_SLOTS],
     /// Whether it was never used, or is destroyed.
     pub(super) is_spare: bool,
     /// Whether its disk counts for its place.
@@ -28,7 +29,7 @@ pub(super) struct Machine {
     /// The machines whose place it took. Their disks count until it takes part.
     pub(super) predecessors: Vec<usize>,
     /// The incarnations that it has had.
-    pub(super) lives: Vec<Incarnation>,
+    pub(super) incarnations: Vec<Incarnation>,
     /// The replicas that have answered this incarnation's RECOVER, each with the voters that it told.
     pub(super) answers: Vec<(ReplicaId, ReplicaSet)>,
 }
@@ -47,7 +48,7 @@ impl Machine {
             is_spare: !counts,
             counts,
             predecessors: Vec::new(),
-            lives: Vec::new(),
+            incarnations: Vec::new(),
             answers: Vec::new(),
         }
     }
@@ -58,10 +59,10 @@ impl Machine {
     }
 
     /// An incarnation begins.
-    pub(super) fn begin(&mut self, life: Incarnation) {
+    pub(super) fn begin(&mut self, incarnation: Incarnation) {
         if !self.list.is_empty() {
             self.route_by(&self.list.clone());
-            self.lives.push(life);
+            self.incarnations.push(incarnation);
             self.answers.clear();
         }
     }
@@ -111,7 +112,7 @@ impl World {
 
     /// The machines that the agreed order has in some places.
     pub(super) fn machines_in(&self, places: ReplicaSet) -> Vec<usize> {
-        let list = &self.list.seen.places;
+        let list = &self.list.seen.slots;
         let machine =
             |id: ReplicaId| address_in(list, id).map_or_else(|| id.index(), |it| machine_at(it).0);
         places.iter().map(machine).collect()
@@ -129,7 +130,7 @@ impl World {
             return Some(member.id.index());
         }
         let had = |node: &Node| {
-            node.machine.id == member.id && node.machine.lives.contains(&member.incarnation)
+            node.machine.id == member.id && node.machine.incarnations.contains(&member.incarnation)
         };
         self.nodes.iter().position(had)
     }
@@ -152,8 +153,8 @@ impl World {
         let voters =
             if self.list.seen.is_first() { self.ledger.first() } else { self.list.seen.voters };
         for (id, before) in voters.iter().zip(self.machines_in(voters)) {
-            if now.tenure_of(id) > self.list.seen.tenure_of(id)
-                && let Some(address) = address_in(&now.places, id)
+            if now.generation_of(id) > self.list.seen.generation_of(id)
+                && let Some(address) = address_in(&now.slots, id)
             {
                 self.probes.hit("place_got_another_address");
                 let earlier = [&self.nodes[before].machine.predecessors[..], &[before]].concat();
@@ -181,7 +182,7 @@ impl World {
 
     /// Finds the disks that count: those of the list, and those that their machines have not yet made up for.
     pub(super) fn count_disks(&mut self) {
-        let listed = self.list.seen.places.iter().map(|(_, address)| machine_at(address).0);
+        let listed = self.list.seen.slots.iter().map(|(_, address)| machine_at(address).0);
         let with_earlier =
             |index: usize| [&self.nodes[index].machine.predecessors[..], &[index]].concat();
         let counting: Vec<usize> = listed.flat_map(with_earlier).collect();
@@ -192,27 +193,30 @@ impl World {
 
     /// A replica that has got a tenure begins again at once. One that is dismissed ends, and its supervisor starts it again.
     pub(super) fn end_if_fated(&mut self, index: usize) {
-        let Some(fate) = self.nodes[index].replica.as_ref().and_then(|replica| replica.fate())
+        let Some(exit_reason) =
+            self.nodes[index].replica.as_ref().and_then(|replica| replica.exit_reason())
         else {
             return;
         };
-        self.story_line(format_args!("r{index}        learns that {fate}"));
+        self.story_line(format_args!("r{index}        learns that {exit_reason}"));
         self.crash(index, false);
-        match fate {
-            Fate::NewTenure(tenure) => {
+        match exit_reason {
+            ExitReason::NewGeneration(generation) => {
                 self.probes.hit("tenure_begun");
-                let life = &mut self.nodes[index].incarnation;
-                *life = Incarnation(Incarnation::first_of(tenure).0 + life.within_tenure());
+                let incarnation = &mut self.nodes[index].incarnation;
+                *incarnation = Incarnation(
+                    Incarnation::first_of(generation).0 + incarnation.within_generation(),
+                );
                 self.schedule(self.now + 1, Happening::Restart { node: index });
             }
-            Fate::Removed { .. } | Fate::Replaced { .. } if self.story.is_some() => {}
-            Fate::Removed { .. } | Fate::Replaced { .. } => {
-                let is_removed = matches!(fate, Fate::Removed { .. });
+            ExitReason::Removed { .. } | ExitReason::Replaced { .. } if self.story.is_some() => {}
+            ExitReason::Removed { .. } | ExitReason::Replaced { .. } => {
+                let is_removed = matches!(exit_reason, ExitReason::Removed { .. });
                 self.probes.hit(if is_removed { "told_removed" } else { "told_replaced" });
                 let back = self.now + self.list.random.below(2 * SECOND);
                 self.schedule(back, Happening::Restart { node: index });
             }
-            Fate::OtherCluster => panic!("r{index} takes its cluster for another"),
+            ExitReason::OtherCluster => panic!("r{index} takes its cluster for another"),
         }
     }
 }

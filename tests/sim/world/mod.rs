@@ -11,7 +11,7 @@ mod copies;
 mod durable;
 mod faults;
 mod first_start;
-mod life;
+mod incarnation;
 mod lost;
 mod machines;
 mod node;
@@ -33,7 +33,7 @@ use ftqueue::testing::{Datagram, Event, Level, PlantedBug, ReplicaId, Snapshot, 
 use self::agenda::Agenda;
 pub(crate) use self::backlog::SCRIPTS;
 pub(crate) use self::bulk::run_bulk;
-use self::life::RETRY;
+use self::incarnation::RETRY;
 pub(crate) use self::node::address;
 use self::node::{Node, cluster_key};
 use self::operator::Operator;
@@ -81,37 +81,37 @@ enum Happening {
     },
     Synced {
         node: usize,
-        life: u64,
+        incarnation: u64,
         through: usize,
     },
     /// The thread that makes snapshots gets to one.
     Snapshot {
         node: usize,
-        life: u64,
+        incarnation: u64,
         below: u64,
     },
     /// Something was read from a disk.
     Read {
         node: usize,
-        life: u64,
+        incarnation: u64,
         event: Event,
     },
     /// What was copied of another replica was read.
     TakeOver {
         node: usize,
-        life: u64,
+        incarnation: u64,
         state: Box<Snapshot>,
     },
     /// A thread for bodies gets to something.
     Chore {
         node: usize,
-        life: u64,
+        incarnation: u64,
         chore: Chore,
     },
     /// Storage tries again what there was no room for.
     Retry {
         node: usize,
-        life: u64,
+        incarnation: u64,
     },
     /// A datagram to a replica that is down came back.
     Refused {
@@ -464,14 +464,16 @@ impl World {
                     self.wake_soon(node);
                 }
             }
-            Happening::Synced { node, life, .. }
-                if self.nodes[node].hangs && self.nodes[node].incarnation.0 == life =>
+            Happening::Synced { node, incarnation, .. }
+                if self.nodes[node].hangs && self.nodes[node].incarnation.0 == incarnation =>
             {
                 // As long as it hangs.
                 self.schedule(self.now + RETRY, happening);
             }
-            Happening::Synced { node, life, through } => {
-                if self.nodes[node].replica.is_some() && self.nodes[node].incarnation.0 == life {
+            Happening::Synced { node, incarnation, through } => {
+                if self.nodes[node].replica.is_some()
+                    && self.nodes[node].incarnation.0 == incarnation
+                {
                     self.note(&[2, node as u64, through as u64]);
                     self.nodes[node].syncing = false;
                     if let Some(synced) = self.make_durable(node, through) {
@@ -481,22 +483,32 @@ impl World {
                     self.wake_soon(node);
                 }
             }
-            Happening::Snapshot { node, life, .. }
-                if self.nodes[node].hangs && self.nodes[node].incarnation.0 == life =>
+            Happening::Snapshot { node, incarnation, .. }
+                if self.nodes[node].hangs && self.nodes[node].incarnation.0 == incarnation =>
             {
                 self.schedule(self.now + RETRY, happening);
             }
-            Happening::Snapshot { node, life, below } => self.make_snapshot(node, life, below),
-            Happening::Read { node, life, event } => {
-                if self.nodes[node].replica.is_some() && self.nodes[node].incarnation.0 == life {
+            Happening::Snapshot { node, incarnation, below } => {
+                self.make_snapshot(node, incarnation, below)
+            }
+            Happening::Read { node, incarnation, event } => {
+                if self.nodes[node].replica.is_some()
+                    && self.nodes[node].incarnation.0 == incarnation
+                {
                     self.nodes[node].inbox.push(event);
                     self.wake_soon(node);
                 }
             }
-            Happening::TakeOver { node, life, state } => self.take_over(node, life, *state),
-            Happening::Chore { node, life, chore } => self.do_chore(node, life, chore),
-            Happening::Retry { node, life } => {
-                if self.nodes[node].replica.is_some() && self.nodes[node].incarnation.0 == life {
+            Happening::TakeOver { node, incarnation, state } => {
+                self.take_over(node, incarnation, *state)
+            }
+            Happening::Chore { node, incarnation, chore } => {
+                self.do_chore(node, incarnation, chore)
+            }
+            Happening::Retry { node, incarnation } => {
+                if self.nodes[node].replica.is_some()
+                    && self.nodes[node].incarnation.0 == incarnation
+                {
                     self.nodes[node].syncing = false;
                     self.sync(node);
                 }

@@ -174,7 +174,7 @@ impl World {
         let machine = &mut node.machine;
         (machine.id, machine.port, machine.list, machine.joins) = (id, port, list, true);
         (machine.is_spare, machine.counts, node.gone) = (false, false, false);
-        self.spy.forget_life(index, id);
+        self.spy.forget_incarnation(index, id);
     }
 
     /// Whether the cluster has a machine, or can get it by a command that was given.
@@ -233,16 +233,16 @@ impl World {
             return;
         }
         let (node, seen) = (&mut self.nodes[index], &self.list.seen);
-        node.incarnation.0 = node.incarnation.within_tenure();
-        self.spy.forget_life(index, node.machine.id);
+        node.incarnation.0 = node.incarnation.within_generation();
+        self.spy.forget_incarnation(index, node.machine.id);
         // If all machines of the first start were empty and none joined, they would make a new cluster.
         node.machine.joins |= index == 0 || self.list.random.per_mille(500);
         let own = address_of(index, node.machine.port);
         if seen.in_force
-            && address_in(&seen.places, node.machine.id) == Some(&own)
+            && address_in(&seen.slots, node.machine.id) == Some(&own)
             && self.list.random.per_mille(500)
         {
-            node.machine.list.clone_from(&seen.places);
+            node.machine.list.clone_from(&seen.slots);
             node.machine.joins = true;
         }
     }

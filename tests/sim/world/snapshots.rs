@@ -165,9 +165,9 @@ impl World {
         };
         (node.snapshot_busy, node.snapshot_asked) = (true, false);
         node.snapshot_wanted = below;
-        let life = node.incarnation.0;
+        let incarnation = node.incarnation.0;
         let at = self.now + self.random.below(200 * MILLISECOND);
-        self.schedule(at, Happening::Snapshot { node: index, life, below });
+        self.schedule(at, Happening::Snapshot { node: index, incarnation, below });
     }
 
     /// After how many operations of the disk a crash cuts short what is put there as a whole, if one does.
@@ -183,11 +183,11 @@ impl World {
     }
 
     /// A snapshot is made, unless a crash cuts it short.
-    pub(super) fn make_snapshot(&mut self, index: usize, life: u64, below: u64) {
+    pub(super) fn make_snapshot(&mut self, index: usize, incarnation: u64, below: u64) {
         let crash = self.cut_short();
         let (empty, limits) = (self.empty_state(), self.spill_limits(index).beside_replica());
         let node = &mut self.nodes[index];
-        if node.storage.is_none() || node.incarnation.0 != life {
+        if node.storage.is_none() || node.incarnation.0 != incarnation {
             return;
         }
         if !node.snapshot_busy || node.snapshot_wanted != below {

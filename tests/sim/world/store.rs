@@ -9,7 +9,7 @@ use ftqueue::testing::{
 };
 
 use super::answers::Incomplete;
-use super::life::RETRY;
+use super::incarnation::RETRY;
 use super::{Happening, World};
 use crate::options::{Keeping, MILLISECOND, SECOND};
 
@@ -49,7 +49,7 @@ impl Store {
 /// What a thread gets to.
 pub(super) enum Chore {
     Store(Vec<(Stub, Bytes)>),
-    Lend {
+    ServeCopy {
         to: ReplicaId,
         stub: Stub,
         nack: FragmentNack,
@@ -71,21 +71,21 @@ pub(super) enum Chore {
 impl World {
     /// A thread of a replica gets to something after so long.
     pub(super) fn begin_chore(&mut self, node: usize, after: u64, chore: Chore) {
-        let life = self.nodes[node].incarnation.0;
-        self.schedule(self.now + after, Happening::Chore { node, life, chore });
+        let incarnation = self.nodes[node].incarnation.0;
+        self.schedule(self.now + after, Happening::Chore { node, incarnation, chore });
     }
 
-    pub(super) fn do_chore(&mut self, index: usize, life: u64, chore: Chore) {
+    pub(super) fn do_chore(&mut self, index: usize, incarnation: u64, chore: Chore) {
         let node = &self.nodes[index];
-        if node.replica.is_none() || node.incarnation.0 != life {
+        if node.replica.is_none() || node.incarnation.0 != incarnation {
             return;
         }
         match chore {
             Chore::Complete(answer) => self.complete(index, *answer),
-            Chore::Lend { .. } if node.hangs => {}
+            Chore::ServeCopy { .. } if node.hangs => {}
             _ if node.hangs => self.begin_chore(index, RETRY, chore),
             Chore::Store(bodies) => self.store(index, &bodies),
-            Chore::Lend { to, stub, nack } => {
+            Chore::ServeCopy { to, stub, nack } => {
                 let read = node.store.files.read(&node.disk.bodies(), &[stub]);
                 let body = read.expect("only damage fails a read").pop().flatten();
                 self.probes.hit("body_lent_from_file");

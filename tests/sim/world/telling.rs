@@ -9,7 +9,7 @@ use crate::workload::{Call, Outcome};
 
 impl World {
     /// What the story says of the datagram that was read last, sent to `to`.
-    pub(super) fn told_fate(&mut self, from: usize, to: usize) -> Option<Fate> {
+    pub(super) fn told_exit(&mut self, from: usize, to: usize) -> Option<Fate> {
         let (story, read) = (self.story.as_mut()?, self.last_read[from].1.as_ref()?);
         let fate = story.fate(self.now, from, to, read);
         story.sent(self.now, from, to, read, fate);
@@ -123,7 +123,7 @@ impl World {
             Told::InForce(places) => {
                 let seen = &self.list.seen;
                 assert!(
-                    seen.in_force && seen.places == self.list_of(places),
+                    seen.in_force && seen.slots == self.list_of(places),
                     "another list is in force: {seen:?}"
                 );
                 self.check_replaced_are_unheard();

@@ -243,12 +243,12 @@ impl World {
             }
             Effect::Replace(replacement) => self.replaced(index, replacement),
             Effect::Rewrite(replacement) => self.rewritten(index, replacement),
-            Effect::Lend { to, loan } => self.lend(index, to, loan),
+            Effect::ServeCopy { to, request } => self.serve(index, to, request),
             Effect::KeepCopied { at, bytes } => self.keep_copied(index, at, &bytes),
             Effect::StoreBodies(bodies) => self.begin_storing(index, bodies),
-            Effect::LendBody { to, stub, nack } => {
+            Effect::ServeBody { to, stub, nack } => {
                 let after = self.body_random.below(MILLISECOND);
-                self.begin_chore(index, after, Chore::Lend { to, stub, nack });
+                self.begin_chore(index, after, Chore::ServeCopy { to, stub, nack });
             }
             Effect::CheckBodies => self.begin_check(index),
             Effect::DiscardBodies(runs) => self.discard(index, &runs),
@@ -280,7 +280,7 @@ impl World {
     /// Sends the datagram that was read last, or a part of it.
     fn send(&mut self, index: usize, to: usize, datagram: &Bytes, offload: bool) {
         self.note(&[4, index as u64, to as u64, datagram.len() as u64]);
-        let fate = self.told_fate(index, to);
+        let fate = self.told_exit(index, to);
         if self.nodes[to].replica.is_none() {
             if self.random.per_mille(self.options.refusals) {
                 self.probes.hit("datagram_refused");

@@ -96,14 +96,15 @@ impl World {
             else {
                 continue;
             };
-            for place in report.configuration.places.iter().filter(|place| place.tenure > 0) {
+            for place in report.configuration.slots.iter().filter(|place| place.generation > 0) {
                 let heard = report
                     .peers
                     .iter()
                     .find(|peer| peer.id == place.id)
                     .and_then(|peer| peer.incarnation);
-                let life = heard.filter(|life| life.tenure() <= place.tenure);
-                let machine = life
+                let incarnation =
+                    heard.filter(|incarnation| incarnation.generation() <= place.generation);
+                let machine = incarnation
                     .and_then(|incarnation| self.machine_of(Member { id: place.id, incarnation }));
                 assert!(
                     machine.is_none_or(|machine| machine == machine_at(&place.address).0),

@@ -1,6 +1,6 @@
 //! The side of the producers and workers in a run.
 
-use ftqueue::testing::work::{Released, Work};
+use ftqueue::testing::work::{JobOp, Released};
 use ftqueue::testing::{CallId, Event, Executed, Instant, Name, Operation, Refusal, Unavailable};
 
 use super::{CALM_ANSWER, Happening, World};
@@ -36,7 +36,7 @@ impl World {
         for _ in 0..self.random.pick(&[1, 1, 2, 4, 16]) {
             let leases = (0..100).map(|_| self.random.next() >> 4).collect();
             let work =
-                Work::Release { leases, as_what: Released::Dead, error: "x".repeat(1_000).into() };
+                JobOp::Release { leases, as_what: Released::Dead, error: "x".repeat(1_000).into() };
             let workers =
                 self.workers.get_or_insert_with(|| Workers::of_story(self.options.replicas));
             let call = workers.tell(node, work, None);
@@ -53,7 +53,7 @@ impl World {
         workers.calls[index].node = node;
         workers.calls[index].invoked = self.now;
         let call = workers.calls[index].clone();
-        if let Work::Push { items, .. } = &call.work {
+        if let JobOp::Push { items, .. } = &call.work {
             self.bodies.note_pushed(items);
         }
         self.story_line(format_args!("r{node}        is asked {}", describe_work(&call.work)));
@@ -65,7 +65,7 @@ impl World {
         self.nodes[node].inbox.push(Event::Call {
             call: CallId(FIRST_CALL + index as u64),
             operation: Operation::new(call.work, call.name),
-            deadline: Instant(now + call.patience),
+            deadline: Instant(now + call.timeout),
             wait_until: call.wait.map(|wait| Instant(now + wait)),
         });
         self.wake_soon(node);
@@ -152,7 +152,7 @@ impl World {
         };
         let waiting = node.working.iter().map(|index| &workers.calls[*index]);
         let first = waiting.filter_map(|call| match &call.work {
-            Work::Receive { queues, .. } => Some((call.invoked, queues)),
+            JobOp::Receive { queues, .. } => Some((call.invoked, queues)),
             _ => None,
         });
         let first = first.min();

@@ -100,7 +100,7 @@ async fn a_disk_that_is_full_to_the_last_byte_returns_after_a_drain() {
         large.drain(|job| job < 5).await;
         site.until_serves(2).await;
         jobs.through(site.calls_at(&[2])).compare_dead().await;
-        disks[0].make_room();
+        disks[0].make_space();
         site.until_bodies_take(2, DISK as u64 / 4).await;
         jobs.push(TOO_MANY / 3).await.unwrap();
     }

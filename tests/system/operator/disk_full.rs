@@ -166,7 +166,7 @@ async fn one_without_room_refuses_and_the_others_go_on() {
     (2..=5).for_each(|item| push(cluster, if item % 2 == 0 { 0 } else { 2 }, item));
 
     // With room it goes on in the same incarnation.
-    disk.make_room();
+    disk.make_space();
     cluster.replicas[1].until(ServingStatus::Serving).await;
     until_logged(&cluster.replicas[1], "the disk is no longer nearly full");
     push(cluster, 1, 6);
@@ -179,7 +179,7 @@ async fn one_without_room_refuses_and_the_others_go_on() {
     push(cluster, 0, 7);
     cluster.replicas[1].start();
     until_status(cluster, "a start without room", |all| all[1]["reason"] == "STORAGE_FULL");
-    disk.make_room();
+    disk.make_space();
     cluster.replicas[1].until(ServingStatus::Serving).await;
     pop_all(cluster, 1, 7);
 }
@@ -187,7 +187,7 @@ async fn one_without_room_refuses_and_the_others_go_on() {
 /// Nobody has room, not for a line of the log either: nobody answers anything, each says why, and with room all go on
 /// in the same incarnations.
 #[tokio::test]
-async fn none_has_room() {
+async fn none_has_space() {
     let Some(small) = Small::start_with_logs(&[0, 1, 2]).await else { return };
     let cluster = &small.cluster;
     assert_eq!(call(cluster, 0, &["create", "7"]).0, 0);
@@ -227,7 +227,7 @@ async fn none_has_room() {
         assert!(exit == 1 && plain, "{answer}");
     }
     assert_eq!((exit, &all["majority_serves"]), (1, &json!(false)));
-    small.disks().for_each(Tmpfs::make_room);
+    small.disks().for_each(Tmpfs::make_space);
     let (exit, after) = until_status(cluster, "all serving", |all| serving(all) == SIZE);
     assert_eq!((exit, incarnations(&after["replicas"])), (0, incarnations(&before["replicas"])));
     pop_all(cluster, 2, 3);

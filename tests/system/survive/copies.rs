@@ -1,7 +1,7 @@
 //! A replica that lacks what no other has in its log any more: it copies what a member holds.
 
 use bytes::Bytes;
-use ftqueue::testing::Action;
+use ftqueue::testing::IntegerOp;
 use ftqueue::testing::proto::{QCreateRequest, QSizeRequest};
 use tonic_health::pb::health_check_response::ServingStatus;
 
@@ -63,7 +63,7 @@ const PUSHES: u64 = 100;
 fn fill(cluster: &Cluster, id: usize, queue: i64) {
     // The constant is the golden ratio's: numbers that are alike would take less room.
     let scattered = |number: u64| number.wrapping_mul(0x9e37_79b9_7f4a_7c15).cast_signed();
-    let push = |number| Action::Push { queue, item: scattered(number) };
+    let push = |number| IntegerOp::Push { queue, item: scattered(number) };
     let entry = |first: u64| Bytes::from(payload((first..first + PUSHES).map(push)));
     LongLog::open(cluster, id).append((0..ITEMS / PUSHES).map(|entries| entry(entries * PUSHES)));
 }

@@ -22,7 +22,7 @@ const MOST_BYTES: usize = (64 << 10) - 300;
 /// How many lines are read ahead. If all are as long as a body can be, they take 200 MiB.
 const AHEAD: usize = 2 * MAX_ITEMS;
 /// How long lines can wait for the rest of their batch before the user is told.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Items that go out together.
 #[derive(Default)]
@@ -172,7 +172,7 @@ impl Source {
         match begun {
             Some(_) if !self.waits => return self.bodies.try_recv().ok(),
             Some(begun) if self.lines.is_some() && !self.told_of_waiting => {
-                if let Ok(body) = timeout_at(begun + PATIENCE, self.bodies.recv()).await {
+                if let Ok(body) = timeout_at(begun + TIMEOUT, self.bodies.recv()).await {
                     return body;
                 }
                 self.told_of_waiting = true;

@@ -15,7 +15,7 @@ use super::messages::End;
 use crate::operation::work::limits::MAX_BODY;
 
 /// How long a finished job's children can keep its output open. One of them may be a filter, as in `> >(gzip)`.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reads a command's output until it is dropped.
 pub(super) struct Capture(JoinSet<io::Result<Vec<u8>>>);
@@ -37,7 +37,7 @@ impl Capture {
     /// Adds the output to a job's end. A job has failed unless its output is whole.
     pub(super) async fn finish(mut self, end: End, said: String) -> End {
         let read = match end {
-            End::Done { .. } => timeout(PATIENCE, self.0.join_next()).await.ok().flatten(),
+            End::Done { .. } => timeout(TIMEOUT, self.0.join_next()).await.ok().flatten(),
             End::Failed { .. } => self.0.try_join_next(),
             _ => return end,
         };

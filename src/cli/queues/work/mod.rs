@@ -75,14 +75,14 @@ async fn work(arguments: WorkArguments, log: &Log) -> io::Result<Exit> {
         jobs.over().await;
         result
     };
-    let out_of_patience = async {
+    let timed_out = async {
         jobs.reached(Phase::Stops).await;
         drop(timeout(grace + AFTER_KILL, jobs.over()).await);
         sleep(client.timeout()).await;
     };
     let result = tokio::select! {
         result = working => result,
-        () = out_of_patience => {
+        () = timed_out => {
             log.tell("no replica took back what ran: other workers get it when its lease has ended");
             return Ok(Exit::Unknown);
         }

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 /// How many bytes can wait to be written.
 pub(super) const BACKLOG: usize = 1 << 20;
 /// How long to wait for a log that may have stalled.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Standard error, written by a thread of its own. Unlike a replica's log, it lets a task wait for room, so that a job's
 /// output is never lost.
@@ -77,7 +77,7 @@ impl Log {
 
     /// Waits until all is written, for a second at most.
     pub(super) async fn flush(&self) {
-        timeout(PATIENCE, self.drained_to(0)).await.unwrap_or_default();
+        timeout(TIMEOUT, self.drained_to(0)).await.unwrap_or_default();
     }
 }
 

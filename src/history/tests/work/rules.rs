@@ -4,7 +4,7 @@ use super::classes;
 use super::service::SECOND;
 use crate::history::work::{Asked, Back, Body, Call, Item, ListedQueue, Told};
 use crate::history::{Call as IntegerCall, Checks, Class, History, Outcome, Tries};
-use crate::operation::{Action, Answer, Name};
+use crate::operation::{Answer, IntegerOp, Name};
 
 fn mail() -> Name {
     Name::from("mail")
@@ -230,16 +230,16 @@ fn h4_items_come_in_the_order_of_their_pushes() {
 #[test]
 fn h5_no_worker_waits_while_an_item_is_ready() {
     // A worker waits from 0 s on; an item is there from 5 s on.
-    for (returned, patience, expected) in
+    for (returned, timeout, expected) in
         [(51, 1_000, &[][..]), (59, 1_000, &[]), (62, 1_000, &[Class::Stale]), (62, 2_000, &[])]
     {
         let (pushed, received) = (push(&[1]), receive(&[(1, 1, 1)]));
         let mut calls = calls(vec![(5, pushed.0, pushed.1), (0, received.0, received.1)]);
         calls[1].returned = Some(returned * SECOND / 10);
-        let patience = Some(patience * SECOND / 1_000);
+        let timeout = Some(timeout * SECOND / 1_000);
         let history = History::new(Vec::new(), calls);
-        let checks = Checks { partial: false, patience };
-        assert_eq!(classes(&history, checks), expected, "{returned} {patience:?}");
+        let checks = Checks { partial: false, timeout };
+        assert_eq!(classes(&history, checks), expected, "{returned} {timeout:?}");
         assert_eq!(classes(&history, Checks::default()), []);
     }
 }
@@ -255,7 +255,7 @@ fn a_worker_that_gets_nothing_waited_too_long_when_another_one_was_served() {
     ]);
     calls[2].returned = Some(30 * SECOND);
     let history = History::new(Vec::new(), calls);
-    let check = |patience| classes(&history, Checks { partial: false, patience });
+    let check = |timeout| classes(&history, Checks { partial: false, timeout });
     assert_eq!(check(Some(10 * SECOND)), [Class::Stale]);
     assert_eq!(check(Some(20 * SECOND)), []);
 }
@@ -263,9 +263,9 @@ fn a_worker_that_gets_nothing_waited_too_long_when_another_one_was_served() {
 /// Both services on the queue with the label 7: `QPush` of 1, 2 and 3, and a worker that gets the first.
 fn both(popped: &[Option<i64>]) -> History {
     let seven = Name::from("7");
-    let mut integers = vec![(Action::Create { label: 7 }, Answer::Queue(1))];
-    integers.extend((1..=3).map(|item| (Action::Push { queue: 1, item }, Answer::Pushed)));
-    let pops = popped.iter().map(|item| (Action::Pop { queue: 1 }, Answer::Item(*item)));
+    let mut integers = vec![(IntegerOp::Create { label: 7 }, Answer::Queue(1))];
+    integers.extend((1..=3).map(|item| (IntegerOp::Push { queue: 1, item }, Answer::Pushed)));
+    let pops = popped.iter().map(|item| (IntegerOp::Pop { queue: 1 }, Answer::Item(*item)));
     integers.extend(pops);
     let call = |(place, (action, answer))| {
         // The worker has sequence 5.

@@ -2,8 +2,8 @@
 
 use crate::history::work::{Asked, Call as WorkCall, Told};
 use crate::history::{Call, History, Outcome, Tries};
-use crate::operation::work::{Content, Released, SettingChanges, State, Which, Work};
-use crate::operation::{Action, Answer, Operation, Reply, RequestName, Upkeep};
+use crate::operation::work::{Content, JobOp, Released, SettingChanges, State, Which};
+use crate::operation::{Answer, IntegerOp, InternalOp, Operation, Reply, RequestName};
 use crate::queue::{Limits, Queues};
 use crate::test_tools::Random;
 use crate::types::{Incarnation, Member, ReplicaId};
@@ -84,7 +84,7 @@ pub(super) fn history(seed: u64, kind: Kind, bug: Option<Bug>) -> (History, bool
     };
     if bug.is_some() {
         // Without the first sequence, a policy from before the history could explain an empty answer.
-        service.call(Work::ListQueues { prefix: "".into(), after: None, most: 9 }, false);
+        service.call(JobOp::ListQueues { prefix: "".into(), after: None, most: 9 }, false);
     }
     if kind.integers {
         service.create();
@@ -115,7 +115,7 @@ impl Service {
 
     fn tick(&mut self) {
         let from = self.queues.clock();
-        self.queues.deliver(ORIGIN, &Operation::new(Upkeep::Tick { from }, None));
+        self.queues.deliver(ORIGIN, &Operation::new(InternalOp::Tick { from }, None));
     }
 
     /// When a call may have begun and ended that is executed now.
@@ -133,13 +133,13 @@ impl Service {
         strikes
     }
 
-    fn apply(&mut self, work: &Work, name: Option<RequestName>) -> Told {
+    fn apply(&mut self, work: &JobOp, name: Option<RequestName>) -> Told {
         let executed = self.queues.apply(&Operation::new(work.clone(), name));
         Told::of(work, &executed.result)
     }
 
     /// Somebody calls `Queues`. Gives the answer, if the caller hears it.
-    fn call(&mut self, work: Work, waits: bool) -> Option<Told> {
+    fn call(&mut self, work: JobOp, waits: bool) -> Option<Told> {
         let step = self.random.below(self.pace) + 1;
         self.pass(step);
         let (invoked, returned) = self.times();
@@ -157,7 +157,7 @@ impl Service {
                     // The replica has noticed that nobody hears it.
                     let leases: Vec<u64> = items.iter().map(|item| item.lease).collect();
                     if !leases.is_empty() {
-                        let back = Upkeep::GiveBack { leases };
+                        let back = InternalOp::GiveBack { leases };
                         self.queues.deliver(ORIGIN, &Operation::new(back, None));
                     }
                 }
@@ -174,8 +174,8 @@ impl Service {
     }
 
     /// What a call is told, rightly or not.
-    fn told(&mut self, work: &Work) -> Told {
-        if let Work::Receive { queues, .. } = work {
+    fn told(&mut self, work: &JobOp) -> Told {
+        if let JobOp::Receive { queues, .. } = work {
             let is_ready = |queue: &str| self.queues.available(&queue.into()) > 0;
             let first = queues.iter().find(|queue| is_ready(queue)).cloned();
             if let Some(queue) = first {
@@ -193,20 +193,20 @@ impl Service {
     }
 
     /// A receive gets something: this queue is the first that has anything.
-    fn handed(&mut self, work: &Work, queue: &str) -> Told {
+    fn handed(&mut self, work: &JobOp, queue: &str) -> Told {
         if self.strikes(Bug::EmptyAnswer) {
             return Told::Handed(Vec::new());
         }
-        let one = |most| Work::Receive {
+        let one = |most| JobOp::Receive {
             queues: vec![queue.into()],
             most,
             lease: Some(1_000),
-            riders: Default::default(),
+            extras: Default::default(),
         };
         if self.strikes(Bug::ItemLost) {
             // Somebody takes it, and nobody knows.
             if let Told::Handed(items) = self.apply(&one(1), None) {
-                self.apply(&Work::Ack { leases: vec![items[0].lease] }, None);
+                self.apply(&JobOp::Ack { leases: vec![items[0].lease] }, None);
             }
         }
         if self.queues.available(&queue.into()) > 1 && self.strikes(Bug::OutOfOrder) {
@@ -216,7 +216,7 @@ impl Service {
             let told = self.apply(work, None);
             let leases = vec![first[0].lease];
             let (as_what, error) = (Released::Untried(0), "".into());
-            self.apply(&Work::Release { leases, as_what, error }, None);
+            self.apply(&JobOp::Release { leases, as_what, error }, None);
             return told;
         }
         let told = self.apply(work, None);
@@ -235,14 +235,14 @@ impl Service {
     }
 
     fn create(&mut self) {
-        let action = Action::Create { label: 7 };
+        let action = IntegerOp::Create { label: 7 };
         if let Some(Answer::Queue(id)) = self.act(action) {
             self.label = id;
         }
     }
 
     /// Somebody calls `FTQueue`.
-    fn act(&mut self, action: Action) -> Option<Answer> {
+    fn act(&mut self, action: IntegerOp) -> Option<Answer> {
         let step = self.random.below(self.pace) + 1;
         self.pass(step);
         let (invoked, returned) = self.times();
@@ -259,7 +259,7 @@ impl Service {
         self.sequence += 1;
         let result = self.queues.apply(&Operation::new(action, None)).result;
         let result = result.map(|reply| match reply {
-            Reply::Answer(answer) => answer,
+            Reply::Integer(answer) => answer,
             done => panic!("{done:?}"),
         });
         let outcome = Outcome::Executed { sequence: self.sequence, result };
@@ -286,7 +286,7 @@ impl Service {
             0..5 => {
                 let queue = self.queue();
                 let items = (0..=self.random.below(3)).map(|_| self.content()).collect();
-                self.call(Work::Push { queue, items }, false);
+                self.call(JobOp::Push { queue, items }, false);
             }
             5..12 => {
                 let mut queues = vec![self.queue()];
@@ -297,7 +297,7 @@ impl Service {
                 let lease = [Some(1), Some(3), Some(60), None][self.random.index(4)];
                 let waits = self.random.below(2) == 0;
                 self.receive(
-                    Work::Receive { queues, most, lease, riders: Default::default() },
+                    JobOp::Receive { queues, most, lease, extras: Default::default() },
                     waits,
                 );
             }
@@ -309,7 +309,7 @@ impl Service {
         }
     }
 
-    fn receive(&mut self, work: Work, waits: bool) -> usize {
+    fn receive(&mut self, work: JobOp, waits: bool) -> usize {
         let told = self.call(work, waits);
         let Some(Told::Handed(items)) = told else {
             return 0;
@@ -330,17 +330,17 @@ impl Service {
         }
         let leases = vec![lease];
         let error: Box<str> = "broken".into();
-        let release = |as_what| Work::Release { leases: leases.clone(), as_what, error };
+        let release = |as_what| JobOp::Release { leases: leases.clone(), as_what, error };
         let work = match self.random.below(10) {
-            0 => Work::Renew { leases, lease: None },
-            1 => Work::Renew { leases, lease: Some(2) },
+            0 => JobOp::Renew { leases, lease: None },
+            1 => JobOp::Renew { leases, lease: Some(2) },
             2 => release(Released::Failed(None)),
             3 => release(Released::Failed(Some(0))),
             4 => release(Released::Untried([0, 2][self.random.index(2)])),
             5 => release(Released::Dead),
-            _ => Work::Ack { leases },
+            _ => JobOp::Ack { leases },
         };
-        let is_ack = matches!(work, Work::Ack { .. });
+        let is_ack = matches!(work, JobOp::Ack { .. });
         let told = self.call(work, false);
         if is_ack && told == Some(Told::Lost(Vec::new())) && self.strikes(Bug::EndedItemComes) {
             self.come_again(lease);
@@ -359,12 +359,12 @@ impl Service {
         // It takes the next lease, so that only the item is wrong.
         let queue: Box<str> = "another".into();
         let items = vec![Content::new(1, Vec::new(), b"")];
-        self.apply(&Work::Push { queue: queue.clone(), items }, None);
-        let one = Work::Receive {
+        self.apply(&JobOp::Push { queue: queue.clone(), items }, None);
+        let one = JobOp::Receive {
             queues: vec![queue],
             most: 1,
             lease: Some(60),
-            riders: Default::default(),
+            extras: Default::default(),
         };
         let Told::Handed(other) = self.apply(&one, None) else {
             unreachable!("a receive is answered with items");
@@ -387,12 +387,12 @@ impl Service {
         let queue = self.label;
         self.next += 1;
         let action = match self.random.below(10) {
-            0..4 => Action::Push { queue, item: self.next },
-            4..7 => Action::Pop { queue },
-            7 => Action::Top { queue },
-            8 => Action::Size { queue },
-            _ if self.kind.manages && self.random.below(5) == 0 => Action::Destroy { queue },
-            _ => Action::Id { label: 7 },
+            0..4 => IntegerOp::Push { queue, item: self.next },
+            4..7 => IntegerOp::Pop { queue },
+            7 => IntegerOp::Top { queue },
+            8 => IntegerOp::Size { queue },
+            _ if self.kind.manages && self.random.below(5) == 0 => IntegerOp::Destroy { queue },
+            _ => IntegerOp::Id { label: 7 },
         };
         if self.act(action) == Some(Answer::Destroyed) {
             self.create();
@@ -404,22 +404,22 @@ impl Service {
         let state = [State::Ready, State::Leased, State::Dead][self.random.index(3)];
         let ids: Vec<u64> = (0..=self.random.below(3)).map(|_| 1 + self.random.below(30)).collect();
         let work = match self.random.below(12) {
-            0 => Work::Remove { queue, which: Which::Ids(ids) },
-            1 => Work::Remove { queue, which: Which::State(state) },
-            2 => Work::Retry { queue, ids: Vec::new() },
-            3 => Work::Retry { queue, ids },
-            4 => Work::Delete { queue },
-            5 => Work::ListQueues { prefix: "".into(), after: None, most: 100 },
+            0 => JobOp::Remove { queue, which: Which::Ids(ids) },
+            1 => JobOp::Remove { queue, which: Which::State(state) },
+            2 => JobOp::Retry { queue, ids: Vec::new() },
+            3 => JobOp::Retry { queue, ids },
+            4 => JobOp::Delete { queue },
+            5 => JobOp::ListQueues { prefix: "".into(), after: None, most: 100 },
             6..9 => {
                 let state = [None, None, Some(state)][self.random.index(3)];
                 let most = [1_000, 2][self.random.index(2)];
-                Work::ListItems { queue, state, after: 0, most }
+                JobOp::ListItems { queue, state, after: 0, most }
             }
-            9 => Work::Set {
+            9 => JobOp::Set {
                 queue,
                 changes: SettingChanges { paused: Some(true), ..Default::default() },
             },
-            10 => Work::Set {
+            10 => JobOp::Set {
                 queue,
                 changes: SettingChanges {
                     paused: Some(false),
@@ -427,9 +427,9 @@ impl Service {
                     ..Default::default()
                 },
             },
-            _ => Work::Set { queue, changes: SettingChanges::default() },
+            _ => JobOp::Set { queue, changes: SettingChanges::default() },
         };
-        let deleted_label = matches!(&work, Work::Delete { queue } if &**queue == "7");
+        let deleted_label = matches!(&work, JobOp::Delete { queue } if &**queue == "7");
         self.call(work, false);
         if deleted_label && self.kind.integers {
             self.create();
@@ -441,25 +441,25 @@ impl Service {
         for queue in QUEUES {
             let queue: Box<str> = queue.into();
             let paused = Some(false);
-            let go_on = Work::Set {
+            let go_on = JobOp::Set {
                 queue: queue.clone(),
                 changes: SettingChanges { paused, ..Default::default() },
             };
             self.call(go_on, false);
             for _ in 0..1_000 {
-                let one = Work::Receive {
+                let one = JobOp::Receive {
                     queues: vec![queue.clone()],
                     most: 3,
                     lease: Some(60),
-                    riders: Default::default(),
+                    extras: Default::default(),
                 };
                 if self.receive(one, false) == 0 && self.queues.available(&(&*queue).into()) == 0 {
                     break;
                 }
             }
-            self.call(Work::ListItems { queue, state: None, after: 0, most: 1_000 }, false);
+            self.call(JobOp::ListItems { queue, state: None, after: 0, most: 1_000 }, false);
         }
-        let all = Work::ListQueues { prefix: "".into(), after: None, most: 100 };
+        let all = JobOp::ListQueues { prefix: "".into(), after: None, most: 100 };
         self.call(all, false);
     }
 }

@@ -8,7 +8,7 @@ const FULL: Rejection = Rejection::BytesFull { limit: MEMORY / 5 };
 
 fn limited(memory: u64) -> Queues {
     let mut queues = Queues::new(Limits::DEFAULT);
-    upkeep(&mut queues, Upkeep::Limit { memory });
+    internal(&mut queues, InternalOp::Limit { memory });
     queues
 }
 
@@ -16,7 +16,7 @@ fn limited(memory: u64) -> Queues {
 fn fill(queues: &mut Queues, body: &str) {
     // Clones of one content would share their memory.
     let items = || (0..100).map(|_| content(body)).collect();
-    let push = || Work::Push { queue: "mail".into(), items: items() };
+    let push = || JobOp::Push { queue: "mail".into(), items: items() };
     let refusal = loop {
         match call(queues, push()) {
             Ok(_) => queues.bodies_mut().drop_loose_beyond(0),
@@ -28,20 +28,20 @@ fn fill(queues: &mut Queues, body: &str) {
 
 /// Lets items fail until hand-outs are refused, or none is left. Gives their leases.
 fn fail_all(queues: &mut Queues, as_what: Released) -> Vec<u64> {
-    let receive = || Work::Receive {
+    let receive = || JobOp::Receive {
         queues: vec!["mail".into()],
         most: 100,
         lease: None,
-        riders: Default::default(),
+        extras: Default::default(),
     };
     let mut failed = Vec::new();
-    while let Ok(Done::Received(items)) = call(queues, receive())
+    while let Ok(JobReply::Received(items)) = call(queues, receive())
         && !items.is_empty()
     {
         let leases: Vec<u64> = items.iter().map(|item| item.lease).collect();
         failed.extend(&leases);
         assert_eq!(
-            call(queues, Work::Release { leases, as_what, error: "broken".into() }),
+            call(queues, JobOp::Release { leases, as_what, error: "broken".into() }),
             NONE_LOST
         );
     }
@@ -77,20 +77,20 @@ fn items_that_came_back_pass_those_without_room() {
 fn queues_above_a_lowered_limit_drain_and_then_take_pushes() {
     let mut queues = limited(MEMORY);
     fill(&mut queues, "x");
-    upkeep(&mut queues, Upkeep::Limit { memory: MEMORY / 10 });
+    internal(&mut queues, InternalOp::Limit { memory: MEMORY / 10 });
     let mut queues = again(&queues);
     assert_eq!(
-        act(&mut queues, Action::Push { queue: 1, item: 1 }),
+        act(&mut queues, IntegerOp::Push { queue: 1, item: 1 }),
         Err(Rejection::BytesFull { limit: MEMORY / 50 })
     );
     assert!(matches!(
-        act(&mut queues, Action::Create { label: 1 }),
+        act(&mut queues, IntegerOp::Create { label: 1 }),
         Err(Rejection::QueuesFull { .. })
     ));
     while queues.counts().1 > 0 {
         let leases =
             receive(&mut queues, "mail", 100, None).iter().map(|item| item.lease).collect();
-        assert_eq!(call(&mut queues, Work::Ack { leases }), NONE_LOST);
+        assert_eq!(call(&mut queues, JobOp::Ack { leases }), NONE_LOST);
     }
     push(&mut queues, "mail", &["x"]);
 }
@@ -101,7 +101,7 @@ fn kept_answers_take_no_more_memory_than_their_share() {
         let mut queues = limited(MEMORY);
         for client in 0..10_000 {
             let name = RequestName { client: format!("{client:064}").into(), number: 1 };
-            let mut operation = Operation::new(Action::Create { label: 7 }, Some(name));
+            let mut operation = Operation::new(IntegerOp::Create { label: 7 }, Some(name));
             queues.mark(&mut operation);
             assert!(queues.apply(&operation).result.is_ok());
         }
@@ -122,9 +122,9 @@ fn a_long_body_is_loose_until_its_item_leaves_in_any_way() {
     let mut queues = again(&queues);
     assert_eq!((live(&queues), queues.bodies().loose(stub)), (4, Some(&content(&long))));
 
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![item.lease] }), NONE_LOST);
-    call(&mut queues, Work::Remove { queue: "mail".into(), which: Which::Ids(vec![4]) }).unwrap();
-    call(&mut queues, Work::Delete { queue: "other".into() }).unwrap();
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![item.lease] }), NONE_LOST);
+    call(&mut queues, JobOp::Remove { queue: "mail".into(), which: Which::Ids(vec![4]) }).unwrap();
+    call(&mut queues, JobOp::Delete { queue: "other".into() }).unwrap();
     assert_eq!(
         again(&queues).bodies().all_loose().count(),
         1,
@@ -144,22 +144,22 @@ fn a_long_body_is_loose_until_its_item_leaves_in_any_way() {
 fn pushes_free_as_much_of_deleted_queues_as_they_add() {
     let (mut queues, body) = (limited(MEMORY), "x".repeat(200));
     push(&mut queues, "old", &["short"; 100]);
-    call(&mut queues, Work::Delete { queue: "old".into() }).unwrap();
-    let mut deliver = |work: Work| {
+    call(&mut queues, JobOp::Delete { queue: "old".into() }).unwrap();
+    let mut deliver = |work: JobOp| {
         call(&mut queues, work).unwrap();
         queues.deleted.first().map(|queue| queue.counts()[0])
     };
-    assert_eq!(deliver(Work::Ack { leases: vec![1] }), Some(100), "other calls do not wait");
+    assert_eq!(deliver(JobOp::Ack { leases: vec![1] }), Some(100), "other calls do not wait");
     let items = |count| vec![content(&body); count];
-    let left = deliver(Work::Push { queue: "new".into(), items: items(1) });
+    let left = deliver(JobOp::Push { queue: "new".into(), items: items(1) });
     assert!(left.is_some_and(|left| (50..99).contains(&left)), "{left:?}");
-    assert_eq!(deliver(Work::Push { queue: "new".into(), items: items(99) }), None);
+    assert_eq!(deliver(JobOp::Push { queue: "new".into(), items: items(99) }), None);
 }
 
 #[test]
 fn an_integer_with_long_headers_can_be_popped() {
     let mut queues = limited(MEMORY);
     let items = vec![Content::new(1, vec![("trace", &"x".repeat(1_000))], b"42")];
-    call(&mut queues, Work::Push { queue: "7".into(), items }).unwrap();
-    assert_eq!(act(&mut queues, Action::Pop { queue: 1 }), Ok(Answer::Item(Some(42))));
+    call(&mut queues, JobOp::Push { queue: "7".into(), items }).unwrap();
+    assert_eq!(act(&mut queues, IntegerOp::Pop { queue: 1 }), Ok(Answer::Item(Some(42))));
 }

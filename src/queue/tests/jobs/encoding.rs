@@ -5,7 +5,7 @@ use crate::codec::Writer;
 use crate::operation::{Command, decode_operations};
 use crate::test_tools::Random;
 
-fn random_work(random: &mut Random) -> Work {
+fn random_work(random: &mut Random) -> JobOp {
     let name = |random: &mut Random| format!("queue {}", random.below(5)).into();
     let ids =
         |random: &mut Random| (0..=random.below(5)).map(|_| random.of_any_length(64)).collect();
@@ -28,21 +28,21 @@ fn random_work(random: &mut Random) -> Work {
                 items: vec![item.clone(), content("a")],
             };
             let acks = if random.below(2) == 0 { ids(random) } else { Vec::new() };
-            Work::Commit { acks, pushes: vec![batch(random), batch(random)] }
+            JobOp::Commit { acks, pushes: vec![batch(random), batch(random)] }
         }
         14 => {
-            let riders = Riders { acks: ids(random), worker: text(random) };
-            Work::Receive { queues: vec![name(random)], most: 1, lease: None, riders }
+            let extras = ReceiveExtras { acks: ids(random), worker: text(random) };
+            JobOp::Receive { queues: vec![name(random)], most: 1, lease: None, extras }
         }
-        15 => Work::GetItem {
+        15 => JobOp::GetItem {
             queue: name(random),
             by: [By::Id(after), By::Key("1".into())][random.index(2)].clone(),
         },
-        16 => Work::Remove { queue: name(random), which: Which::Key("1".into()) },
+        16 => JobOp::Remove { queue: name(random), which: Which::Key("1".into()) },
         17 => {
             let (cron, zone, next) =
                 ("* * * * *".into(), "UTC".into(), Occurrence { time: 60_000, local: 9 });
-            Work::SetSchedule {
+            JobOp::SetSchedule {
                 queue: name(random),
                 schedule: Schedule {
                     name: "s".into(),
@@ -55,17 +55,17 @@ fn random_work(random: &mut Random) -> Work {
                 },
             }
         }
-        18 => Work::DeleteSchedule { queue: name(random), name: "s".into() },
-        19 => Work::ListSchedules { queue: name(random), after: "".into(), most: 3 },
-        0 => Work::Push { queue: name(random), items: vec![content("a"), content("")] },
-        1 => Work::Receive {
+        18 => JobOp::DeleteSchedule { queue: name(random), name: "s".into() },
+        19 => JobOp::ListSchedules { queue: name(random), after: "".into(), most: 3 },
+        0 => JobOp::Push { queue: name(random), items: vec![content("a"), content("")] },
+        1 => JobOp::Receive {
             queues: vec![name(random), name(random)],
             most: 7,
             lease: lease(random),
-            riders: Default::default(),
+            extras: Default::default(),
         },
-        2 => Work::Ack { leases: ids(random) },
-        3 => Work::Renew { leases: ids(random), lease: lease(random) },
+        2 => JobOp::Ack { leases: ids(random) },
+        3 => JobOp::Renew { leases: ids(random), lease: lease(random) },
         4 => {
             let as_what = [
                 Released::Failed(None),
@@ -73,9 +73,9 @@ fn random_work(random: &mut Random) -> Work {
                 Released::Untried(9),
                 Released::Dead,
             ][random.index(4)];
-            Work::Release { leases: ids(random), as_what, error: "é".into() }
+            JobOp::Release { leases: ids(random), as_what, error: "é".into() }
         }
-        5 => Work::Set {
+        5 => JobOp::Set {
             queue: name(random),
             changes: SettingChanges {
                 paused: [None, Some(true), Some(false)][random.index(3)],
@@ -84,13 +84,13 @@ fn random_work(random: &mut Random) -> Work {
                 ..Default::default()
             },
         },
-        6 => Work::Delete { queue: name(random) },
-        7 => Work::ListQueues { prefix: "".into(), after: Some(name(random)), most: 1_000 },
-        8 => Work::ListQueues { prefix: "q".into(), after: None, most: 1 },
-        9 => Work::ListItems { queue: name(random), state: Some(state), after, most: 5 },
-        10 => Work::Remove { queue: name(random), which: Which::Ids(ids(random)) },
-        11 => Work::Remove { queue: name(random), which: Which::State(state) },
-        _ => Work::Retry { queue: name(random), ids: ids(random) },
+        6 => JobOp::Delete { queue: name(random) },
+        7 => JobOp::ListQueues { prefix: "".into(), after: Some(name(random)), most: 1_000 },
+        8 => JobOp::ListQueues { prefix: "q".into(), after: None, most: 1 },
+        9 => JobOp::ListItems { queue: name(random), state: Some(state), after, most: 5 },
+        10 => JobOp::Remove { queue: name(random), which: Which::Ids(ids(random)) },
+        11 => JobOp::Remove { queue: name(random), which: Which::State(state) },
+        _ => JobOp::Retry { queue: name(random), ids: ids(random) },
     }
 }
 
@@ -121,32 +121,32 @@ fn operations_have_these_bytes() {
     let queue: Box<str> = "q".into();
     let operations: [(Command, &str); 8] = [
         (
-            Work::Push { queue: queue.clone(), items: vec![content("b")] }.into(),
+            JobOp::Push { queue: queue.clone(), items: vec![content("b")] }.into(),
             "08 0171 01 03 010062",
         ),
         (
-            Work::Receive {
+            JobOp::Receive {
                 queues: vec![queue.clone()],
                 most: 3,
                 lease: Some(60),
-                riders: Default::default(),
+                extras: Default::default(),
             }
             .into(),
             "09 01 0171 03 3d",
         ),
-        (Work::Ack { leases: vec![300] }.into(), "0a 01 ac02"),
+        (JobOp::Ack { leases: vec![300] }.into(), "0a 01 ac02"),
         (
-            Work::Release { leases: vec![1], as_what: Released::Untried(0), error: "".into() }
+            JobOp::Release { leases: vec![1], as_what: Released::Untried(0), error: "".into() }
                 .into(),
             "0c 01 01 01 00 00",
         ),
         (
-            Work::Remove { queue: queue.clone(), which: Which::State(State::Dead) }.into(),
+            JobOp::Remove { queue: queue.clone(), which: Which::State(State::Dead) }.into(),
             "11 0171 04",
         ),
-        (Work::Retry { queue, ids: Vec::new() }.into(), "12 0171 00"),
-        (Upkeep::Tick { from: 9 }.into(), "20 09"),
-        (Upkeep::Whole { upload: 1, length: 2, check: 3 }.into(), "24 01 02 0300000000000000"),
+        (JobOp::Retry { queue, ids: Vec::new() }.into(), "12 0171 00"),
+        (InternalOp::Tick { from: 9 }.into(), "20 09"),
+        (InternalOp::Whole { upload: 1, length: 2, check: 3 }.into(), "24 01 02 0300000000000000"),
     ];
     for (command, bytes) in operations {
         let operation = Operation::new(command, None);

@@ -5,12 +5,12 @@ use crate::types::Level;
 
 fn at(level: Level) -> Queues {
     let mut queues = Queues::new(Limits::DEFAULT);
-    upkeep(&mut queues, Upkeep::Raise { level });
+    internal(&mut queues, InternalOp::Raise { level });
     queues
 }
 
 fn set(queues: &mut Queues, changes: SettingChanges) {
-    call(queues, Work::Set { queue: "q".into(), changes }).unwrap();
+    call(queues, JobOp::Set { queue: "q".into(), changes }).unwrap();
 }
 
 #[test]
@@ -21,19 +21,21 @@ fn expiry_keeps_the_last_error() {
         let mut queues = at(level);
         let options = ItemOptions { ttl: Some(5), ..Default::default() };
         let items = vec![Content::with_options(1, &options, Vec::new(), b""); 4];
-        call(&mut queues, Work::Push { queue: "q".into(), items }).unwrap();
+        call(&mut queues, JobOp::Push { queue: "q".into(), items }).unwrap();
         let held = receive(&mut queues, "q", 3, Some(1));
         assert_eq!(
             release(&mut queues, held[0].lease, Released::Failed(None), "broken"),
             NONE_LOST
         );
-        upkeep(&mut queues, Upkeep::Due { now: 6 });
+        internal(&mut queues, InternalOp::Due { now: 6 });
         assert_eq!(release(&mut queues, held[2].lease, Released::Failed(None), "late"), NONE_LOST);
         (0..2).for_each(|_| tick(&mut queues));
 
         let list =
-            Work::ListItems { queue: "q".into(), state: Some(State::Dead), after: 0, most: 9 };
-        let Ok(Done::Items(dead, _)) = call(&mut again(&queues), list) else { panic!("no list") };
+            JobOp::ListItems { queue: "q".into(), state: Some(State::Dead), after: 0, most: 9 };
+        let Ok(JobReply::Items(dead, _)) = call(&mut again(&queues), list) else {
+            panic!("no list")
+        };
         let errors: Vec<_> = dead.iter().map(|it| it.last_error.as_deref().unwrap()).collect();
         assert_eq!(
             (&errors[..3], errors[3]),
@@ -51,10 +53,10 @@ fn a_firing_that_its_key_blocks_counts_as_skipped() {
     let schedule = Schedule { name, cron, zone, item, next, last: 0, skips: Skips::default() };
     let fire = |queues: &mut Queues, at| {
         // Each deployment can set it again.
-        call(queues, Work::SetSchedule { queue: "q".into(), schedule: schedule.clone() }).unwrap();
+        call(queues, JobOp::SetSchedule { queue: "q".into(), schedule: schedule.clone() }).unwrap();
         let (_, version, _) = queues.firings().next().unwrap();
         let next = Occurrence { time: at + 1, local: 0 };
-        upkeep(queues, Upkeep::Fire { version, now: at, at, next });
+        internal(queues, InternalOp::Fire { version, now: at, at, next });
         let fired = queues.take_events().fired;
         *queues = again(queues);
         let (.., it) = queues.firings().next().unwrap();
@@ -63,7 +65,7 @@ fn a_firing_that_its_key_blocks_counts_as_skipped() {
     assert_eq!(fire(&mut queues, 10), (1, 10, 0, 0));
     assert_eq!(fire(&mut queues, 20), (0, 10, 1, 20));
     assert_eq!(fire(&mut queues, 30), (0, 10, 2, 30));
-    call(&mut queues, Work::Remove { queue: "q".into(), which: Which::Key("k".into()) }).unwrap();
+    call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Key("k".into()) }).unwrap();
     assert_eq!(fire(&mut queues, 40), (1, 40, 2, 30));
     assert_eq!(fire(&mut queues, 50), (0, 40, 3, 50));
 }
@@ -95,7 +97,7 @@ fn an_upgrade_forgives_no_debt() {
     set(&mut queues, SettingChanges { max_per_period: Some(60), ..Default::default() });
     push(&mut queues, "q", &["a"; 3]);
     assert_eq!(receive(&mut queues, "q", 9, Some(999)).len(), 1);
-    upkeep(&mut queues, Upkeep::Raise { level: Level::RATES });
+    internal(&mut queues, InternalOp::Raise { level: Level::RATES });
     for _ in 0..60 {
         assert_eq!(receive(&mut queues, "q", 9, Some(999)), []);
         tick(&mut queues);

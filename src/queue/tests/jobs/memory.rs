@@ -8,7 +8,7 @@ use crate::queue::memory::size::PREPAID;
 
 const ITEMS: u64 = 20_000;
 
-type Fill<'a> = &'a dyn Fn(&mut Queues);
+type SpaceReport<'a> = &'a dyn Fn(&mut Queues);
 
 /// How many bytes of memory an item takes, and what it counts for, after `fill` has made [`ITEMS`].
 fn measured(fill: impl Fn(&mut Queues)) -> (u64, u64) {
@@ -30,9 +30,9 @@ fn push_all(queues: &mut Queues, body: &str) {
 }
 
 fn push_integers(queues: &mut Queues) {
-    act(queues, Action::Create { label: 7 }).unwrap();
+    act(queues, IntegerOp::Create { label: 7 }).unwrap();
     for item in 0..ITEMS.cast_signed() {
-        act(queues, Action::Push { queue: 1, item }).unwrap();
+        act(queues, IntegerOp::Push { queue: 1, item }).unwrap();
     }
 }
 
@@ -49,7 +49,7 @@ fn push_with(queues: &mut Queues, options: impl Fn(Option<Arc<str>>) -> ItemOpti
     for number in 0..ITEMS {
         let options = options((number % 2 == 0).then(|| format!("{number:06}").into()));
         let items = vec![Content::with_options(1, &options, Vec::new(), b"x")];
-        call(queues, Work::Push { queue: "mail".into(), items }).unwrap();
+        call(queues, JobOp::Push { queue: "mail".into(), items }).unwrap();
     }
 }
 
@@ -63,8 +63,8 @@ fn push_full(queues: &mut Queues) {
 
 fn lease_all(queues: &mut Queues) {
     for _ in 0..ITEMS {
-        let riders = Riders { acks: Vec::new(), worker: Some("worker".into()) };
-        call(queues, Work::Receive { queues: vec!["mail".into()], most: 1, lease: None, riders })
+        let extras = ReceiveExtras { acks: Vec::new(), worker: Some("worker".into()) };
+        call(queues, JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras })
             .unwrap();
     }
 }
@@ -78,7 +78,7 @@ fn items_take_no_more_memory_than_they_count_for() {
             fail_all(queues, "mail", Released::Dead, error);
         }
     };
-    let cases: [(&str, Fill<'_>); 15] = [
+    let cases: [(&str, SpaceReport<'_>); 15] = [
         ("with a due time", &|queues| {
             push_with(queues, |_| ItemOptions {
                 delay: Some(9),
@@ -107,11 +107,11 @@ fn items_take_no_more_memory_than_they_count_for() {
         }),
         ("kept keys", &|queues| {
             let changes = SettingChanges { keep_keys: Some(9), ..Default::default() };
-            call(queues, Work::Set { queue: "mail".into(), changes }).unwrap();
+            call(queues, JobOp::Set { queue: "mail".into(), changes }).unwrap();
             push_full(queues);
             lease_all(queues);
             (1..=ITEMS).for_each(|lease| {
-                assert_eq!(call(queues, Work::Ack { leases: vec![lease] }), NONE_LOST)
+                assert_eq!(call(queues, JobOp::Ack { leases: vec![lease] }), NONE_LOST)
             });
         }),
         ("pushed", &|queues| push_all(queues, "x")),
@@ -150,13 +150,13 @@ fn workers_go_on_where_nothing_more_has_room() {
     let length = PREPAID + content("a").len() as u64;
     let mut queues = Queues::new(Limits { bytes: 2 * length + 100, ..Limits::DEFAULT });
     push(&mut queues, "mail", &["a", "b"]);
-    let third = Work::Push { queue: "mail".into(), items: vec![content("c")] };
+    let third = JobOp::Push { queue: "mail".into(), items: vec![content("c")] };
     let full = Err(Rejection::BytesFull { limit: 2 * length + 100 });
     assert_eq!(call(&mut queues, third.clone()), full);
 
     let errors = |queues: &mut Queues| {
-        let list = Work::ListItems { queue: "mail".into(), state: None, after: 0, most: 9 };
-        let Ok(Done::Items(items, None)) = call(queues, list) else { panic!() };
+        let list = JobOp::ListItems { queue: "mail".into(), state: None, after: 0, most: 9 };
+        let Ok(JobReply::Items(items, None)) = call(queues, list) else { panic!() };
         items.iter().map(|item| item.last_error.as_deref().map_or(0, str::len)).collect::<Vec<_>>()
     };
     let not_kept = "the error was not kept: the queues are full".len();
@@ -178,9 +178,9 @@ fn workers_go_on_where_nothing_more_has_room() {
     // What is done makes room.
     let leases: Vec<u64> =
         receive(&mut queues, "mail", 2, None).iter().map(|it| it.lease).collect();
-    assert_eq!(call(&mut queues, Work::Ack { leases }), NONE_LOST);
+    assert_eq!(call(&mut queues, JobOp::Ack { leases }), NONE_LOST);
     assert_eq!(queues.size.prepaid, 0);
-    assert_eq!(call(&mut queues, third), Ok(Done::Pushed { first: 3 }));
+    assert_eq!(call(&mut queues, third), Ok(JobReply::Pushed { first: 3 }));
 }
 
 /// Integers take no room until they are handed out, and then they cannot be refused any.
@@ -193,20 +193,20 @@ fn integers_are_handed_out_while_there_is_room() {
     let items = receive(&mut queues, "7", 5, None);
     assert_eq!((items.len(), queues.size.prepaid), (3, limit));
     let full = Err(Rejection::BytesFull { limit });
-    let pushed = Work::Push { queue: "mail".into(), items: vec![content("a")] };
+    let pushed = JobOp::Push { queue: "mail".into(), items: vec![content("a")] };
     assert_eq!(call(&mut queues, pushed), full);
-    let more = Work::Receive {
+    let more = JobOp::Receive {
         queues: vec!["7".into()],
         most: 1,
         lease: None,
-        riders: Default::default(),
+        extras: Default::default(),
     };
     assert_eq!(call(&mut queues, more), full);
     // What was handed out goes on, and makes room.
     assert_eq!(release(&mut queues, items[0].lease, Released::Failed(Some(0)), "e"), NONE_LOST);
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![items[1].lease] }), NONE_LOST);
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![items[1].lease] }), NONE_LOST);
     assert_eq!(again(&queues).size.prepaid, 2 * PREPAID);
     assert_eq!(receive(&mut queues, "7", 5, None).len(), 1);
-    assert_eq!(act(&mut queues, Action::Destroy { queue: 1 }), Ok(Answer::Destroyed));
+    assert_eq!(act(&mut queues, IntegerOp::Destroy { queue: 1 }), Ok(Answer::Destroyed));
     assert_eq!(queues.size.prepaid, 0);
 }

@@ -15,7 +15,7 @@ use crate::codec::Reader;
 use crate::operation::Name;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::operation::work::*;
-use crate::operation::{Action, Answer, Operation, Rejection, Reply, RequestName, Upkeep};
+use crate::operation::{Answer, IntegerOp, InternalOp, Operation, Rejection, Reply, RequestName};
 use crate::queue::{Limits, Queues};
 use crate::types::{Incarnation, Member, ReplicaId};
 
@@ -26,38 +26,38 @@ fn content(body: &str) -> Content {
 }
 
 /// What comes of a call.
-fn call(queues: &mut Queues, work: Work) -> Result<Done, Rejection> {
+fn call(queues: &mut Queues, work: JobOp) -> Result<JobReply, Rejection> {
     let executed = queues.deliver(ORIGIN, &Operation::new(work, None)).unwrap();
     executed.result.map(|reply| match reply {
-        Reply::Done(done) => done,
+        Reply::Job(done) => done,
         answer => panic!("{answer:?}"),
     })
 }
 
-fn act(queues: &mut Queues, action: Action) -> Result<Answer, Rejection> {
+fn act(queues: &mut Queues, action: IntegerOp) -> Result<Answer, Rejection> {
     let executed = queues.deliver(ORIGIN, &Operation::new(action, None)).unwrap();
     executed.result.map(|reply| match reply {
-        Reply::Answer(answer) => answer,
+        Reply::Integer(answer) => answer,
         done => panic!("{done:?}"),
     })
 }
 
-fn upkeep(queues: &mut Queues, upkeep: Upkeep) {
+fn internal(queues: &mut Queues, internal: InternalOp) {
     let before = queues.sequence();
-    assert_eq!(queues.deliver(ORIGIN, &Operation::new(upkeep, None)), None);
+    assert_eq!(queues.deliver(ORIGIN, &Operation::new(internal, None)), None);
     assert_eq!(queues.sequence(), before, "it takes no sequence");
 }
 
 fn tick(queues: &mut Queues) {
     let from = queues.clock();
-    upkeep(queues, Upkeep::Tick { from });
+    internal(queues, InternalOp::Tick { from });
     assert_eq!(queues.clock(), from + 1);
 }
 
 fn push(queues: &mut Queues, queue: &str, bodies: &[&str]) -> u64 {
     let items = bodies.iter().map(|body| content(body)).collect();
-    match call(queues, Work::Push { queue: queue.into(), items }) {
-        Ok(Done::Pushed { first }) => first,
+    match call(queues, JobOp::Push { queue: queue.into(), items }) {
+        Ok(JobReply::Pushed { first }) => first,
         other => panic!("{other:?}"),
     }
 }
@@ -65,9 +65,9 @@ fn push(queues: &mut Queues, queue: &str, bodies: &[&str]) -> u64 {
 fn receive(queues: &mut Queues, queue: &str, most: u32, lease: Option<u32>) -> Vec<Item> {
     match call(
         queues,
-        Work::Receive { queues: vec![queue.into()], most, lease, riders: Default::default() },
+        JobOp::Receive { queues: vec![queue.into()], most, lease, extras: Default::default() },
     ) {
-        Ok(Done::Received(items)) => items,
+        Ok(JobReply::Received(items)) => items,
         other => panic!("{other:?}"),
     }
 }
@@ -93,12 +93,12 @@ fn release(
     lease: u64,
     as_what: Released,
     error: &str,
-) -> Result<Done, Rejection> {
-    call(queues, Work::Release { leases: vec![lease], as_what, error: error.into() })
+) -> Result<JobReply, Rejection> {
+    call(queues, JobOp::Release { leases: vec![lease], as_what, error: error.into() })
 }
 
-const NONE_LOST: Result<Done, Rejection> = Ok(Done::Lost(0));
-const LOST: Result<Done, Rejection> = Ok(Done::Lost(1));
+const NONE_LOST: Result<JobReply, Rejection> = Ok(JobReply::Lost(0));
+const LOST: Result<JobReply, Rejection> = Ok(JobReply::Lost(1));
 
 #[test]
 fn an_item_is_handed_out_once_and_is_gone_when_it_is_acked() {
@@ -110,8 +110,8 @@ fn an_item_is_handed_out_once_and_is_gone_when_it_is_acked() {
         items.iter().map(|item| (item.id, item.lease)).collect::<Vec<_>>(),
         [(1, 1), (2, 2)]
     );
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![1, 9, 2] }), Ok(Done::Lost(0b010)));
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![1] }), LOST);
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![1, 9, 2] }), Ok(JobReply::Lost(0b010)));
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![1] }), LOST);
     assert_eq!(told(&receive(&mut queues, "mail", 9, None)), [("c".to_owned(), 1, "")]);
     assert_eq!(receive(&mut queues, "mail", 9, None), []);
     assert_eq!(receive(&mut queues, "nowhere", 9, None), []);
@@ -128,12 +128,12 @@ fn a_lease_ends_by_ticks_and_counts_until_another_worker_has_the_item() {
         assert_eq!(receive(&mut queues, "mail", 1, None), []);
     }
     // Late and doubled ticks move nothing.
-    upkeep(&mut queues, Upkeep::Tick { from: 0 });
-    upkeep(&mut queues, Upkeep::Tick { from: 7 });
+    internal(&mut queues, InternalOp::Tick { from: 0 });
+    internal(&mut queues, InternalOp::Tick { from: 7 });
     assert_eq!(queues.clock(), 2);
     tick(&mut queues);
     assert!(!queues.needs_clock(), "no lease runs");
-    let renewed = Work::Renew { leases: vec![first], lease: None };
+    let renewed = JobOp::Renew { leases: vec![first], lease: None };
     assert_eq!(call(&mut queues, renewed.clone()), NONE_LOST);
     assert_eq!(receive(&mut queues, "mail", 1, None), []);
     for _ in 0..3 {
@@ -142,8 +142,8 @@ fn a_lease_ends_by_ticks_and_counts_until_another_worker_has_the_item() {
     let second = receive(&mut queues, "mail", 1, None);
     assert_eq!(told(&second), [("a".to_owned(), 2, "lease ended")]);
     assert_eq!(call(&mut queues, renewed), LOST);
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![first] }), LOST);
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![second[0].lease] }), NONE_LOST);
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![first] }), LOST);
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![second[0].lease] }), NONE_LOST);
 }
 
 /// Q3: what fails holds up nobody, and what was not begun loses nothing.
@@ -174,7 +174,7 @@ fn failed_items_go_to_the_end_and_untried_ones_to_their_old_place() {
 #[test]
 fn delays_grow_and_the_last_attempt_leaves_a_dead_item() {
     let mut queues = Queues::new(Limits::DEFAULT);
-    let set = |max_attempts| Work::Set {
+    let set = |max_attempts| JobOp::Set {
         queue: "mail".into(),
         changes: SettingChanges { max_attempts: Some(max_attempts), ..Default::default() },
     };
@@ -191,11 +191,13 @@ fn delays_grow_and_the_last_attempt_leaves_a_dead_item() {
     }
     let lease = receive(&mut queues, "mail", 1, None)[0].lease;
     release(&mut queues, lease, Released::Failed(None), "broken").unwrap();
-    let list = |state| Work::ListItems { queue: "mail".into(), state, after: 0, most: 9 };
-    let Ok(Done::Items(dead, None)) = call(&mut queues, list(Some(State::Dead))) else { panic!() };
+    let list = |state| JobOp::ListItems { queue: "mail".into(), state, after: 0, most: 9 };
+    let Ok(JobReply::Items(dead, None)) = call(&mut queues, list(Some(State::Dead))) else {
+        panic!()
+    };
     assert_eq!(told(&dead), [("a".to_owned(), 4, "broken")]);
-    let retry = Work::Retry { queue: "mail".into(), ids: Vec::new() };
-    assert_eq!(call(&mut queues, retry), Ok(Done::Changed(1)));
+    let retry = JobOp::Retry { queue: "mail".into(), ids: Vec::new() };
+    assert_eq!(call(&mut queues, retry), Ok(JobReply::Changed(1)));
     assert_eq!(told(&receive(&mut queues, "mail", 1, None)), [("a".to_owned(), 1, "broken")]);
 }
 
@@ -203,24 +205,24 @@ fn delays_grow_and_the_last_attempt_leaves_a_dead_item() {
 #[test]
 fn integers_and_bodies_are_one_line() {
     let mut queues = Queues::new(Limits::DEFAULT);
-    assert_eq!(act(&mut queues, Action::Create { label: 7 }), Ok(Answer::Queue(1)));
-    act(&mut queues, Action::Push { queue: 1, item: 42 }).unwrap();
+    assert_eq!(act(&mut queues, IntegerOp::Create { label: 7 }), Ok(Answer::Queue(1)));
+    act(&mut queues, IntegerOp::Push { queue: 1, item: 42 }).unwrap();
     push(&mut queues, "7", &["-1", "007"]);
-    act(&mut queues, Action::Push { queue: 1, item: 5 }).unwrap();
-    assert_eq!(act(&mut queues, Action::Size { queue: 1 }), Ok(Answer::Size(4)));
+    act(&mut queues, IntegerOp::Push { queue: 1, item: 5 }).unwrap();
+    assert_eq!(act(&mut queues, IntegerOp::Size { queue: 1 }), Ok(Answer::Size(4)));
     assert_eq!(told(&receive(&mut queues, "7", 1, None)), [("42".to_owned(), 1, "")]);
-    assert_eq!(act(&mut queues, Action::Size { queue: 1 }), Ok(Answer::Size(3)));
-    assert_eq!(act(&mut queues, Action::Pop { queue: 1 }), Ok(Answer::Item(Some(-1))));
-    for action in [Action::Pop { queue: 1 }, Action::Top { queue: 1 }] {
+    assert_eq!(act(&mut queues, IntegerOp::Size { queue: 1 }), Ok(Answer::Size(3)));
+    assert_eq!(act(&mut queues, IntegerOp::Pop { queue: 1 }), Ok(Answer::Item(Some(-1))));
+    for action in [IntegerOp::Pop { queue: 1 }, IntegerOp::Top { queue: 1 }] {
         assert_eq!(act(&mut queues, action), Err(Rejection::NotInteger { queue: 1 }));
     }
-    let pause = |paused| Work::Set {
+    let pause = |paused| JobOp::Set {
         queue: "7".into(),
         changes: SettingChanges { paused: Some(paused), ..Default::default() },
     };
     call(&mut queues, pause(true)).unwrap();
     assert_eq!(receive(&mut queues, "7", 9, None), []);
-    assert_eq!(act(&mut queues, Action::Pop { queue: 1 }), Ok(Answer::Item(None)));
+    assert_eq!(act(&mut queues, IntegerOp::Pop { queue: 1 }), Ok(Answer::Item(None)));
     call(&mut queues, pause(false)).unwrap();
     assert_eq!(receive(&mut queues, "7", 9, None).len(), 2);
 }
@@ -231,15 +233,15 @@ fn ids_and_leases_never_come_again() {
     let mut queues = Queues::new(Limits::DEFAULT);
     push(&mut queues, "mail", &["a", "b"]);
     receive(&mut queues, "mail", 1, None);
-    assert_eq!(call(&mut queues, Work::Delete { queue: "mail".into() }), Ok(Done::Deleted));
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![1] }), LOST);
+    assert_eq!(call(&mut queues, JobOp::Delete { queue: "mail".into() }), Ok(JobReply::Deleted));
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![1] }), LOST);
     assert!(!queues.needs_clock());
     assert_eq!(push(&mut queues, "mail", &["c"]), 3);
     assert_eq!(receive(&mut queues, "mail", 1, None)[0].lease, 2);
     queues.begin_cluster(5);
     assert_eq!(push(&mut queues, "mail", &["d"]), (5 << 36) + 1);
     assert_eq!(receive(&mut queues, "mail", 1, None)[0].lease, (5 << 36) + 3);
-    assert_eq!(call(&mut queues, Work::Ack { leases: vec![2] }), NONE_LOST);
+    assert_eq!(call(&mut queues, JobOp::Ack { leases: vec![2] }), NONE_LOST);
 }
 
 /// T4: however much ends in one second, no operation does all of it.
@@ -255,10 +257,10 @@ fn many_leases_end_in_steps() {
     let ready = |queues: &Queues| queues.available(&Name::from("mail")) as usize;
     tick(&mut queues);
     assert_eq!((ready(&queues), queues.is_overdue()), (MAX_TOUCHED, true));
-    upkeep(&mut queues, Upkeep::Sweep { at: 1 });
+    internal(&mut queues, InternalOp::Sweep { at: 1 });
     assert_eq!(ready(&queues), MAX_TOUCHED);
-    upkeep(&mut queues, Upkeep::Sweep { at: 2 });
-    upkeep(&mut queues, Upkeep::Sweep { at: 2 });
+    internal(&mut queues, InternalOp::Sweep { at: 2 });
+    internal(&mut queues, InternalOp::Sweep { at: 2 });
     assert_eq!((ready(&queues), queues.is_overdue()), (many, false));
     assert_eq!(queues.clock(), 2);
 }
@@ -267,29 +269,29 @@ fn many_leases_end_in_steps() {
 #[test]
 fn named_pushes_and_acks_count_once() {
     let mut queues = Queues::new(Limits::DEFAULT);
-    let mut ask = |number, work: Work| {
+    let mut ask = |number, work: JobOp| {
         let request = Some(RequestName { client: "me".into(), number });
         let executed = queues.deliver(ORIGIN, &Operation::new(work, request)).unwrap();
         (executed.duplicate, executed.result)
     };
-    let pushed = |time, body: &str| Work::Push {
+    let pushed = |time, body: &str| JobOp::Push {
         queue: "mail".into(),
         items: vec![Content::new(time, vec![("b", "2"), ("a", "1")], body.as_bytes())],
     };
-    let first = Ok(Reply::Done(Done::Pushed { first: 1 }));
+    let first = Ok(Reply::Job(JobReply::Pushed { first: 1 }));
     assert_eq!(ask(1, pushed(5, "x")), (false, first.clone()));
     assert_eq!(ask(1, pushed(6, "x")), (true, first));
     assert_eq!(ask(1, pushed(6, "y")), (false, Err(Rejection::RequestReused)));
-    let received = Work::Receive {
+    let received = JobOp::Receive {
         queues: vec!["mail".into()],
         most: 9,
         lease: None,
-        riders: Default::default(),
+        extras: Default::default(),
     };
-    let (_, Ok(Reply::Done(Done::Received(items)))) = ask(2, received) else { panic!() };
+    let (_, Ok(Reply::Job(JobReply::Received(items)))) = ask(2, received) else { panic!() };
     assert_eq!(items.len(), 1, "the queue has one");
-    let ack = Work::Ack { leases: vec![items[0].lease, 77] };
-    let lost = Ok(Reply::Done(Done::Lost(0b10)));
+    let ack = JobOp::Ack { leases: vec![items[0].lease, 77] };
+    let lost = Ok(Reply::Job(JobReply::Lost(0b10)));
     assert_eq!(ask(3, ack.clone()), (false, lost.clone()));
     assert_eq!(ask(3, ack), (true, lost));
 }
@@ -304,8 +306,8 @@ fn listings_come_in_pages() {
         let (mut names, mut after) = (Vec::new(), None);
         loop {
             let prefix = prefix.into();
-            let page = call(&mut queues, Work::ListQueues { prefix, after, most: 2 });
-            let Ok(Done::Queues(page, next)) = page else { panic!("{page:?}") };
+            let page = call(&mut queues, JobOp::ListQueues { prefix, after, most: 2 });
+            let Ok(JobReply::Queues(page, next)) = page else { panic!("{page:?}") };
             assert!(page.len() <= 2);
             names.extend(page.iter().map(|queue| queue.name.to_string()));
             match next {

@@ -103,7 +103,7 @@ fn answers_are_those_of_the_model() {
         let (lease, max_attempts) = (Some(3), Some(ATTEMPTS));
         call(
             &mut queues,
-            Work::Set {
+            JobOp::Set {
                 queue: "7".into(),
                 changes: SettingChanges { lease, max_attempts, ..Default::default() },
             },
@@ -115,7 +115,7 @@ fn answers_are_those_of_the_model() {
             match random.below(16) {
                 0..3 => {
                     let item = random.next().cast_signed();
-                    act(&mut queues, Action::Push { queue: 1, item }).unwrap();
+                    act(&mut queues, IntegerOp::Push { queue: 1, item }).unwrap();
                     model.push(item);
                 }
                 3..5 => {
@@ -131,15 +131,15 @@ fn answers_are_those_of_the_model() {
                     assert!(items.eq(model.receive(most, 3)), "seed {seed}");
                 }
                 8 => {
-                    let lost = call(&mut queues, Work::Ack { leases: vec![some_lease] });
+                    let lost = call(&mut queues, JobOp::Ack { leases: vec![some_lease] });
                     let id = model.claim(some_lease);
-                    assert_eq!(lost, Ok(Done::Lost(id.is_none().into())), "seed {seed}");
+                    assert_eq!(lost, Ok(JobReply::Lost(id.is_none().into())), "seed {seed}");
                     id.and_then(|id| model.items.remove(&id));
                 }
                 9 => {
-                    let work = Work::Renew { leases: vec![some_lease], lease: Some(5) };
+                    let work = JobOp::Renew { leases: vec![some_lease], lease: Some(5) };
                     let id = model.claim(some_lease);
-                    assert_eq!(call(&mut queues, work), Ok(Done::Lost(id.is_none().into())));
+                    assert_eq!(call(&mut queues, work), Ok(JobReply::Lost(id.is_none().into())));
                     if let Some(item) = id.and_then(|id| model.items.get_mut(&id)) {
                         (item.state, item.until) = (State::Leased, model.clock + 6);
                     }
@@ -149,7 +149,7 @@ fn answers_are_those_of_the_model() {
                     let released = Released::Failed(Some(delay));
                     let id = model.claim(some_lease);
                     let lost = release(&mut queues, some_lease, released, "broken");
-                    assert_eq!(lost, Ok(Done::Lost(id.is_none().into())), "seed {seed}");
+                    assert_eq!(lost, Ok(JobReply::Lost(id.is_none().into())), "seed {seed}");
                     let Some(id) = id else { continue };
                     if delay == 0 || model.items[&id].attempts >= ATTEMPTS {
                         model.fail(id, ATTEMPTS, false);
@@ -160,7 +160,7 @@ fn answers_are_those_of_the_model() {
                     }
                 }
                 12 => {
-                    let popped = act(&mut queues, Action::Pop { queue: 1 });
+                    let popped = act(&mut queues, IntegerOp::Pop { queue: 1 });
                     let id = (!model.line.is_empty()).then(|| model.line.remove(0));
                     let item = id.and_then(|id| model.items.remove(&id));
                     assert_eq!(popped, Ok(Answer::Item(item.map(|item| item.body))), "seed {seed}");
@@ -168,10 +168,10 @@ fn answers_are_those_of_the_model() {
                 13 => {
                     let id = 1 + random.below(model.next + 1);
                     let which = Which::Ids(vec![id]);
-                    let removed = call(&mut queues, Work::Remove { queue: "7".into(), which });
+                    let removed = call(&mut queues, JobOp::Remove { queue: "7".into(), which });
                     let known = model.items.remove(&id).is_some();
                     model.line.retain(|other| *other != id);
-                    assert_eq!(removed, Ok(Done::Changed(known.into())), "seed {seed}");
+                    assert_eq!(removed, Ok(JobReply::Changed(known.into())), "seed {seed}");
                 }
                 _ => {
                     // The clock goes on only while something runs.
@@ -181,8 +181,8 @@ fn answers_are_those_of_the_model() {
                     }
                 }
             }
-            let set = Work::Set { queue: "7".into(), changes: SettingChanges::default() };
-            let Ok(Done::Settings(queue)) = call(&mut queues, set) else { panic!() };
+            let set = JobOp::Set { queue: "7".into(), changes: SettingChanges::default() };
+            let Ok(JobReply::Settings(queue)) = call(&mut queues, set) else { panic!() };
             assert_eq!(queue.counts, model.counts(), "seed {seed}");
             if random.below(10) == 0 {
                 queues = again(&queues);

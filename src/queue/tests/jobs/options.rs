@@ -5,18 +5,18 @@ use crate::operation::decode_operations;
 use crate::test_tools::unhex;
 use crate::types::Level;
 
-fn set(count: Option<u64>) -> Work {
+fn set(count: Option<u64>) -> JobOp {
     let changes = SettingChanges { lease: Some(7), max_items: count, ..Default::default() };
-    Work::Set { queue: "q".into(), changes }
+    JobOp::Set { queue: "q".into(), changes }
 }
 
-fn push_with(number: Option<i32>, push_time: u64) -> Work {
+fn push_with(number: Option<i32>, push_time: u64) -> JobOp {
     let options = ItemOptions { priority: number, ..Default::default() };
     let item = Content::with_options(push_time, &options, vec![("k", "v")], b"b");
-    Work::Push { queue: "q".into(), items: vec![item] }
+    JobOp::Push { queue: "q".into(), items: vec![item] }
 }
 
-fn after(work: Work) -> Queues {
+fn after(work: JobOp) -> Queues {
     let mut queues = Queues::new(Limits::DEFAULT);
     call(&mut queues, work).unwrap();
     again(&queues)
@@ -39,13 +39,13 @@ fn only_operations_with_new_options_have_new_bytes_and_a_new_level() {
 
 #[test]
 fn a_setting_is_in_snapshots_and_digests_and_can_return_to_its_default() {
-    let Ok(Done::Settings(queue)) = call(&mut after(set(Some(9))), set(None)) else { panic!() };
+    let Ok(JobReply::Settings(queue)) = call(&mut after(set(Some(9))), set(None)) else { panic!() };
     assert_eq!(queue.settings, Settings { lease: 7, max_items: 9, ..Settings::default() });
     assert_ne!(after(set(Some(9))).digest(), after(set(Some(8))).digest());
 
     let mut queues = after(set(Some(9)));
     call(&mut queues, set(Some(Settings::default().max_items))).unwrap();
-    let Ok(Done::Settings(queue)) = call(&mut again(&queues), set(None)) else { panic!() };
+    let Ok(JobReply::Settings(queue)) = call(&mut again(&queues), set(None)) else { panic!() };
     assert_eq!(queue.settings.changes(), SettingChanges { lease: Some(7), ..Default::default() });
 }
 

@@ -18,21 +18,21 @@ fn random_command(random: &mut Random, queues: &Queues) -> Command {
     let work = match random.below(50) {
         0..6 => {
             let items = vec![Content::new(9, vec![("kind", "é")], b"body"), content("12")];
-            Work::Push { queue, items }
+            JobOp::Push { queue, items }
         }
-        6..15 => Work::Receive {
+        6..15 => JobOp::Receive {
             queues: vec![queue, "7".into()],
             most: 3,
             lease: seconds,
-            riders: Default::default(),
+            extras: Default::default(),
         },
-        15..21 => Work::Ack { leases },
-        21..23 => Work::Renew { leases, lease: seconds },
+        15..21 => JobOp::Ack { leases },
+        21..23 => JobOp::Renew { leases, lease: seconds },
         23..30 => {
             let delay = random.below(2) as u32;
             let failed = Released::Failed(seconds.and(Some(delay)));
             let as_what = [failed, Released::Untried(delay), Released::Dead][random.index(3)];
-            Work::Release { leases, as_what, error: "e".repeat(random.index(3) * 150).into() }
+            JobOp::Release { leases, as_what, error: "e".repeat(random.index(3) * 150).into() }
         }
         30..33 => {
             // From bytes, which are the same in each release. Each setting is absent, its default, or another.
@@ -41,15 +41,15 @@ fn random_command(random: &mut Random, queues: &Queues) -> Command {
             let set = decode_operations(&[13, 1, letter, paused, lease, attempts]);
             return set.unwrap().remove(0).command;
         }
-        33 if random.below(8) == 0 => Work::Delete { queue },
-        33 => Work::ListQueues { prefix: "".into(), after: None, most: 2 },
-        34 => Work::ListItems { queue, state: seconds.and(Some(state)), after: 0, most: 9 },
-        35..38 => Work::Remove { queue, which: Which::State(state) },
-        38 => Work::Retry { queue, ids: Vec::new() },
-        39..42 => return Action::Push { queue: id, item: -5 }.into(),
-        42 => return Action::Pop { queue: id }.into(),
-        43 => return Upkeep::GiveBack { leases }.into(),
-        _ => return Upkeep::Tick { from: queues.clock() }.into(),
+        33 if random.below(8) == 0 => JobOp::Delete { queue },
+        33 => JobOp::ListQueues { prefix: "".into(), after: None, most: 2 },
+        34 => JobOp::ListItems { queue, state: seconds.and(Some(state)), after: 0, most: 9 },
+        35..38 => JobOp::Remove { queue, which: Which::State(state) },
+        38 => JobOp::Retry { queue, ids: Vec::new() },
+        39..42 => return IntegerOp::Push { queue: id, item: -5 }.into(),
+        42 => return IntegerOp::Pop { queue: id }.into(),
+        43 => return InternalOp::GiveBack { leases }.into(),
+        _ => return InternalOp::Tick { from: queues.clock() }.into(),
     };
     work.into()
 }
@@ -65,24 +65,24 @@ fn random_command_of_0_3(random: &mut Random, queues: &Queues) -> Command {
     };
     let next = Occurrence { time: now + 1, local: 0 };
     match random.below(50) {
-        _ if queues.level() < Level::WIDE => Upkeep::Raise { level: Level::WIDE }.into(),
+        _ if queues.level() < Level::WIDE => InternalOp::Raise { level: Level::WIDE }.into(),
         0 => {
             let max_per_period = Some([0, 1_000, 3_600, 9_000][random.index(4)]);
             let keep_keys = Some(random.below(3) as u32);
             let changes = SettingChanges { max_per_period, keep_keys, ..Default::default() };
-            Work::Set { queue, changes }.into()
+            JobOp::Set { queue, changes }.into()
         }
-        1..6 => Work::Push { queue, items: vec![item(None)] }.into(),
-        6..9 => Upkeep::Due { now }.into(),
+        1..6 => JobOp::Push { queue, items: vec![item(None)] }.into(),
+        6..9 => InternalOp::Due { now }.into(),
         9 => {
             let (name, cron, zone, item) = ("s".into(), "c".into(), "z".into(), item(Some("k")));
             let schedule =
                 Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
-            Work::SetSchedule { queue, schedule }.into()
+            JobOp::SetSchedule { queue, schedule }.into()
         }
         10..13 => {
             let version = queues.firings().next().map_or(0, |(_, version, _)| version);
-            Upkeep::Fire { version, now, at: now, next }.into()
+            InternalOp::Fire { version, now, at: now, next }.into()
         }
         _ => random_command(random, queues),
     }
@@ -99,12 +99,12 @@ fn in_words(result: &Result<Reply, Rejection>) -> String {
         format!("{:?}", (it.id, it.counts, paused, lease, max_attempts))
     };
     match result {
-        Ok(Reply::Done(Done::Received(items) | Done::Items(items, _))) => {
+        Ok(Reply::Job(JobReply::Received(items) | JobReply::Items(items, _))) => {
             items.iter().map(item).collect()
         }
-        Ok(Reply::Done(Done::Queues(queues, _))) => queues.iter().map(queue).collect(),
-        Ok(Reply::Done(Done::Settings(it))) => queue(it),
-        Ok(Reply::Done(Done::Schedules(all, _))) => {
+        Ok(Reply::Job(JobReply::Queues(queues, _))) => queues.iter().map(queue).collect(),
+        Ok(Reply::Job(JobReply::Settings(it))) => queue(it),
+        Ok(Reply::Job(JobReply::Schedules(all, _))) => {
             all.iter().map(|it| format!("{:?}", (it.next, it.last))).collect()
         }
         other => format!("{other:?}"),
@@ -122,7 +122,7 @@ fn hashes_of(random_command: fn(&mut Random, &Queues) -> Command) -> [String; 5]
             let command = random_command(&mut random, &queues);
             // Snapshots keep the hashes of named requests.
             let name = RequestName { client: format!("c{step}").into(), number: 1 };
-            let is_named = step % 50 == 1 && !matches!(command, Command::Upkeep(_));
+            let is_named = step % 50 == 1 && !matches!(command, Command::Internal(_));
             let operation = Operation::new(command, is_named.then_some(name));
             let mut bytes = Vec::new();
             operation.encode(&mut bytes);
@@ -189,10 +189,10 @@ fn receivers_hear_of_each_queue_that_has_more_to_hand_out() {
         let before = queues.available(&name);
         let operation = Operation::new(random_command(&mut random, &queues), None);
         queues.deliver(ORIGIN, &operation);
-        let (after, stirred) = (queues.available(&name), queues.take_stirred());
+        let (after, woken) = (queues.available(&name), queues.take_woken());
         if after > before {
             rises += 1;
-            assert!(stirred.contains(&name), "{operation:?}");
+            assert!(woken.contains(&name), "{operation:?}");
         }
     }
     assert!(rises > 100, "only {rises} operations made items available");

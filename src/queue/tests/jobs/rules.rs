@@ -15,15 +15,15 @@ fn in_group(group: &str, body: &str) -> Content {
 }
 
 fn send(queues: &mut Queues, item: Content) -> Vec<u64> {
-    call(queues, Work::Push { queue: "q".into(), items: vec![item] }).unwrap().ids(&[1]).unwrap()
+    call(queues, JobOp::Push { queue: "q".into(), items: vec![item] }).unwrap().ids(&[1]).unwrap()
 }
 
 fn set(queues: &mut Queues, changes: SettingChanges) {
-    call(queues, Work::Set { queue: "q".into(), changes }).unwrap();
+    call(queues, JobOp::Set { queue: "q".into(), changes }).unwrap();
 }
 
 fn ack(queues: &mut Queues, item: &Item) {
-    assert_eq!(call(queues, Work::Ack { leases: vec![item.lease] }), NONE_LOST);
+    assert_eq!(call(queues, JobOp::Ack { leases: vec![item.lease] }), NONE_LOST);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_late_renewal_needs_room_and_the_first_place_in_its_group() {
     (0..2).for_each(|_| tick(&mut queues));
     set(&mut queues, SettingChanges { max_leased_per_group: Some(1), ..Default::default() });
     let leases = [1, 0, 1].map(|place| items[place].lease).into();
-    assert_eq!(call(&mut queues, Work::Renew { leases, lease: None }), Ok(Done::Lost(0b101)));
+    assert_eq!(call(&mut queues, JobOp::Renew { leases, lease: None }), Ok(JobReply::Lost(0b101)));
 }
 
 #[test]
@@ -131,31 +131,31 @@ fn a_pipeline_goes_on_in_a_full_cluster_but_cannot_fill_it_further() {
     let mut queues = Queues::new(Limits::DEFAULT);
     push(&mut queues, "next", &["a"]);
     push(&mut queues, "q", &["a"; 100]);
-    upkeep(&mut queues, Upkeep::Limit { memory: 5 * 6_000 });
+    internal(&mut queues, InternalOp::Limit { memory: 5 * 6_000 });
     let lease = receive(&mut queues, "q", 1, None)[0].lease;
-    let commit = |queue: &str, count| Work::Commit {
+    let commit = |queue: &str, count| JobOp::Commit {
         acks: vec![lease],
         pushes: vec![Batch { queue: queue.into(), items: vec![content("b"); count] }],
     };
     assert_eq!(call(&mut queues, commit("next", 2)), Err(Rejection::BytesFull { limit: 6_000 }));
     assert_eq!(call(&mut queues, commit("new", 1)), Err(Rejection::QueuesFull { limit: 2 }));
-    assert_eq!(call(&mut queues, commit("next", 1)), Ok(Done::Pushed { first: 2 }));
+    assert_eq!(call(&mut queues, commit("next", 1)), Ok(JobReply::Pushed { first: 2 }));
     assert_eq!(call(&mut queues, commit("next", 1)), Err(Rejection::LeaseLost { place: 0 }));
 }
 
 #[test]
 fn many_items_get_due_in_steps_and_a_long_one_keeps_its_options() {
     let mut queues = Queues::new(Limits::DEFAULT);
-    upkeep(&mut queues, Upkeep::Limit { memory: 1 << 30 });
+    internal(&mut queues, InternalOp::Limit { memory: 1 << 30 });
     let long = "x".repeat(300);
     for _ in 0..=MAX_TOUCHED {
         send(&mut queues, with(ItemOptions { delay: Some(9), ..Default::default() }, &long));
     }
-    let bytes = call(&mut queues, Work::ListQueues { prefix: "".into(), after: None, most: 1 });
-    assert!(matches!(bytes, Ok(Done::Queues(all, _)) if all[0].bytes == 300 * 1_001));
+    let bytes = call(&mut queues, JobOp::ListQueues { prefix: "".into(), after: None, most: 1 });
+    assert!(matches!(bytes, Ok(JobReply::Queues(all, _)) if all[0].bytes == 300 * 1_001));
     for (now, ready) in [(9, 0), (10, 1_000), (10, 1_001)] {
         queues = again(&queues);
-        upkeep(&mut queues, Upkeep::Due { now });
+        internal(&mut queues, InternalOp::Due { now });
         assert_eq!(queues.available(&Name::from("q")), ready);
     }
 }
@@ -175,13 +175,16 @@ fn schedules_are_limited_and_a_refused_one_is_tried_a_minute_later() {
             last: 0,
             skips: Default::default(),
         };
-        call(&mut queues, Work::SetSchedule { queue: "q".into(), schedule }).map(drop)
+        call(&mut queues, JobOp::SetSchedule { queue: "q".into(), schedule }).map(drop)
     };
     assert!((0..MAX_SCHEDULES).all(|name| schedule(name).is_ok()));
     assert_eq!([MAX_SCHEDULES, 5].map(schedule), [Err(Rejection::SchedulesFull), Ok(())]);
     set(&mut queues, SettingChanges { max_items: Some(1), ..Default::default() });
     for version in [1, 1, 2] {
-        upkeep(&mut queues, Upkeep::Fire { version, now: 60_005, at: 60_000, next: at(120_000) });
+        internal(
+            &mut queues,
+            InternalOp::Fire { version, now: 60_005, at: 60_000, next: at(120_000) },
+        );
     }
     let restored = again(&queues);
     let last: Vec<_> = restored
@@ -190,6 +193,6 @@ fn schedules_are_limited_and_a_refused_one_is_tried_a_minute_later() {
         .map(|(time, _, it)| (time, it.next.time))
         .collect();
     assert_eq!(last, [(120_000, 120_000), (120_005, 60_000)]);
-    call(&mut queues, Work::Delete { queue: "q".into() }).unwrap();
+    call(&mut queues, JobOp::Delete { queue: "q".into() }).unwrap();
     assert_eq!((queues.firings().count(), queues.items_memory()), (0, 0));
 }

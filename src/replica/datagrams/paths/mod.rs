@@ -22,7 +22,7 @@ use self::search::{Mode, Probes};
 use crate::config::Config;
 use crate::event::Effect;
 use crate::replica::Replica;
-use crate::types::{Instant, MAX_PLACES, Member, ReplicaId};
+use crate::types::{Instant, MAX_SLOTS, Member, ReplicaId};
 use crate::wire::{self, MIN_MAX_DATAGRAM, MIN_PATH, Notice, PathNotice};
 
 /// The paths to and from all other replicas, by place.
@@ -39,7 +39,7 @@ impl Paths {
     pub(super) fn new(config: &Config) -> Self {
         let best = Mode { size: config.max_datagram, offload: config.offload };
         let peer = |_| Peer { path: Path::new(best), parts: Parts::default(), arrived: 0 };
-        Self((0..MAX_PLACES).map(peer).collect())
+        Self((0..MAX_SLOTS).map(peer).collect())
     }
 
     /// A datagram of this many bytes was accepted.

@@ -11,7 +11,7 @@ const TICK: Duration = Duration::from_millis(25);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A path, and a network and a peer that echo its probes.
-struct Line {
+struct TestPath {
     path: Path,
     now: Instant,
     random: Random,
@@ -29,7 +29,7 @@ struct Line {
     probe_bytes: usize,
 }
 
-impl Line {
+impl TestPath {
     fn new() -> Self {
         let mut path = Path::new(BEST);
         path.meet(Incarnation(1));
@@ -83,7 +83,7 @@ impl Line {
 
 #[test]
 fn a_path_that_narrows_is_followed_at_once_and_one_that_widens_soon() {
-    let mut line = Line::new();
+    let mut line = TestPath::new();
     assert_eq!(line.after(60 * SECOND), BEST);
     for (passes, found) in [(1_399, 1_352), (1_252, 1_232), (1_172, 1_152), (548, 512)] {
         line.size = passes;
@@ -96,14 +96,14 @@ fn a_path_that_narrows_is_followed_at_once_and_one_that_widens_soon() {
 
 #[test]
 fn an_idle_path_is_measured_before_it_is_needed() {
-    let mut line = Line { size: 1_252, load: 0, ..Line::new() };
+    let mut line = TestPath { size: 1_252, load: 0, ..TestPath::new() };
     assert_eq!(line.after(SECOND / 2).size, 1_232);
 }
 
 #[test]
 fn offload_is_off_while_it_loses_whole_runs_or_their_ends() {
     for (run, size) in [(0, 1_400), (1, 1_400), (16, 1_400), (0, 1_232)] {
-        let mut line = Line::new();
+        let mut line = TestPath::new();
         line.after(SECOND);
         (line.run, line.size) = (run, size);
         assert_eq!(line.after(SECOND / 2), Mode { size, offload: false });
@@ -115,7 +115,7 @@ fn offload_is_off_while_it_loses_whole_runs_or_their_ends() {
 
 #[test]
 fn offload_that_loses_a_small_share_of_the_traffic_is_found_by_the_next_search() {
-    let mut line = Line { run: 4, load: 5, ..Line::new() };
+    let mut line = TestPath { run: 4, load: 5, ..TestPath::new() };
     assert!(line.after(5 * SECOND).offload);
     assert!(!line.after(12 * SECOND).offload);
 }
@@ -123,7 +123,7 @@ fn offload_that_loses_a_small_share_of_the_traffic_is_found_by_the_next_search()
 #[test]
 fn losses_and_cuts_change_nothing() {
     for loss in [5, 20, 100] {
-        let mut line = Line { load: 2, ..Line::new() };
+        let mut line = TestPath { load: 2, ..TestPath::new() };
         line.after(SECOND);
         line.loss = loss;
         for _ in 0..4_000 {
@@ -135,7 +135,7 @@ fn losses_and_cuts_change_nothing() {
 #[test]
 fn probes_cost_little_on_an_ordinary_path() {
     for (load, bytes_a_second) in [(0, 250), (32, 3_000)] {
-        let mut line = Line { load, ..Line::new() };
+        let mut line = TestPath { load, ..TestPath::new() };
         line.after(100 * SECOND);
         assert!(line.probe_bytes < 100 * bytes_a_second, "{}", line.probe_bytes);
     }
@@ -143,7 +143,7 @@ fn probes_cost_little_on_an_ordinary_path() {
 
 #[test]
 fn a_peer_of_the_release_before_gets_few_probes_and_no_parts() {
-    let mut line = Line { size: 1_252, ..Line::new() };
+    let mut line = TestPath { size: 1_252, ..TestPath::new() };
     line.after(SECOND);
     assert_eq!(line.path.limit(), Some(1_232));
     assert!(line.path.meet(Incarnation(2)));

@@ -39,7 +39,7 @@ pub(super) struct Rivals {
 #[derive(Debug)]
 struct Refused {
     id: ReplicaId,
-    life: Incarnation,
+    incarnation: Incarnation,
     since: Instant,
     last: Instant,
     /// The bytes that it sent since the last answer; an answer is never longer.
@@ -65,15 +65,23 @@ impl Rivals {
 
     /// Notes a rival's datagram of so many bytes.
     fn refuse(&mut self, now: Instant, rival: &Rival, bytes: usize) -> &mut Refused {
-        let known = |refused: &Refused| (refused.id, refused.life) == (rival.id, rival.incarnation);
+        let known =
+            |refused: &Refused| (refused.id, refused.incarnation) == (rival.id, rival.incarnation);
         let at = self.refused.iter().position(known).unwrap_or_else(|| {
             if self.refused.len() == MOST_RIVALS {
                 let longest_ago = self.refused.iter().enumerate().min_by_key(|(_, one)| one.last);
                 let at = longest_ago.map_or(0, |(at, _)| at);
                 self.refused.swap_remove(at);
             }
-            let (id, life) = (rival.id, rival.incarnation);
-            self.refused.push(Refused { id, life, since: now, last: now, bytes: 0, told: None });
+            let (id, incarnation) = (rival.id, rival.incarnation);
+            self.refused.push(Refused {
+                id,
+                incarnation,
+                since: now,
+                last: now,
+                bytes: 0,
+                told: None,
+            });
             self.refused.len() - 1
         });
         let refused = &mut self.refused[at];
@@ -125,7 +133,8 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         let present = self.datagrams.opener.present(rival.id);
-        let others = present.is_some_and(|(life, at)| life != rival.incarnation && at != from);
+        let others =
+            present.is_some_and(|(incarnation, at)| incarnation != rival.incarnation && at != from);
         if others && self.peers.is_connected(rival.id, now, self.config.silence) {
             self.refuse_rival(now, (rival, from), NOTICE_LEN, effects);
         }

@@ -44,23 +44,29 @@ impl Town {
     }
 
     /// Starts a replica with a new disk at an address of its own; gives which node it is.
-    fn start(&mut self, id: u8, life: u64) -> usize {
+    fn start(&mut self, id: u8, incarnation: u64) -> usize {
         let node = self.nodes.len();
         let address = IpAddr::from([192, 0, 2, u8::try_from(node).unwrap()]);
-        let replica = self.replica(id, life);
+        let replica = self.replica(id, incarnation);
         self.nodes.push(Node { replica, address, inbox: Vec::new(), disk: Vec::new(), before: 0 });
         node
     }
 
-    fn replica(&self, id: u8, life: u64) -> Replica {
+    fn replica(&self, id: u8, incarnation: u64) -> Replica {
         let config = Config::new(ReplicaId(id), 3).unwrap();
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
-        Replica::new(config, Incarnation(life), &key, life << 8 | u64::from(id), self.now)
+        Replica::new(
+            config,
+            Incarnation(incarnation),
+            &key,
+            incarnation << 8 | u64::from(id),
+            self.now,
+        )
     }
 
     /// A node's process ends and starts again where it was.
-    fn restart(&mut self, node: usize, life: u64) {
-        let mut replica = self.replica(self.nodes[node].replica.me.id.0, life);
+    fn restart(&mut self, node: usize, incarnation: u64) {
+        let mut replica = self.replica(self.nodes[node].replica.me.id.0, incarnation);
         let node = &mut self.nodes[node];
         node.disk.iter().for_each(|record| replica.replay(record.clone()));
         (node.replica, node.before) = (replica, node.disk.len());
@@ -91,7 +97,7 @@ impl Town {
                         (at.expect("it has just spoken"), datagram)
                     }
                     // Nobody here has storage that could be copied or checked.
-                    Effect::Lend { .. } | Effect::CheckBodies => continue,
+                    Effect::ServeCopy { .. } | Effect::CheckBodies => continue,
                     other => panic!("{other:?}"),
                 };
                 if self.nodes[to].runs() {
@@ -120,10 +126,10 @@ impl Town {
     }
 
     /// In which incarnation the first replica is known to the other two.
-    fn lives(&self) -> [Option<u64>; 2] {
+    fn incarnations(&self) -> [Option<u64>; 2] {
         [1, 2].map(|node| {
-            let life = self.nodes[node].replica.peers.incarnation_of(ReplicaId(0));
-            life.map(|life| life.0)
+            let incarnation = self.nodes[node].replica.peers.incarnation_of(ReplicaId(0));
+            incarnation.map(|incarnation| incarnation.0)
         })
     }
 
@@ -206,7 +212,7 @@ fn the_second_one_waits_until_the_first_is_gone() {
     // The first one began another incarnation meanwhile, so the second one's process ends, and begins one after that.
     assert_eq!(outlived(&town), Some(Incarnation(10)));
     town.restart(second, 11);
-    town.until(Duration::from_secs(1), |town| town.lives() == [Some(11); 2]);
+    town.until(Duration::from_secs(1), |town| town.incarnations() == [Some(11); 2]);
     town.pass(Duration::from_secs(1));
     // It had a disk of its own, which is none of this cluster's.
     assert!(town.why_not(second).starts_with("its disk was lost"), "{}", town.why_not(second));
@@ -221,9 +227,9 @@ fn one_that_comes_back_elsewhere_waits_for_the_silence_limit_at_most() {
     town.restart(back, 2);
     let silence = town.nodes[1].replica.config.silence;
     town.pass(silence - Duration::from_millis(50));
-    assert_eq!(town.lives(), [Some(1); 2]);
+    assert_eq!(town.incarnations(), [Some(1); 2]);
     town.pass(Duration::from_millis(100));
-    assert_eq!(town.lives(), [Some(2); 2]);
+    assert_eq!(town.incarnations(), [Some(2); 2]);
     town.until(Duration::from_secs(2), |town| town.is_member(back));
     assert_eq!(town.told, []);
 }
@@ -234,8 +240,8 @@ fn an_answer_counts_once_and_for_one_life() {
     let mut town = Town::new();
     let second = town.start(0, 9);
     town.pass(Duration::from_millis(1));
-    let taken = |town: &mut Town, life, number| {
-        let (incarnation, holder) = (Incarnation(life), IpAddr::from([192, 0, 2, 0]));
+    let taken = |town: &mut Town, incarnation, number| {
+        let (incarnation, holder) = (Incarnation(incarnation), IpAddr::from([192, 0, 2, 0]));
         let notice = Notice::Taken { incarnation, number, holder };
         let bytes = crate::wire::seal_notice(&mut town.nodes[1].replica.datagrams.sealer, &notice);
         let (now, replica) = (town.now, &mut town.nodes[second].replica);
@@ -261,10 +267,10 @@ fn a_member_of_a_view_stays_one_whoever_says_that_its_id_is_in_use() {
 #[test]
 fn only_so_many_are_told_apart() {
     let mut rivals = Rivals::default();
-    for life in 1..100 {
-        let rival = Rival { id: ReplicaId(0), incarnation: Incarnation(life), number: 1 };
-        let refused = rivals.refuse(Instant(life), &rival, 60);
-        assert_eq!((refused.since, refused.bytes), (Instant(life), 60));
+    for incarnation in 1..100 {
+        let rival = Rival { id: ReplicaId(0), incarnation: Incarnation(incarnation), number: 1 };
+        let refused = rivals.refuse(Instant(incarnation), &rival, 60);
+        assert_eq!((refused.since, refused.bytes), (Instant(incarnation), 60));
     }
     assert_eq!(rivals.refused.len(), MOST_RIVALS);
     let last = Rival { id: ReplicaId(0), incarnation: Incarnation(99), number: 2 };

@@ -182,7 +182,7 @@ impl Line {
             (Reverse(item.priority), leases, turn, item.place)
         };
         ready
-            .filter(|(_, item)| self.has_room(&item.group))
+            .filter(|(_, item)| self.has_capacity(&item.group))
             .min_by_key(|(_, item)| claim(item))
             .map(|(id, _)| *id)
     }
@@ -230,7 +230,7 @@ impl Line {
         let overtakes =
             is_strict && self.of(&item.group).any(|it| it.state == State::Ready && is_ahead(it));
         let counts =
-            !item.claimed || self.can_lease_more() && self.has_room(&item.group) && !overtakes;
+            !item.claimed || self.can_lease_more() && self.has_capacity(&item.group) && !overtakes;
         if counts {
             self.lease(id, seconds.unwrap_or(item.seconds), clock);
         }
@@ -438,7 +438,7 @@ impl Line {
             || self.ids_in(State::Leased).len() < self.settings.max_leased as usize
     }
 
-    fn has_room(&self, group: &Group) -> bool {
+    fn has_capacity(&self, group: &Group) -> bool {
         let limit = self.settings.max_leased_per_group as usize;
         let is_blocked = || limit == 1 && self.of(group).any(Known::awaits_retry);
         group.is_none() || limit == 0 || self.leases_of(group) < limit && !is_blocked()

@@ -7,10 +7,10 @@ mod schedules;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ftqueue::testing::work::{
-    By, Content, Done, NewIds, Released, Riders, SettingChanges, Settings, State, Which, Work,
-    limits,
+    By, Content, JobOp, JobReply, NewIds, ReceiveExtras, Released, SettingChanges, Settings, State,
+    Which, limits,
 };
-use ftqueue::testing::{Action, Answer, Level, Name, QueueId, Rejection, Upkeep};
+use ftqueue::testing::{Answer, IntegerOp, InternalOp, Level, Name, QueueId, Rejection};
 
 use self::line::{Line, bytes_of};
 
@@ -29,27 +29,27 @@ pub(crate) struct Model {
 }
 
 impl Model {
-    pub(crate) fn act(&mut self, action: Action) -> Result<Answer, Rejection> {
+    pub(crate) fn act(&mut self, action: IntegerOp) -> Result<Answer, Rejection> {
         let queue = match action {
-            Action::Create { label } => return Ok(Answer::Queue(self.make(&label.to_string()))),
-            Action::Id { label } => return Ok(Answer::Label(self.find(&label.to_string()))),
-            Action::Destroy { queue }
-            | Action::Push { queue, .. }
-            | Action::Pop { queue }
-            | Action::Top { queue }
-            | Action::Size { queue } => queue,
+            IntegerOp::Create { label } => return Ok(Answer::Queue(self.make(&label.to_string()))),
+            IntegerOp::Id { label } => return Ok(Answer::Label(self.find(&label.to_string()))),
+            IntegerOp::Destroy { queue }
+            | IntegerOp::Push { queue, .. }
+            | IntegerOp::Pop { queue }
+            | IntegerOp::Top { queue }
+            | IntegerOp::Size { queue } => queue,
         };
         let line = self.queues.get_mut(&queue).ok_or(Rejection::QueueNotFound { queue })?;
         let first = line.next();
         let item = first.map(|id| line.items[&id].integer().ok_or(Rejection::NotInteger { queue }));
         Ok(match action {
-            Action::Push { item, .. } => {
+            IntegerOp::Push { item, .. } => {
                 line.admit([1, 8], [0, 0], 0)?;
                 line.add(Content::new(0, Vec::new(), item.to_string().as_bytes()), 8);
                 Answer::Pushed
             }
-            Action::Pop { .. } if !line.allows() => Answer::Item(None),
-            Action::Pop { .. } => {
+            IntegerOp::Pop { .. } if !line.allows() => Answer::Item(None),
+            IntegerOp::Pop { .. } => {
                 let item = item.transpose()?;
                 if let Some(id) = first {
                     line.serve(id, self.clock);
@@ -57,8 +57,8 @@ impl Model {
                 }
                 Answer::Item(item)
             }
-            Action::Top { .. } => Answer::Item(item.transpose()?),
-            Action::Size { .. } => Answer::Size(line.ids_in(State::Ready).len() as u64),
+            IntegerOp::Top { .. } => Answer::Item(item.transpose()?),
+            IntegerOp::Size { .. } => Answer::Size(line.ids_in(State::Ready).len() as u64),
             _ => {
                 self.delete(queue);
                 Answer::Destroyed
@@ -66,82 +66,82 @@ impl Model {
         })
     }
 
-    pub(crate) fn work(&mut self, work: &Work) -> Result<Done, Rejection> {
+    pub(crate) fn work(&mut self, work: &JobOp) -> Result<JobReply, Rejection> {
         if !std::mem::replace(&mut self.has_worked, true) {
             self.highest_item = 0;
             self.queues.values_mut().for_each(Line::renumber);
         }
         let clock = self.clock;
         Ok(match work {
-            Work::Push { .. } | Work::Commit { .. } => {
+            JobOp::Push { .. } | JobOp::Commit { .. } => {
                 self.store(work.leases(), &work.batches().collect::<Vec<_>>())?
             }
-            Work::Receive { queues, most, lease, riders } => {
-                self.receive(queues, *most, *lease, riders)
+            JobOp::Receive { queues, most, lease, extras } => {
+                self.receive(queues, *most, *lease, extras)
             }
-            Work::Ack { leases } => Done::Lost(self.ack(leases)),
-            Work::Renew { leases, lease } => {
-                Done::Lost(self.each(leases, |line, id| line.renew(id, *lease, clock)))
+            JobOp::Ack { leases } => JobReply::Lost(self.ack(leases)),
+            JobOp::Renew { leases, lease } => {
+                JobReply::Lost(self.each(leases, |line, id| line.renew(id, *lease, clock)))
             }
-            Work::Release { leases, as_what, error } => {
-                Done::Lost(self.release(leases, *as_what, error))
+            JobOp::Release { leases, as_what, error } => {
+                JobReply::Lost(self.release(leases, *as_what, error))
             }
-            Work::Set { queue, changes } => {
+            JobOp::Set { queue, changes } => {
                 let id = self.make(queue);
                 let line = self.line(queue)?;
                 line.set(changed(line.settings, changes), clock);
-                Done::Settings(Box::new(line.report(id)))
+                JobReply::Settings(Box::new(line.report(id)))
             }
-            Work::Delete { queue } => {
+            JobOp::Delete { queue } => {
                 self.delete(self.find(queue).ok_or(Rejection::NameNotFound)?);
-                Done::Deleted
+                JobReply::Deleted
             }
             // The simulated callers ask for all of them at once.
-            Work::ListQueues { .. } => {
+            JobOp::ListQueues { .. } => {
                 let mut queues: Vec<_> =
                     self.queues.iter().map(|(id, line)| line.report(*id)).collect();
                 queues.sort_by_key(|queue| queue.name.clone());
-                Done::Queues(queues, None)
+                JobReply::Queues(queues, None)
             }
-            Work::ListItems { queue, state, after, .. } => {
+            JobOp::ListItems { queue, state, after, .. } => {
                 let line = self.line(queue)?;
                 let items = line.items.range(after + 1..).map(|(id, _)| line.show(*id, clock));
-                Done::Items(
+                JobReply::Items(
                     items.filter(|it| state.is_none_or(|state| state == it.state)).collect(),
                     None,
                 )
             }
-            Work::GetItem { queue, by } => {
+            JobOp::GetItem { queue, by } => {
                 let line = self.line(queue)?;
                 let id = match by {
                     By::Id(id) => line.items.contains_key(id).then_some(*id),
                     By::Key(key) => line.with_key(key).pop(),
                 };
-                Done::Items(vec![line.show(id.ok_or(Rejection::ItemNotFound)?, clock)], None)
+                JobReply::Items(vec![line.show(id.ok_or(Rejection::ItemNotFound)?, clock)], None)
             }
-            Work::Remove { queue, which } => {
+            JobOp::Remove { queue, which } => {
                 let line = self.line(queue)?;
                 let ids = match which {
                     Which::Ids(ids) => ids.clone(),
                     Which::State(state) => line.ids_in(*state),
                     Which::Key(key) => line.with_key(key),
                 };
-                Done::Changed(ids.into_iter().map(|id| u32::from(line.remove(id))).sum())
+                JobReply::Changed(ids.into_iter().map(|id| u32::from(line.remove(id))).sum())
             }
-            Work::Retry { queue, ids } => {
+            JobOp::Retry { queue, ids } => {
                 let line = self.line(queue)?;
                 let ids = if ids.is_empty() { line.ids_in(State::Dead) } else { ids.clone() };
-                Done::Changed(ids.into_iter().map(|id| u32::from(line.retry(id))).sum())
+                JobReply::Changed(ids.into_iter().map(|id| u32::from(line.retry(id))).sum())
             }
-            Work::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
-            Work::DeleteSchedule { queue, name } => {
+            JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
+            JobOp::DeleteSchedule { queue, name } => {
                 self.line(queue).into_iter().for_each(|line| drop(line.schedules.remove(&**name)));
-                Done::Deleted
+                JobReply::Deleted
             }
-            Work::ListSchedules { queue, after, most } => {
+            JobOp::ListSchedules { queue, after, most } => {
                 let all = self.line(queue)?.schedules.values().map(|(_, schedule)| schedule);
                 let mut later = all.filter(|schedule| *schedule.name > **after).cloned();
-                Done::Schedules(
+                JobReply::Schedules(
                     later.by_ref().take(*most as usize).collect(),
                     later.next().is_some(),
                 )
@@ -149,19 +149,19 @@ impl Model {
         })
     }
 
-    pub(crate) fn upkeep(&mut self, upkeep: &Upkeep) {
-        match upkeep {
-            Upkeep::Tick { from } if *from == self.clock => {
+    pub(crate) fn internal(&mut self, internal: &InternalOp) {
+        match internal {
+            InternalOp::Tick { from } if *from == self.clock => {
                 self.clock += 1;
                 self.queues.values_mut().for_each(|line| line.tick(self.clock));
             }
-            Upkeep::Sweep { at } if *at == self.clock => {
+            InternalOp::Sweep { at } if *at == self.clock => {
                 self.queues.values_mut().for_each(|line| line.sweep(self.clock));
             }
-            Upkeep::GiveBack { leases } => {
+            InternalOp::GiveBack { leases } => {
                 self.release(leases, Released::Untried(0), "");
             }
-            Upkeep::Due { now } => {
+            InternalOp::Due { now } => {
                 let ended: usize =
                     self.queues.values_mut().map(|line| line.reach(*now, self.clock)).sum();
                 assert!(
@@ -169,12 +169,12 @@ impl Model {
                     "a run has fewer items than an operation ends"
                 );
             }
-            Upkeep::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
-            Upkeep::Raise { level } => {
+            InternalOp::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
+            InternalOp::Raise { level } => {
                 self.level = self.level.max(*level);
                 self.queues.values_mut().for_each(|line| line.level = self.level);
             }
-            Upkeep::Refill { batch, count } => {
+            InternalOp::Refill { batch, count } => {
                 if let Some(line) = self.queues.get_mut(&batch.queue) {
                     line.rate.refill(*batch, *count);
                 }
@@ -188,7 +188,11 @@ impl Model {
         self.find(name).map_or(0, |id| self.queues[&id].clone().available())
     }
 
-    fn store(&mut self, acks: &[u64], batches: &[(&str, &[Content])]) -> Result<Done, Rejection> {
+    fn store(
+        &mut self,
+        acks: &[u64],
+        batches: &[(&str, &[Content])],
+    ) -> Result<JobReply, Rejection> {
         let mut holders = Vec::new();
         for (place, lease) in (0..).zip(acks) {
             let holder = self.holder(*lease).filter(|holder| !holders.contains(holder));
@@ -233,9 +237,9 @@ impl Model {
         }
         let is_simple = batches.len() <= 1 && ids.skipped == 0;
         Ok(if is_simple {
-            Done::Pushed { first: ids.firsts[0] }
+            JobReply::Pushed { first: ids.firsts[0] }
         } else {
-            Done::Stored(Box::new(ids))
+            JobReply::Stored(Box::new(ids))
         })
     }
 
@@ -244,9 +248,9 @@ impl Model {
         names: &[Box<str>],
         most: u32,
         seconds: Option<u32>,
-        riders: &Riders,
-    ) -> Done {
-        let (lost, mut handed) = (self.ack(&riders.acks), Vec::new());
+        extras: &ReceiveExtras,
+    ) -> JobReply {
+        let (lost, mut handed) = (self.ack(&extras.acks), Vec::new());
         for name in names {
             let Some(line) = self.find(name).and_then(|id| self.queues.get_mut(&id)) else {
                 continue;
@@ -256,11 +260,15 @@ impl Model {
                 && let Some(id) = line.next()
             {
                 self.leases += 1;
-                line.hand_out(id, (self.leases, seconds), riders.worker.clone(), self.clock);
+                line.hand_out(id, (self.leases, seconds), extras.worker.clone(), self.clock);
                 handed.push(line.show(id, self.clock));
             }
         }
-        if riders.acks.is_empty() { Done::Received(handed) } else { Done::Exchanged(lost, handed) }
+        if extras.acks.is_empty() {
+            JobReply::Received(handed)
+        } else {
+            JobReply::Exchanged(lost, handed)
+        }
     }
 
     fn ack(&mut self, leases: &[u64]) -> u128 {

@@ -1,12 +1,12 @@
 //! The schedules of the model.
 
 use ftqueue::testing::Level;
-use ftqueue::testing::work::{Content, Done, ItemOptions, Occurrence, Schedule};
+use ftqueue::testing::work::{Content, ItemOptions, JobReply, Occurrence, Schedule};
 
 use super::Model;
 
 impl Model {
-    pub(super) fn set_schedule(&mut self, queue: &str, new: &Schedule) -> Done {
+    pub(super) fn set_schedule(&mut self, queue: &str, new: &Schedule) -> JobReply {
         self.make(queue);
         let mut schedule = Schedule { last: 0, ..new.clone() };
         if let Some((_, old)) = self.line(queue).unwrap().schedules.get(&new.name) {
@@ -16,7 +16,7 @@ impl Model {
             }
         }
         self.keep(queue, schedule.clone());
-        Done::Schedules(vec![schedule], false)
+        JobReply::Schedules(vec![schedule], false)
     }
 
     pub(super) fn fire(&mut self, version: u64, now: u64, at: u64, next: Occurrence) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::planted::planted;
 use crate::replica::Replica;
-use crate::types::{Instant, MAX_PLACES, ReplicaId, Seq};
+use crate::types::{Instant, MAX_SLOTS, ReplicaId, Seq};
 
 /// Over how long a replica measures what it receives.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -30,14 +30,14 @@ const LONGEST_HOLD: Duration = Duration::from_secs(1);
 
 /// Both sides of the brake.
 #[derive(Debug, Default)]
-pub(crate) struct Brake {
+pub(crate) struct Throttle {
     /// What this replica has received since `period_began`, in bytes, and when it last received anything.
     received: u64,
     period_began: Instant,
     last_received: Instant,
     /// The rate that it asks for, and that each of the others asks for, in bytes a second; 0 for none.
     wanted: u64,
-    told: [u32; MAX_PLACES],
+    told: [u32; MAX_SLOTS],
     /// The lowest rate that a member obeys at present.
     rate: Option<u64>,
     /// At that rate, the log through this entry takes until then.
@@ -46,7 +46,7 @@ pub(crate) struct Brake {
     pub(crate) last_open: Instant,
 }
 
-impl Brake {
+impl Throttle {
     /// This replica has received so many bytes that it lacked.
     pub(crate) fn received(&mut self, now: Instant, bytes: usize) {
         if self.received == 0 {
@@ -59,49 +59,49 @@ impl Brake {
 
 impl Replica {
     /// How fast the log can grow so that this replica catches up, in bytes a second; 0 for any speed.
-    pub(in crate::replica) fn wanted_brake(&mut self, now: Instant) -> u32 {
+    pub(in crate::replica) fn wanted_throttle(&mut self, now: Instant) -> u32 {
         let installs = self.copies.in_progress().is_some_and(|copying| copying.complete)
             || self.log.durable_through() < self.log.trimmed_through();
-        let brake = &mut self.brake;
-        let period = now.since(brake.period_began);
-        let is_stuck = now.since(brake.last_received) > if installs { INSTALL } else { STUCK };
-        if self.status.is_member() || is_stuck && !planted!(self, BrakeForEver) {
-            (brake.received, brake.wanted) = (0, 0);
+        let throttle = &mut self.throttle;
+        let period = now.since(throttle.period_began);
+        let is_stuck = now.since(throttle.last_received) > if installs { INSTALL } else { STUCK };
+        if self.status.is_member() || is_stuck && !planted!(self, ThrottleForEver) {
+            (throttle.received, throttle.wanted) = (0, 0);
         } else if installs {
             let most = (self.config.log_memory as u64 / INSTALL.as_secs()).max(LEAST);
-            brake.wanted = if brake.wanted == 0 { most } else { brake.wanted.min(most) };
-        } else if brake.received > 0 && period >= PERIOD {
-            let rate = std::mem::take(&mut brake.received) * 1_000 / period.as_millis() as u64;
-            brake.wanted = (rate / PART).max(brake.wanted / 2).max(LEAST);
+            throttle.wanted = if throttle.wanted == 0 { most } else { throttle.wanted.min(most) };
+        } else if throttle.received > 0 && period >= PERIOD {
+            let rate = std::mem::take(&mut throttle.received) * 1_000 / period.as_millis() as u64;
+            throttle.wanted = (rate / PART).max(throttle.wanted / 2).max(LEAST);
         }
-        u32::try_from(brake.wanted).unwrap_or(u32::MAX)
+        u32::try_from(throttle.wanted).unwrap_or(u32::MAX)
     }
 
     /// Another replica asks for this rate.
-    pub(in crate::replica) fn note_brake(&mut self, from: ReplicaId, rate: u32) {
-        self.brake.told[from.index()] = rate;
+    pub(in crate::replica) fn note_throttle(&mut self, from: ReplicaId, rate: u32) {
+        self.throttle.told[from.index()] = rate;
     }
 
     /// Chooses the rate to obey: the lowest of the replicas that could join if they were not behind.
-    pub(in crate::replica) fn set_brake(&mut self, now: Instant) {
-        let told = |id: ReplicaId| u64::from(self.brake.told[id.index()]);
+    pub(in crate::replica) fn set_throttle(&mut self, now: Instant) {
+        let told = |id: ReplicaId| u64::from(self.throttle.told[id.index()]);
         let asking =
             self.connected(now).filter(|id| told(id) > 0 && self.must_only_catch_up(id, now));
         let rate = asking.iter().map(|id| told(id).max(LEAST)).min();
-        if self.brake.rate.is_none() || !self.status.is_member() {
-            self.brake.counted = (self.log.ordered_through(), now);
+        if self.throttle.rate.is_none() || !self.status.is_member() {
+            self.throttle.counted = (self.log.ordered_through(), now);
         }
-        self.brake.rate = rate.filter(|_| !planted!(self, NoBrake));
+        self.throttle.rate = rate.filter(|_| !planted!(self, NoThrottle));
     }
 
     /// Whether long operations must wait. Each member counts the entries of all, so they share the rate.
-    pub(in crate::replica) fn is_braking(&mut self, now: Instant) -> bool {
-        let Some(rate) = self.brake.rate else { return false };
-        let ((counted, until), last) = (self.brake.counted, self.log.ordered_through());
+    pub(in crate::replica) fn is_throttled(&mut self, now: Instant) -> bool {
+        let Some(rate) = self.throttle.rate else { return false };
+        let ((counted, until), last) = (self.throttle.counted, self.log.ordered_through());
         let bytes = self.log.weights().long_bytes_between(counted, last);
         let until = until.max(now - SAVED) + Duration::from_micros(bytes * 1_000_000 / rate);
 
-        self.brake.counted = (last, until.min(now + LONGEST_HOLD));
-        now < until && now.since(self.brake.last_open) < LONGEST_HOLD
+        self.throttle.counted = (last, until.min(now + LONGEST_HOLD));
+        now < until && now.since(self.throttle.last_open) < LONGEST_HOLD
     }
 }

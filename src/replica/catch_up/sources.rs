@@ -4,21 +4,21 @@ use crate::types::ReplicaId;
 
 /// Whose copies failed since one was of use.
 #[derive(Debug, Default)]
-pub(super) struct Givers {
+pub(super) struct Sources {
     /// In the order in which they last did.
     gave_nothing: Vec<ReplicaId>,
 }
 
-impl Givers {
+impl Sources {
     /// A copy of what this one holds could not be read, or did not come.
-    pub(super) fn gave_nothing(&mut self, giver: ReplicaId) {
-        self.gave_nothing.retain(|id| *id != giver);
-        self.gave_nothing.push(giver);
+    pub(super) fn gave_nothing(&mut self, source: ReplicaId) {
+        self.gave_nothing.retain(|id| *id != source);
+        self.gave_nothing.push(source);
     }
 
     /// Whether a copy of this one failed, so that others are asked first.
-    pub(super) fn is_last(&self, giver: ReplicaId) -> bool {
-        self.gave_nothing.contains(&giver)
+    pub(super) fn is_last(&self, source: ReplicaId) -> bool {
+        self.gave_nothing.contains(&source)
     }
 
     /// A copy was of use.
@@ -43,18 +43,18 @@ mod tests {
     fn who_gave_nothing_is_asked_last() {
         let [one, two, three] = [1, 2, 3].map(ReplicaId);
         let all = || vec![one, two, three];
-        let mut givers = Givers::default();
-        assert_eq!(givers.in_order(all()), [one, two, three]);
-        givers.gave_nothing(one);
-        assert_eq!(givers.in_order(all()), [two, three, one]);
-        assert_eq!(givers.in_order(vec![one]), [one]);
-        givers.gave_nothing(two);
-        assert_eq!(givers.in_order(all()), [three, one, two]);
-        givers.gave_nothing(three);
-        assert_eq!(givers.in_order(all()), [one, two, three]);
-        givers.gave_nothing(one);
-        assert_eq!(givers.in_order(all()), [two, three, one]);
-        givers.forgive();
-        assert_eq!(givers.in_order(all()), [one, two, three]);
+        let mut sources = Sources::default();
+        assert_eq!(sources.in_order(all()), [one, two, three]);
+        sources.gave_nothing(one);
+        assert_eq!(sources.in_order(all()), [two, three, one]);
+        assert_eq!(sources.in_order(vec![one]), [one]);
+        sources.gave_nothing(two);
+        assert_eq!(sources.in_order(all()), [three, one, two]);
+        sources.gave_nothing(three);
+        assert_eq!(sources.in_order(all()), [one, two, three]);
+        sources.gave_nothing(one);
+        assert_eq!(sources.in_order(all()), [two, three, one]);
+        sources.forgive();
+        assert_eq!(sources.in_order(all()), [one, two, three]);
     }
 }

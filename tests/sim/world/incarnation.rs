@@ -212,10 +212,10 @@ impl World {
         }
         let node = &mut self.nodes[index];
         node.syncing = true;
-        let (life, through) = (node.incarnation.0, node.log.len());
+        let (incarnation, through) = (node.incarnation.0, node.log.len());
         let (least, most) = self.options.sync[index];
         let at = self.now + self.random.between(least, most);
-        self.schedule(at, Happening::Synced { node: index, life, through });
+        self.schedule(at, Happening::Synced { node: index, incarnation, through });
     }
 
     /// The same, with a disk that takes no time.
@@ -283,7 +283,7 @@ impl World {
             }
             Ok(Append::Full) => {
                 self.probes.hit("storage_full");
-                self.wait_for_room(index);
+                self.wait_for_space(index);
                 false
             }
             Err(_) => {
@@ -297,15 +297,15 @@ impl World {
     }
 
     /// Storage finds no room: the replica is told, and storage tries again soon.
-    fn wait_for_room(&mut self, index: usize) {
+    fn wait_for_space(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         node.syncing = true;
         if !std::mem::replace(&mut node.full, true) {
             node.inbox.push(Event::StorageFull(true));
             self.wake_soon(index);
         }
-        let life = self.nodes[index].incarnation.0;
-        self.schedule(self.now + RETRY, Happening::Retry { node: index, life });
+        let incarnation = self.nodes[index].incarnation.0;
+        self.schedule(self.now + RETRY, Happening::Retry { node: index, incarnation });
     }
 
     /// What was written is made durable, and the replica is to be told.
@@ -318,7 +318,7 @@ impl World {
             Ok(Append::Written) => {}
             Ok(Append::Full) => {
                 self.probes.hit("storage_full_at_sync");
-                self.wait_for_room(index);
+                self.wait_for_space(index);
                 return None;
             }
             Err(_) => {

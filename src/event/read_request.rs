@@ -2,15 +2,15 @@
 
 use bytes::Bytes;
 
-use crate::wire::{Chunk, CopyPlace, FragmentNack};
+use crate::wire::{Chunk, CopyPosition, FragmentNack};
 
 /// What must be read from a file for another replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Loan {
+pub enum ReadRequest {
     /// Pieces, which also tell how long the file is. If there is a newer snapshot, they are of its beginning.
     Pieces {
         /// Where the first begins.
-        at: CopyPlace,
+        at: CopyPosition,
         /// How many at most.
         count: usize,
         /// How long each is but the last, in bytes.
@@ -19,31 +19,31 @@ pub enum Loan {
     /// Fragments of a block.
     Fragments {
         /// Where the block begins.
-        at: CopyPlace,
+        at: CopyPosition,
         /// Which.
         nack: FragmentNack,
     },
 }
 
-impl Loan {
+impl ReadRequest {
     /// Where to read, and how many bytes at most.
-    pub fn span(&self) -> (CopyPlace, usize) {
+    pub fn span(&self) -> (CopyPosition, usize) {
         match *self {
             Self::Pieces { at, count, length } => (at, count * length),
             Self::Fragments { at, nack } => (
-                CopyPlace { offset: at.offset + nack.span().start as u64, ..at },
+                CopyPosition { offset: at.offset + nack.span().start as u64, ..at },
                 nack.span().len(),
             ),
         }
     }
 
     /// The answer, if these bytes were read from `at` on. `file` is how long the file is, and which segment is the last.
-    pub fn answer(&self, at: CopyPlace, file: (u64, u64), bytes: Bytes) -> Vec<Chunk> {
+    pub fn answer(&self, at: CopyPosition, file: (u64, u64), bytes: Bytes) -> Vec<Chunk> {
         match *self {
             Self::Pieces { length: each, .. } => {
                 let (length, last_segment) = file;
                 let piece = |from: usize| {
-                    let at = CopyPlace { offset: at.offset + from as u64, ..at };
+                    let at = CopyPosition { offset: at.offset + from as u64, ..at };
                     let bytes = bytes.slice(from..bytes.len().min(from + each));
                     Chunk::Copy { at, length, last_segment, bytes }
                 };

@@ -9,12 +9,12 @@ use crate::entry::{
     Body, Entry, decode_member, decode_view_number, encode_member, encode_view_number,
 };
 use crate::replica::ids::by_id;
-use crate::types::{Incarnation, MAX_PLACES, Member, ReplicaId, ReplicaSet, ViewNumber};
+use crate::types::{Incarnation, MAX_SLOTS, Member, ReplicaId, ReplicaSet, ViewNumber};
 use crate::wire::MAX_NUMBER;
 
 /// What is known of one replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Life {
+pub(crate) struct KnownIncarnation {
     /// Promises of earlier incarnations do not count: the highest incarnation that a view named, or that asked what was on its disk.
     pub(crate) fence: Incarnation,
     /// The last view that named it, and in which incarnation; `NONE` where none did.
@@ -24,18 +24,18 @@ pub(crate) struct Life {
 
 /// By replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Lives([Life; MAX_PLACES]);
+pub(crate) struct Incarnations([KnownIncarnation; MAX_SLOTS]);
 
-impl Default for Lives {
+impl Default for Incarnations {
     fn default() -> Self {
         let (none, view) = (Incarnation(0), ViewNumber::NONE);
-        Self([Life { fence: none, view, named: none }; MAX_PLACES])
+        Self([KnownIncarnation { fence: none, view, named: none }; MAX_SLOTS])
     }
 }
 
-impl Lives {
+impl Incarnations {
     /// What is known of a replica.
-    pub(crate) fn of(&self, id: ReplicaId) -> Life {
+    pub(crate) fn of(&self, id: ReplicaId) -> KnownIncarnation {
         self.0[id.index()]
     }
 
@@ -54,9 +54,9 @@ impl Lives {
         };
         for member in members {
             self.raise_fence(*member);
-            let life = &mut self.0[member.id.index()];
-            if entry.view > life.view {
-                (life.view, life.named) = (entry.view, member.incarnation);
+            let it = &mut self.0[member.id.index()];
+            if entry.view > it.view {
+                (it.view, it.named) = (entry.view, member.incarnation);
             }
         }
     }
@@ -73,12 +73,12 @@ impl Lives {
 
     /// Whether there is a number in it that no replica can say while ids are below `replicas`.
     pub(super) fn exceed(&self, replicas: usize) -> bool {
-        self.each().any(|(id, life)| {
-            let known = life.fence > Incarnation(0) || life.view != ViewNumber::NONE;
+        self.each().any(|(id, it)| {
+            let known = it.fence > Incarnation(0) || it.view != ViewNumber::NONE;
             known && id.index() >= replicas
-                || life.fence.0 > MAX_NUMBER
-                || life.named.0 > MAX_NUMBER
-                || life.view.round > MAX_NUMBER
+                || it.fence.0 > MAX_NUMBER
+                || it.named.0 > MAX_NUMBER
+                || it.view.round > MAX_NUMBER
         })
     }
 
@@ -89,35 +89,35 @@ impl Lives {
 
     /// The fences that there are, in id order.
     pub(crate) fn fences(&self) -> Vec<Member> {
-        let all = self.each().map(|(id, life)| Member { id, incarnation: life.fence });
+        let all = self.each().map(|(id, it)| Member { id, incarnation: it.fence });
         all.filter(|fence| fence.incarnation > Incarnation(0)).collect()
     }
 
-    fn each(&self) -> impl Iterator<Item = (ReplicaId, Life)> {
+    fn each(&self) -> impl Iterator<Item = (ReplicaId, KnownIncarnation)> {
         by_id(self.0)
     }
 
     /// Appends its bytes: for each replica of which something is known, its id, fence, view and
     /// its incarnation in that.
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
-        let known = || self.each().filter(|(_, life)| life.fence > Incarnation(0));
+        let known = || self.each().filter(|(_, it)| it.fence > Incarnation(0));
         writer.count(known().count());
-        for (id, life) in known() {
-            encode_member(Member { id, incarnation: life.fence }, writer);
-            encode_view_number(life.view, writer);
-            writer.varint(life.named.0);
+        for (id, it) in known() {
+            encode_member(Member { id, incarnation: it.fence }, writer);
+            encode_view_number(it.view, writer);
+            writer.varint(it.named.0);
         }
     }
 
     /// Reads its bytes.
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let mut lives = Self::default();
-        for _ in 0..reader.count(MAX_PLACES)? {
+        let mut incarnations = Self::default();
+        for _ in 0..reader.count(MAX_SLOTS)? {
             let Member { id, incarnation } = decode_member(reader)?;
             let view = decode_view_number(reader)?;
             let named = Incarnation(reader.varint()?);
-            lives.0[id.index()] = Life { fence: incarnation, view, named };
+            incarnations.0[id.index()] = KnownIncarnation { fence: incarnation, view, named };
         }
-        Ok(lives)
+        Ok(incarnations)
     }
 }

@@ -2,10 +2,10 @@
 
 use super::copying::PIECES;
 use crate::event::Effect;
-use crate::event::Loan;
+use crate::event::ReadRequest;
 use crate::replica::Replica;
 use crate::types::{Instant, Level, ReplicaId};
-use crate::wire::{Chunk, CopyPlace, max_payload};
+use crate::wire::{Chunk, CopyPosition, max_payload};
 
 impl Replica {
     /// A replica copies what storage holds here. Any replica answers: what was delivered anywhere is the cluster's. One piece tells
@@ -13,7 +13,7 @@ impl Replica {
     pub(in crate::replica) fn on_copy_request(
         &mut self,
         to: ReplicaId,
-        at: CopyPlace,
+        at: CopyPosition,
         effects: &mut Vec<Effect>,
     ) {
         if !self.shrink_for_copy(to, effects) {
@@ -21,7 +21,7 @@ impl Replica {
         }
         let count = if self.transfers_with(to) { 1 } else { PIECES };
         let length = max_payload(self.config.max_datagram);
-        effects.push(Effect::Lend { to, loan: Loan::Pieces { at, count, length } });
+        effects.push(Effect::ServeCopy { to, request: ReadRequest::Pieces { at, count, length } });
     }
 
     /// Whether both replicas know fragments. With the release before, all of a copy travels in pieces.
@@ -30,8 +30,13 @@ impl Replica {
     }
 
     /// What was read is sent.
-    pub(in crate::replica) fn on_lent(&mut self, now: Instant, to: ReplicaId, pieces: Vec<Chunk>) {
-        self.note_lent(now);
+    pub(in crate::replica) fn on_copy_read(
+        &mut self,
+        now: Instant,
+        to: ReplicaId,
+        pieces: Vec<Chunk>,
+    ) {
+        self.note_served(now);
         self.counters.copy_pieces_sent += pieces.len() as u64;
         self.outbox.bulk_for_one(to, pieces.into_iter());
     }

@@ -6,8 +6,8 @@ use tracing::{info, warn};
 
 use super::NotStarted;
 use super::event_loop::{EventLoop, Failure};
-use super::life::Life;
-use crate::replica::{ConfigurationReport, Fate, Readiness, Reason, Refusal, Unavailable};
+use super::incarnation::Running;
+use crate::replica::{ConfigurationReport, ExitReason, Readiness, Reason, Refusal, Unavailable};
 use crate::types::Incarnation;
 
 /// How long a removed replica still tells callers where the others are. Idle clients ask every 10 s.
@@ -15,35 +15,38 @@ const LINGER: Duration = Duration::from_secs(12);
 
 impl EventLoop {
     /// The fate that ends this incarnation now, if there is one.
-    pub(super) fn due_fate(&mut self) -> Option<Fate> {
-        let fate = self.replica.fate();
-        let Some(Fate::Removed { configuration }) = fate else {
+    pub(super) fn due_exit(&mut self) -> Option<ExitReason> {
+        let exit_reason = self.replica.exit_reason();
+        let Some(ExitReason::Removed { configuration }) = exit_reason else {
             // A later list can have it again.
             self.removed_until = None;
-            return fate.filter(|_| self.stopped_by.is_none());
+            return exit_reason.filter(|_| self.stopped_by.is_none());
         };
         let now = self.clock.now();
         let until = *self.removed_until.get_or_insert_with(|| {
             warn!(configuration, "removed from the list of replicas: it ends in {LINGER:?}");
             now + LINGER
         });
-        fate.filter(|_| now >= until)
+        exit_reason.filter(|_| now >= until)
     }
 
     /// A replica that leaves may never deliver that its removal is in force. It is dismissed only then, though.
     pub(super) fn note_dismissal(&self, list: &mut ConfigurationReport) {
-        let leaves = list.places.iter().any(|it| it.id == self.recipe.config.id && !it.wanted);
-        if leaves && self.replica.fate() == Some(Fate::Removed { configuration: list.number }) {
+        let leaves = list.slots.iter().any(|it| it.id == self.recipe.config.id && !it.wanted);
+        if leaves
+            && self.replica.exit_reason()
+                == Some(ExitReason::Removed { configuration: list.number })
+        {
             list.in_force = true;
-            list.places.retain(|place| place.wanted);
-            list.places.iter_mut().for_each(|place| place.votes = true);
+            list.slots.retain(|place| place.wanted);
+            list.slots.iter_mut().for_each(|place| place.votes = true);
         }
     }
 
     /// Adds the endpoints of the present replicas to the refusal of a removed one.
     pub(super) fn name_endpoints(&self, refusal: &mut Refusal) {
         if let Refusal::Unavailable { reason: Unavailable::Removed, detail, .. } = refusal {
-            let places = self.replica.report(self.clock.now()).configuration.places;
+            let places = self.replica.report(self.clock.now()).configuration.slots;
             let others =
                 places.into_iter().filter(|it| it.wanted && it.id != self.recipe.config.id);
             let endpoints: Vec<_> = others.filter_map(|place| place.endpoint).collect();
@@ -57,20 +60,20 @@ impl EventLoop {
     ///
     /// # Errors
     /// [`Failure::Dismissed`] for every other fate; or that storage fails.
-    pub(super) async fn meet(mut self, fate: Fate) -> Result<Self, Failure> {
+    pub(super) async fn meet(mut self, exit_reason: ExitReason) -> Result<Self, Failure> {
         self.disk.end().await.map_err(Failure::Storage)?;
-        let Fate::NewTenure(tenure) = fate else {
-            return Err(Failure::Dismissed(fate));
+        let ExitReason::NewGeneration(generation) = exit_reason else {
+            return Err(Failure::Dismissed(exit_reason));
         };
         self.readiness.send_replace(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
         self.calls.give_up_all();
         // Memory holds only one state, and the files must have only one writer.
         drop((self.replica, self.copies, self.bodies, self.scrubber));
         self.threads.recv().await;
-        let incarnation = (self.next_incarnation)(Incarnation::first_of(tenure))
+        let incarnation = (self.next_incarnation)(Incarnation::first_of(generation))
             .map_err(|error| Failure::Storage(error.to_string()))?;
         info!(%incarnation, "this machine is in the list of replicas now: it copies the queues from the others");
-        let Life { replica, disk, copies, bodies, scrubber, threads } =
+        let Running { replica, disk, copies, bodies, scrubber, threads } =
             self.recipe.begin(incarnation, None).await.map_err(|why| match why {
                 NotStarted::Other(why) => Failure::System(std::io::Error::other(why)),
                 NotStarted::Storage(error) => Failure::Storage(error.to_string()),

@@ -1,6 +1,6 @@
 //! One incarnation of a replica: its core, and the threads that work on its files.
 //!
-//! A process has a second one if the cluster gives its id to this machine: see `Fate::NewTenure`.
+//! A process has a second one if the cluster gives its id to this machine: see `ExitReason::NewGeneration`.
 
 use std::convert::Infallible;
 
@@ -40,7 +40,7 @@ pub(super) struct Recipe {
 }
 
 /// An incarnation that has read its log.
-pub(super) struct Life {
+pub(super) struct Running {
     pub(super) replica: Replica,
     pub(super) disk: DiskThread,
     pub(super) copies: CopyThread,
@@ -59,7 +59,7 @@ impl Recipe {
         &self,
         incarnation: Incarnation,
         distrusted: Option<storage::Error>,
-    ) -> Result<Life, NotStarted> {
+    ) -> Result<Running, NotStarted> {
         let Self { config, key, seed, clock, owner, segment_length, shared, .. } = self.clone();
         let read = move || {
             let new_replica = || Replica::new(config.clone(), incarnation, &key, seed, clock.now());
@@ -81,6 +81,6 @@ impl Recipe {
             .map_err(|error| format!("no thread for checks of bodies: {error}"))?;
         let disk = DiskThread::start(Log::new(storage, snapshots, shared), self.durability)
             .map_err(|error| format!("no thread for the disk: {error}"))?;
-        Ok(Life { replica, disk, copies, bodies, scrubber, threads })
+        Ok(Running { replica, disk, copies, bodies, scrubber, threads })
     }
 }

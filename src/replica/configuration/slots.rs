@@ -7,11 +7,11 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::status::Status;
 use crate::types::{
-    Instant, List, MAX_PLACES, Member, Quorum, ReplicaId, ReplicaSet, address_in, ids_of,
+    Instant, List, MAX_SLOTS, Member, Quorum, ReplicaId, ReplicaSet, address_in, ids_of,
 };
 
 #[derive(Debug)]
-pub(super) struct Places {
+pub(super) struct Slots {
     /// A configuration that another replica has delivered, and this one has not.
     pub(super) told: Option<Configuration>,
     /// The ids of the command line.
@@ -30,7 +30,7 @@ pub(super) struct Places {
     pub(super) is_spoken_to: bool,
 }
 
-impl Places {
+impl Slots {
     pub(super) fn new(config: &Config) -> Self {
         let (listed, version) = (ids_of(&config.list), Configuration::default().version());
         Self {
@@ -51,7 +51,7 @@ impl Replica {
     /// The latest configuration that is known to be delivered, here or elsewhere.
     pub(in crate::replica) fn configuration(&self) -> &Configuration {
         let own = self.log.configuration();
-        self.listing.places.told.as_ref().filter(|told| self.is_news(told)).unwrap_or(own)
+        self.membership.slots.told.as_ref().filter(|told| self.is_news(told)).unwrap_or(own)
     }
 
     /// Whether a configuration follows this replica's own. One from before its last delivered view does not: it was lost, or is
@@ -63,7 +63,7 @@ impl Replica {
 
     /// The replicas that this one talks to, and itself: the voters, the wanted ones, and removed ones until that is in force.
     pub(in crate::replica) fn known(&self) -> ReplicaSet {
-        self.listing.places.known
+        self.membership.slots.known
     }
 
     /// The same in id order.
@@ -73,7 +73,7 @@ impl Replica {
 
     /// The ids of the command line.
     pub(in crate::replica) fn listed(&self) -> ReplicaSet {
-        self.listing.places.listed
+        self.membership.slots.listed
     }
 
     /// The replicas of the first start. The command line tells them only if nothing else does. It is then guarded: datagrams that
@@ -95,7 +95,7 @@ impl Replica {
     /// Whose votes count at present, as far as this replica knows. It serves to judge what is worth trying. Nothing is committed
     /// or chosen by it.
     pub(in crate::replica) fn quorum(&self) -> Quorum {
-        match (&self.status, &self.listing.places.told) {
+        match (&self.status, &self.membership.slots.told) {
             (Status::Member(ring), _) if self.log.delivered_through() < ring.view().start => {
                 ring.view().quorum
             }
@@ -112,23 +112,23 @@ impl Replica {
     /// The addresses of the known replicas; empty where the command line lacks one of the first start.
     pub(super) fn addresses(&self) -> List {
         if !self.configuration().is_first() {
-            return self.configuration().places.clone();
+            return self.configuration().slots.clone();
         }
         let address = |id| address_in(&self.config.list, id).unwrap_or_default().to_owned();
         self.first_voters().iter().map(|id| (id, address(id))).collect()
     }
 
     /// Whether an incarnation is of a machine whose place has gone to another (A10).
-    pub(in crate::replica) fn is_of_earlier_tenure(&self, life: Member) -> bool {
-        life.incarnation.tenure() < self.configuration().tenure_of(life.id)
-            && !planted!(self, NoTenure)
+    pub(in crate::replica) fn is_of_earlier_generation(&self, member: Member) -> bool {
+        member.incarnation.generation() < self.configuration().generation_of(member.id)
+            && !planted!(self, NoGeneration)
     }
 
     /// Whether an empty disk counts as lost, not as new: the cluster exists already (A8).
     pub(in crate::replica) fn is_joining(&self) -> bool {
         self.config.joins
             || self.has_gaps_in_list()
-            || self.me.incarnation.tenure() > 0
+            || self.me.incarnation.generation() > 0
             || !self.configuration().is_first()
     }
 
@@ -139,57 +139,59 @@ impl Replica {
     /// Whether nothing says who the voters are: its disk does not, and its command line cannot be that of the first start.
     pub(in crate::replica) fn awaits_configuration(&self) -> bool {
         let was_added =
-            self.own_disk.state() == DiskState::Lost && self.me.incarnation.tenure() > 0;
+            self.own_disk.state() == DiskState::Lost && self.me.incarnation.generation() > 0;
         let is_wrong =
-            || self.has_gaps_in_list() || !self.listed().includes(self.log.lives().ids());
+            || self.has_gaps_in_list() || !self.listed().includes(self.log.incarnations().ids());
         self.configuration().is_first()
             && (was_added || self.own_disk.first_disks().is_empty() && is_wrong())
     }
 
     /// Whether it joins, and waits until it is spoken to. Until then its place may belong to another machine.
-    pub(in crate::replica) fn awaits_place(&self) -> bool {
+    pub(in crate::replica) fn awaits_slot(&self) -> bool {
         let is_blank = self.config.joins && self.log.ordered_through().0 == 0 && !self.takes_part();
-        is_blank && !self.listing.places.is_spoken_to || self.awaits_configuration()
+        is_blank && !self.membership.slots.is_spoken_to || self.awaits_configuration()
     }
 
     /// Whether an ordinary datagram of this sender counts.
     pub(in crate::replica) fn admits(&mut self, sender: Member) -> bool {
-        self.listing.places.is_spoken_to = true;
+        self.membership.slots.is_spoken_to = true;
         self.known().contains(sender.id)
-            && !self.is_of_earlier_tenure(sender)
+            && !self.is_of_earlier_generation(sender)
             && !self.awaits_configuration()
             && !self.is_shut_out()
     }
 
     /// Follows the latest configuration.
     pub(in crate::replica) fn follow_configuration(&mut self, now: Instant) {
-        if self.listing.places.told.as_ref().is_some_and(|told| !self.is_news(told)) {
-            self.listing.places.told = None;
+        if self.membership.slots.told.as_ref().is_some_and(|told| !self.is_news(told)) {
+            self.membership.slots.told = None;
         }
         let (is_first, version) = (self.configuration().is_first(), self.configuration().version());
         let before = self.known();
-        if version == self.listing.places.version && (!is_first || self.first_voters() == before) {
+        if version == self.membership.slots.version && (!is_first || self.first_voters() == before)
+        {
             return;
         }
         let known = ids_of(&self.addresses()) | ReplicaSet::of(self.me.id);
-        let places = &mut self.listing.places;
-        places.are_addresses_new |= std::mem::replace(&mut places.version, version) != version;
-        places.known = known;
-        places.missed = ReplicaSet::EMPTY;
-        places.sought_as_listed = places.sought_as_listed & known;
+        let slots = &mut self.membership.slots;
+        slots.are_addresses_new |= std::mem::replace(&mut slots.version, version) != version;
+        slots.known = known;
+        slots.missed = ReplicaSet::EMPTY;
+        slots.sought_as_listed = slots.sought_as_listed & known;
         self.peers.set_known(known);
-        self.datagrams.set_replicas(if is_first { known.end() } else { MAX_PLACES });
+        self.datagrams.set_replicas(if is_first { known.end() } else { MAX_SLOTS });
         for id in (known | before).iter() {
-            let life = self.peers.incarnation_of(id).map(|incarnation| Member { id, incarnation });
+            let member =
+                self.peers.incarnation_of(id).map(|incarnation| Member { id, incarnation });
             if !(known & before).contains(id)
-                || life.is_some_and(|life| self.is_of_earlier_tenure(life))
+                || member.is_some_and(|member| self.is_of_earlier_generation(member))
             {
                 self.forget_machine(now, id);
             }
         }
         self.own_disk.forget_answers();
-        self.listing.telling.hurry();
-        self.listing.change = Default::default();
+        self.membership.gossip.hurry();
+        self.membership.change = Default::default();
         self.detector.hurry_heartbeat(now);
         self.view_attention = true;
         if self.is_shut_out() && !matches!(self.status, Status::Outside(_)) {
@@ -199,34 +201,34 @@ impl Replica {
 
     /// What was known of a place says nothing about its next machine.
     fn forget_machine(&mut self, now: Instant, id: ReplicaId) {
-        self.listing.places.sought_as_listed =
-            self.listing.places.sought_as_listed - ReplicaSet::of(id);
+        self.membership.slots.sought_as_listed =
+            self.membership.slots.sought_as_listed - ReplicaSet::of(id);
         self.peers.forget(now, id);
         self.detector.forget(id);
-        self.note_fill(now, id, None);
+        self.note_space_report(now, id, None);
         self.forget_clock(id);
-        self.listing.telling.forget(id);
+        self.membership.gossip.forget(id);
     }
 
     /// With each heartbeat. Machines can be renumbered, and then only the command lines know. So a replica that stays unconnected
     /// is looked for at both of its addresses in turn. The times vary, or two replicas could miss each other for ever.
     pub(in crate::replica) fn look_at_other_addresses(&mut self, now: Instant) {
-        if self.configuration().is_first() || now < self.listing.places.next_look {
+        if self.configuration().is_first() || now < self.membership.slots.next_look {
             return;
         }
-        let places = &self.configuration().places;
+        let slots = &self.configuration().slots;
         let differs = |id| {
             address_in(&self.config.list, id)
-                .is_some_and(|it| !it.is_empty() && Some(it) != address_in(places, id))
+                .is_some_and(|it| !it.is_empty() && Some(it) != address_in(slots, id))
         };
         let missed = (self.known() - self.connected(now)).filter(differs);
-        let places = &mut self.listing.places;
-        let (turning, sought) = (missed & places.missed, places.sought_as_listed);
-        places.sought_as_listed = (sought - turning) | (turning - sought);
-        places.missed = missed - turning;
-        places.are_addresses_new |= !turning.is_empty();
+        let slots = &mut self.membership.slots;
+        let (turning, sought) = (missed & slots.missed, slots.sought_as_listed);
+        slots.sought_as_listed = (sought - turning) | (turning - sought);
+        slots.missed = missed - turning;
+        slots.are_addresses_new |= !turning.is_empty();
         let wait = self.config.view_timeout / 2;
-        places.next_look = now + if missed.is_empty() { wait } else { self.jitter.spread(wait) };
+        slots.next_look = now + if missed.is_empty() { wait } else { self.jitter.spread(wait) };
     }
 
     /// Whether its disk is lost, and the configuration has another address for its place. A new machine gets a place only with a
@@ -235,17 +237,17 @@ impl Replica {
         let (configuration, id) = (self.configuration(), self.me.id);
         self.own_disk.state() == DiskState::Lost
             && !configuration.is_first()
-            && address_in(&configuration.places, id) != address_in(&self.config.list, id)
+            && address_in(&configuration.slots, id) != address_in(&self.config.list, id)
     }
 
     /// Gives the runtime the addresses of the others, if they may have changed.
     pub(in crate::replica) fn give_addresses(&mut self, effects: &mut Vec<Effect>) {
-        if std::mem::take(&mut self.listing.places.are_addresses_new) {
+        if std::mem::take(&mut self.membership.slots.are_addresses_new) {
             let mut list = self.addresses();
             for (id, address) in &mut list {
                 let listed = address_in(&self.config.list, *id);
                 if let Some(listed) =
-                    listed.filter(|_| self.listing.places.sought_as_listed.contains(*id))
+                    listed.filter(|_| self.membership.slots.sought_as_listed.contains(*id))
                 {
                     listed.clone_into(address);
                 }

@@ -8,7 +8,7 @@ use crate::types::{Instant, ReplicaId, ReplicaSet};
 
 /// How the replicas stand at one moment, as this replica sees them.
 #[derive(Debug)]
-pub(crate) struct Standing {
+pub(crate) struct PeerHealth {
     pub(crate) links: Links,
     /// This replica, and those that it hears and that hear it.
     pub(crate) connected: ReplicaSet,
@@ -36,7 +36,7 @@ pub(crate) struct Standing {
     pub(crate) failed_joins: u32,
 }
 
-/// How the present view should change; see the same fields of [`Standing`].
+/// How the present view should change; see the same fields of [`PeerHealth`].
 struct Changes {
     joins: Option<ReplicaId>,
     larger: Option<ReplicaSet>,
@@ -45,7 +45,7 @@ struct Changes {
 
 impl Replica {
     /// Judges all replicas.
-    pub(in crate::replica) fn judge(&self, now: Instant) -> Standing {
+    pub(in crate::replica) fn judge(&self, now: Instant) -> PeerHealth {
         let (links, connected) = (self.links(now), self.connected(now));
         let (leaving, of_use) = (self.peers.leaving(), self.of_use());
         let (withholding, kept_out) = (self.withholding(now), self.kept_out(now));
@@ -70,7 +70,7 @@ impl Replica {
             && (self.status.is_member() || !hears_working_view)
             && !links.best_set(of_use - leaving - withholding).is_empty();
         let fitting = if best.contains(self.me.id) { reachable & best } else { reachable };
-        Standing {
+        PeerHealth {
             links,
             connected,
             leaving,

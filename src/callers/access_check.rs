@@ -8,8 +8,8 @@ use std::sync::Arc;
 use super::caller::Caller;
 use super::needs::{Needs, Target, needs};
 use super::rights::{Digits, Missing, Right, text_of};
-use crate::operation::work::{Done, Riders, Work};
-use crate::operation::{Action, Command, QueueId};
+use crate::operation::work::{JobOp, JobReply, ReceiveExtras};
+use crate::operation::{Command, IntegerOp, QueueId};
 use crate::queue::{Lookup, Queues};
 
 /// An id that no queue has.
@@ -19,7 +19,7 @@ const NO_LEASE: u64 = 0;
 
 /// The check that an operation must pass at its replica before it is ordered.
 #[derive(Clone)]
-pub(crate) struct Screen {
+pub(crate) struct AccessCheck {
     pub caller: Arc<Caller>,
     /// Whether the replica has executed a read since the call came. Then it knows every id that the caller can know.
     pub caught_up: bool,
@@ -27,7 +27,7 @@ pub(crate) struct Screen {
 
 /// Why an operation is not ordered as it is.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) enum Held {
+pub(crate) enum Blocked {
     /// The replica may lag: order a read, and ask again.
     Behind,
     /// The caller may know the queue, but lacks this right on it.
@@ -35,21 +35,21 @@ pub(crate) enum Held {
     /// Order this instead. It is answered as if the queues of other callers did not exist; the first of them is given for the log.
     Replaced(Command, Option<Missing>),
     /// The answer: a page of the queues that the caller may know.
-    Listed(Done),
+    Listed(JobReply),
 }
 
-impl Screen {
+impl AccessCheck {
     /// Checks an operation against what the replica has executed.
     ///
     /// # Errors
     /// What to do instead of ordering it.
-    pub(crate) fn check(&self, command: &Command, queues: &Queues) -> Result<(), Held> {
+    pub(crate) fn check(&self, command: &Command, queues: &Queues) -> Result<(), Blocked> {
         let Needs { right, on, .. } = needs(command);
         let mut foreign = None;
         match on {
             Target::Id(id) => {
                 if !self.passes(queues.look_up_id(id), right, &mut foreign)? {
-                    return Err(Held::Replaced(without_queue(command), foreign));
+                    return Err(Blocked::Replaced(without_queue(command), foreign));
                 }
             }
             Target::Leases(leases) => {
@@ -60,13 +60,13 @@ impl Screen {
                     }
                 }
                 if !hidden.is_empty() {
-                    return Err(Held::Replaced(without_leases(command, &hidden), foreign));
+                    return Err(Blocked::Replaced(without_leases(command, &hidden), foreign));
                 }
             }
-            Target::Page { .. } if !self.caught_up => return Err(Held::Behind),
+            Target::Page { .. } if !self.caught_up => return Err(Blocked::Behind),
             Target::Page { prefix, after, most } => {
                 let patterns = self.caller.patterns(right);
-                return Err(Held::Listed(queues.list_among(patterns, prefix, after, most)));
+                return Err(Blocked::Listed(queues.list_among(patterns, prefix, after, most)));
             }
             Target::Names(_) | Target::Batches(_) | Target::Label(_) | Target::Cluster => {
                 unreachable!("the name alone decides")
@@ -81,7 +81,7 @@ impl Screen {
         found: Lookup<'_>,
         right: Right,
         foreign: &mut Option<Missing>,
-    ) -> Result<bool, Held> {
+    ) -> Result<bool, Blocked> {
         let mut digits = Digits::default();
         let queue = match found {
             Lookup::Queue(name) => text_of(name, &mut digits),
@@ -89,12 +89,12 @@ impl Screen {
             Lookup::Gone => return Ok(true),
             // It can become another caller's before the operation is executed.
             Lookup::NotYet if self.caught_up => return Ok(false),
-            Lookup::NotYet => return Err(Held::Behind),
+            Lookup::NotYet => return Err(Blocked::Behind),
         };
         if self.caller.has(right, queue) {
             Ok(true)
         } else if self.caller.has(Right::Any, queue) {
-            Err(Held::Denied(Missing::on(queue, right)))
+            Err(Blocked::Denied(Missing::on(queue, right)))
         } else {
             foreign.get_or_insert_with(|| Missing::on(queue, right));
             Ok(false)
@@ -105,12 +105,12 @@ impl Screen {
 fn without_queue(command: &Command) -> Command {
     let mut command = command.clone();
     match &mut command {
-        Command::Action(
-            Action::Destroy { queue }
-            | Action::Push { queue, .. }
-            | Action::Pop { queue }
-            | Action::Top { queue }
-            | Action::Size { queue },
+        Command::Integer(
+            IntegerOp::Destroy { queue }
+            | IntegerOp::Push { queue, .. }
+            | IntegerOp::Pop { queue }
+            | IntegerOp::Top { queue }
+            | IntegerOp::Size { queue },
         ) => *queue = NO_QUEUE,
         _ => unreachable!("it has an id"),
     }
@@ -118,13 +118,13 @@ fn without_queue(command: &Command) -> Command {
 }
 
 fn without_leases(command: &Command, hidden: &[u64]) -> Command {
-    let Command::Work(work) = command else { unreachable!("it has leases") };
-    let mut work = Work::clone(work);
-    let (Work::Ack { leases }
-    | Work::Renew { leases, .. }
-    | Work::Release { leases, .. }
-    | Work::Commit { acks: leases, .. }
-    | Work::Receive { riders: Riders { acks: leases, .. }, .. }) = &mut work
+    let Command::Job(work) = command else { unreachable!("it has leases") };
+    let mut work = JobOp::clone(work);
+    let (JobOp::Ack { leases }
+    | JobOp::Renew { leases, .. }
+    | JobOp::Release { leases, .. }
+    | JobOp::Commit { acks: leases, .. }
+    | JobOp::Receive { extras: ReceiveExtras { acks: leases, .. }, .. }) = &mut work
     else {
         unreachable!("it has leases")
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::entry::{Configuration, DiskState};
 use crate::event::Effect;
 use crate::replica::Replica;
-use crate::types::{DiskId, Incarnation, Instant, Level, MAX_PLACES, Member, ReplicaId};
+use crate::types::{DiskId, Incarnation, Instant, Level, MAX_SLOTS, Member, ReplicaId};
 use crate::wire::{Attained, Chunk, Notice};
 
 /// How often a configuration is repeated to a replica that has not confirmed it.
@@ -15,10 +15,10 @@ const REPEAT: Duration = Duration::from_millis(100);
 const ADVERTISE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
-pub(super) struct Telling {
+pub(super) struct Gossip {
     /// What each of the others said last, and in which incarnation.
-    attained: [Option<(Incarnation, Attained)>; MAX_PLACES],
-    endpoints: [Option<String>; MAX_PLACES],
+    attained: [Option<(Incarnation, Attained)>; MAX_SLOTS],
+    endpoints: [Option<String>; MAX_SLOTS],
     next_configuration: Instant,
     next_endpoint: Instant,
     /// The last version whose delivery was written, with the number of that write; and the last one that is durable.
@@ -26,7 +26,7 @@ pub(super) struct Telling {
     durable: u64,
 }
 
-impl Telling {
+impl Gossip {
     /// There is news, or there are new listeners.
     pub(super) fn hurry(&mut self) {
         (self.next_configuration, self.next_endpoint) = Default::default();
@@ -52,9 +52,9 @@ impl Replica {
             self.outbox.for_all(Chunk::Attained(self.own_attained(now)));
         }
         if let Some(endpoint) = &self.config.endpoint
-            && self.listing.telling.next_endpoint <= now
+            && self.membership.gossip.next_endpoint <= now
         {
-            self.listing.telling.next_endpoint = now + ADVERTISE;
+            self.membership.gossip.next_endpoint = now + ADVERTISE;
             self.outbox.for_all(Chunk::Endpoint(endpoint.clone()));
         }
     }
@@ -63,20 +63,20 @@ impl Replica {
     /// destroyed by then.
     fn note_durable_configuration(&mut self, effects: &mut Vec<Effect>) {
         let version = self.log.configuration().version();
-        if self.listing.telling.written.0 != version {
+        if self.membership.gossip.written.0 != version {
             self.write_delivered(effects);
-            self.listing.telling.written = (version, self.writes.last());
+            self.membership.gossip.written = (version, self.writes.last());
         }
-        if self.listing.telling.written.1 <= self.writes.durable() {
-            self.listing.telling.durable = version;
+        if self.membership.gossip.written.1 <= self.writes.durable() {
+            self.membership.gossip.durable = version;
         }
     }
 
     fn tell_configuration(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        if now < self.listing.telling.next_configuration {
+        if now < self.membership.gossip.next_configuration {
             return;
         }
-        self.listing.telling.next_configuration = now + REPEAT;
+        self.membership.gossip.next_configuration = now + REPEAT;
         let (version, connected) = (self.configuration().version(), self.connected(now));
         // A replica that is not connected may have started again with an empty disk, and then is not heard at all.
         let knows = |id| {
@@ -99,21 +99,21 @@ impl Replica {
         if own.is_some_and(|own| ![*own, DiskId(0)].contains(&told.first_disk)) {
             return self.note_other_cluster(now);
         }
-        self.listing.places.is_spoken_to = true;
+        self.membership.slots.is_spoken_to = true;
         if self.is_news(&told) && told.version() > self.configuration().version() {
-            self.listing.places.told = Some(told);
+            self.membership.slots.told = Some(told);
             self.follow_configuration(now);
         }
     }
 
     pub(in crate::replica) fn on_attained(&mut self, from: Member, attained: Attained) {
-        self.listing.telling.attained[from.id.index()] = Some((from.incarnation, attained));
+        self.membership.gossip.attained[from.id.index()] = Some((from.incarnation, attained));
     }
 
     pub(in crate::replica) fn on_endpoint(&mut self, from: ReplicaId, endpoint: String) {
-        if self.listing.telling.endpoints[from.index()].replace(endpoint).is_none() {
+        if self.membership.gossip.endpoints[from.index()].replace(endpoint).is_none() {
             // It is new here, so it does not know this replica's either.
-            self.listing.telling.next_endpoint = Instant::default();
+            self.membership.gossip.next_endpoint = Instant::default();
         }
     }
 
@@ -121,7 +121,7 @@ impl Replica {
         Attained {
             known: self.configuration().version(),
             // It would not answer PREPARE yet, and all calls would wait for it.
-            durable: if self.disk_is_checked(now) { self.listing.telling.durable } else { 0 },
+            durable: if self.disk_is_checked(now) { self.membership.gossip.durable } else { 0 },
             has_bodies: self.has_bodies_that_others_have(now),
             recovers: self.own_disk.state() == DiskState::Lost,
             percent: self.copy_percent(),
@@ -130,13 +130,13 @@ impl Replica {
 
     /// What another replica said last, if that was in its present incarnation.
     pub(in crate::replica) fn attained_by(&self, id: ReplicaId) -> Option<Attained> {
-        let (life, attained) = self.listing.telling.attained[id.index()]?;
-        (self.peers.incarnation_of(id) == Some(life)).then_some(attained)
+        let (incarnation, attained) = self.membership.gossip.attained[id.index()]?;
+        (self.peers.incarnation_of(id) == Some(incarnation)).then_some(attained)
     }
 
     /// Where a replica serves clients, as far as is known.
     pub(super) fn endpoint_of(&self, id: ReplicaId) -> Option<String> {
-        let told = &self.listing.telling.endpoints[id.index()];
+        let told = &self.membership.gossip.endpoints[id.index()];
         if id == self.me.id { self.config.endpoint.clone() } else { told.clone() }
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::replica::Replica;
 use crate::replica::backoff::Jitter;
-use crate::replica::detector::standing::Standing;
+use crate::replica::detector::health::PeerHealth;
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, ReplicaSet, Seq, ViewNumber};
 
@@ -13,7 +13,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
 /// The wish for another view.
 #[derive(Debug, Default)]
-pub(crate) struct Wish {
+pub(crate) struct PendingViewChange {
     /// Since when another view is wanted.
     since: Option<Instant>,
     /// When this replica proposes it, if nobody else does.
@@ -29,7 +29,7 @@ pub(crate) struct Wish {
     unanswered: bool,
 }
 
-impl Wish {
+impl PendingViewChange {
     /// When this replica may propose next.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.due
@@ -90,23 +90,23 @@ impl Wish {
 
 impl Replica {
     /// When this replica proposes the view that it wants; none if it leaves that to others.
-    pub(super) fn time_to_propose(&mut self, now: Instant, standing: &Standing) -> Option<Instant> {
-        let willing = !self.leaving && self.lacks_room().is_none() && !self.disk_hangs();
-        if !willing || !self.quorum().all().contains(self.me.id) || !standing.can_form_view {
+    pub(super) fn time_to_propose(&mut self, now: Instant, health: &PeerHealth) -> Option<Instant> {
+        let willing = !self.leaving && self.lacks_space().is_none() && !self.disk_hangs();
+        if !willing || !self.quorum().all().contains(self.me.id) || !health.can_form_view {
             return None;
         }
         let newer = self.peers.highest_view() > self.promised;
-        if self.wish.unanswered && newer && self.others_agree(now) {
+        if self.pending_change.unanswered && newer && self.others_agree(now) {
             // Others are agreeing on a newer view, and announce it before their promises are durable. A proposal now
             // would overtake theirs. Heartbeats show when they are done.
             return None;
         }
-        let since = *self.wish.since.get_or_insert(now);
-        let rank = self.rank(standing);
+        let since = *self.pending_change.since.get_or_insert(now);
+        let rank = self.rank(health);
         // Each replica of a lower rank gets the time to propose first.
         let mut due = since + self.config.proposal_delay.max(self.distance()) * rank;
-        if self.wish.connected.includes(standing.connected) {
-            due = due.max(self.wish.not_before);
+        if self.pending_change.connected.includes(health.connected) {
+            due = due.max(self.pending_change.not_before);
         }
         Some(due)
     }
@@ -119,19 +119,19 @@ impl Replica {
     /// Whether others are agreeing on a view, for no longer than that may take. Their disks may be slow, and a proposal from
     /// outside would begin it again.
     pub(super) fn others_agree(&self, now: Instant) -> bool {
-        let patience = self.config.view_timeout * 2 + self.promise_time.last() * 2;
+        let timeout = self.config.view_timeout * 2 + self.promise_time.last() * 2;
         let among = (ReplicaSet::ANY - self.withholding(now), self.quorum());
-        self.peers.hears_change(now, self.config.silence, now - patience, among)
+        self.peers.hears_change(now, self.config.silence, now - timeout, among)
     }
 
     /// How many replicas propose before this one. The best connected set goes first, in id order; while there is a view,
     /// only its members count. A replica whose proposals failed goes last, since promises may not reach it.
-    fn rank(&self, standing: &Standing) -> u32 {
+    fn rank(&self, health: &PeerHealth) -> u32 {
         let among = self.status.view().map_or(ReplicaSet::ANY, View::set);
-        let order = (standing.links.best_set(among) & self.quorum().all()) - standing.leaving;
+        let order = (health.links.best_set(among) & self.quorum().all()) - health.leaving;
         let place = order.iter().position(|id| id == self.me.id);
         let rank = place.unwrap_or_else(|| order.len() + self.me.id.index());
-        let last = self.wish.failures > 0 || self.wish.unanswered;
+        let last = self.pending_change.failures > 0 || self.pending_change.unanswered;
         let behind = if last { order.len() } else { 0 };
         u32::try_from(rank + behind).expect("few replicas")
     }

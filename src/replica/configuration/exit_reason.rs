@@ -9,7 +9,7 @@ use crate::entry::DiskState;
 use crate::event::{Effect, Readiness};
 use crate::replica::Replica;
 use crate::replica::status::Status;
-use crate::types::{Instant, Level, MAX_PLACES, Member, ReplicaSet, address_in};
+use crate::types::{Instant, Level, MAX_SLOTS, Member, ReplicaSet, address_in};
 use crate::wire::Notice;
 
 /// How often a replica asks whether it is still in the list. Answers about one place are at most twice as frequent.
@@ -17,9 +17,9 @@ const ASK_EACH: Duration = Duration::from_millis(400);
 
 /// Why this incarnation of a replica cannot go on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum ExitReason {
     /// Its address was given this tenure of its place. It must begin an incarnation in that. Its disk says already that it is lost.
-    NewTenure(u16),
+    NewGeneration(u16),
     /// It is not in the list, and nobody needs it.
     Removed {
         /// The configuration that lacks it.
@@ -34,10 +34,10 @@ pub enum Fate {
     OtherCluster,
 }
 
-impl fmt::Display for Fate {
+impl fmt::Display for ExitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NewTenure(_) => {
+            Self::NewGeneration(_) => {
                 write!(f, "it was added to the cluster, and begins to recover from the others")
             }
             Self::Removed { configuration } => {
@@ -60,50 +60,53 @@ impl fmt::Display for Fate {
 #[derive(Debug, Default)]
 pub(super) struct Ends {
     /// What another replica has said, and by which configuration.
-    told: Option<(Fate, u64)>,
+    told: Option<(ExitReason, u64)>,
     next_question: Instant,
-    next_answer: [Instant; MAX_PLACES],
+    next_answer: [Instant; MAX_SLOTS],
 }
 
 impl Replica {
     /// Why this incarnation cannot go on, if that is so. A later configuration can change it.
-    pub fn fate(&self) -> Option<Fate> {
+    pub fn exit_reason(&self) -> Option<ExitReason> {
         let is_marked = matches!(self.own_disk.state(), DiskState::Lost | DiskState::Accepted)
             && self.own_disk_is_durable();
-        let told = self.listing.ends.told.filter(|(_, by)| *by >= self.configuration().number);
-        let new = self.new_tenure().filter(|_| is_marked).map(Fate::NewTenure);
-        told.map(|(fate, _)| fate).or(new)
+        let told = self.membership.ends.told.filter(|(_, by)| *by >= self.configuration().number);
+        let new = self.new_generation().filter(|_| is_marked).map(ExitReason::NewGeneration);
+        told.map(|(exit_reason, _)| exit_reason).or(new)
     }
 
     /// The tenure that this machine was given, if it is not in that yet.
-    pub(in crate::replica) fn new_tenure(&self) -> Option<u16> {
+    pub(in crate::replica) fn new_generation(&self) -> Option<u16> {
         let (configuration, id) = (self.configuration(), self.me.id);
-        let is_meant =
-            || address_in(&configuration.places, id) == address_in(&self.config.list, id);
-        (self.is_of_earlier_tenure(self.me) && is_meant()).then(|| configuration.tenure_of(id))
+        let is_meant = || address_in(&configuration.slots, id) == address_in(&self.config.list, id);
+        (self.is_of_earlier_generation(self.me) && is_meant())
+            .then(|| configuration.generation_of(id))
     }
 
     /// Whether this incarnation must never take part again.
     pub(in crate::replica) fn is_shut_out(&self) -> bool {
-        self.is_of_earlier_tenure(self.me)
-            || matches!(self.listing.ends.told, Some((Fate::OtherCluster, _)))
+        self.is_of_earlier_generation(self.me)
+            || matches!(self.membership.ends.told, Some((ExitReason::OtherCluster, _)))
     }
 
     /// Whether it sends no ordinary datagrams.
     pub(in crate::replica) fn is_mute(&self) -> bool {
-        self.is_shut_out() || self.awaits_place() || self.is_lost_at_other_address()
+        self.is_shut_out() || self.awaits_slot() || self.is_lost_at_other_address()
     }
 
     pub(super) fn note_other_cluster(&mut self, now: Instant) {
-        if self.listing.ends.told.replace((Fate::OtherCluster, u64::MAX)).is_none() {
+        if self.membership.ends.told.replace((ExitReason::OtherCluster, u64::MAX)).is_none() {
             self.enter_outside(now, "its disk belongs to another cluster");
         }
     }
 
     /// Why callers must go to other replicas for good, if they must.
     pub(in crate::replica) fn describe_removal(&self) -> Option<String> {
-        if let Some(fate) = self.fate().filter(|fate| !matches!(fate, Fate::NewTenure(_))) {
-            return Some(fate.to_string());
+        if let Some(exit_reason) = self
+            .exit_reason()
+            .filter(|exit_reason| !matches!(exit_reason, ExitReason::NewGeneration(_)))
+        {
+            return Some(exit_reason.to_string());
         }
         let configuration = self.configuration();
         let is_listed = (configuration.wanted | self.quorum().voters).contains(self.me.id);
@@ -115,9 +118,9 @@ impl Replica {
     /// With each heartbeat: asks whether it is still in the list, if there is a doubt.
     pub(in crate::replica) fn ask_if_listed(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if self.readiness == Readiness::Ready
-            || now < self.listing.ends.next_question
+            || now < self.membership.ends.next_question
             || self.config.level < Level::WIDE
-            || self.awaits_place()
+            || self.awaits_slot()
         {
             return;
         }
@@ -129,7 +132,7 @@ impl Replica {
         let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         if let Some(port) = port.filter(|_| is_unwanted || is_alone || self.is_shut_out()) {
             let notice = Notice::Listed { address: hash_of(address), port };
-            self.listing.ends.next_question = now + ASK_EACH;
+            self.membership.ends.next_question = now + ASK_EACH;
             self.give_addresses(effects);
             self.send_notice(&notice, self.known() - ReplicaSet::of(self.me.id), effects);
         }
@@ -144,17 +147,17 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         let configuration = self.configuration();
-        let address = address_in(&configuration.places, asker.id);
+        let address = address_in(&configuration.slots, asker.id);
         let is_out = address
-            .is_none_or(|address| self.is_of_earlier_tenure(asker) && hash_of(address) != hash);
-        let is_due = self.listing.ends.next_answer[asker.id.index()] <= now;
+            .is_none_or(|address| self.is_of_earlier_generation(asker) && hash_of(address) != hash);
+        let is_due = self.membership.ends.next_answer[asker.id.index()] <= now;
         if is_out && is_due && !configuration.is_first() && self.status.is_member() {
             let notice = Notice::Dismissed {
                 incarnation: asker.incarnation,
                 configuration: configuration.number,
                 is_replaced: address.is_some(),
             };
-            self.listing.ends.next_answer[asker.id.index()] = now + ASK_EACH / 2;
+            self.membership.ends.next_answer[asker.id.index()] = now + ASK_EACH / 2;
             let datagram = self.seal_notice(&notice);
             effects.push(Effect::Tell { id: asker.id, address: from, port: Some(port), datagram });
         }
@@ -167,14 +170,14 @@ impl Replica {
         configuration: u64,
         is_replaced: bool,
     ) {
-        let is_news = self.listing.ends.told.is_none_or(|(_, by)| by < configuration);
+        let is_news = self.membership.ends.told.is_none_or(|(_, by)| by < configuration);
         if is_news && configuration >= self.configuration().number {
-            let fate = if is_replaced {
-                Fate::Replaced { configuration }
+            let exit_reason = if is_replaced {
+                ExitReason::Replaced { configuration }
             } else {
-                Fate::Removed { configuration }
+                ExitReason::Removed { configuration }
             };
-            self.listing.ends.told = Some((fate, configuration));
+            self.membership.ends.told = Some((exit_reason, configuration));
             if !matches!(self.status, Status::Outside(_)) {
                 self.enter_outside(now, "it is not in the list");
             }

@@ -9,15 +9,15 @@ use crate::wire::{Chunk, FragmentNack, Subject, block_of};
 
 impl Replica {
     /// Answers from memory, or has the files read.
-    pub(in crate::replica) fn lend_body(
+    pub(in crate::replica) fn serve_body(
         &mut self,
         to: ReplicaId,
         stub: Stub,
         nack: FragmentNack,
         effects: &mut Vec<Effect>,
     ) {
-        if self.service.state().bodies().loose(stub).is_none() && self.keeper.stored.has(stub) {
-            effects.push(Effect::LendBody { to, stub, nack });
+        if self.service.state().bodies().loose(stub).is_none() && self.body_store.stored.has(stub) {
+            effects.push(Effect::ServeBody { to, stub, nack });
         } else {
             self.on_body_read(to, nack, None);
         }
@@ -38,7 +38,7 @@ impl Replica {
                 self.outbox.bulk_for_one(to, nack.answer(span).map(Chunk::from));
             }
             // It was healed since the read, and the asker asks again.
-            None if self.keeper.stored.has(stub) => {}
+            None if self.body_store.stored.has(stub) => {}
             None => {
                 let is_sure = self.takes_part() && stub.number <= bodies.last();
                 self.outbox.for_one(to, Chunk::NoBody { stub, is_sure });

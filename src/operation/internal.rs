@@ -10,7 +10,7 @@ use crate::types::Level;
 
 /// One of them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Upkeep {
+pub enum InternalOp {
     /// A second has passed since the clock showed this: it goes on, unless it has done so already.
     Tick {
         /// What it showed, in seconds.
@@ -99,7 +99,7 @@ const DUE: u8 = 39;
 const FIRE: u8 = 40;
 const REFILL: u8 = 41;
 
-impl Upkeep {
+impl InternalOp {
     /// How many bytes a piece takes besides its own.
     pub(crate) const PIECE_OVERHEAD: usize = 1 + 10 + 3;
     /// The longest WHOLE.
