@@ -13,14 +13,14 @@ use crate::options::{
 use crate::probes::Probes;
 use crate::world::{Report, SCRIPTS, World, run_bulk};
 
-/// How many seeds are run where nobody says otherwise.
+/// How many seeds a full run has.
 const RUNS: u64 = 2_000;
 /// How many of them are run again with jobs that have options.
 pub(crate) const JOBS: u64 = 200;
 /// How many runs with such jobs have no faults.
 pub(crate) const PUNCTUAL: u64 = 10;
 /// How many runs with seven replicas there are beside those, and as many with nine.
-const LARGE_CLUSTERS: usize = 40;
+const LARGE_CLUSTERS: u64 = 40;
 /// So many seeds reach every path, and so many of the short ones of hunts; fewer need not.
 const ENOUGH: (u64, u64) = (RUNS, 10_000);
 /// A long hunt goes on until so many have failed: a night is to find more than one.
@@ -52,6 +52,11 @@ pub(crate) fn from_environment(name: &str) -> Option<u64> {
         .map(|value| value.parse().unwrap_or_else(|_| panic!("{name} is a number")))
 }
 
+/// How many seeds of a kind are run: all with `FTQ_FULL=1`, as in CI, and otherwise a tenth.
+pub(crate) fn share_of(full: u64) -> u64 {
+    if from_environment("FTQ_FULL") == Some(1) { full } else { full.div_ceil(10) }
+}
+
 /// Calls `work` with each number below `count`, on as many threads as there are cores, until one says to stop.
 pub(crate) fn each_on_all_cores(count: u64, work: impl Fn(u64) -> bool + Sync) {
     let next = AtomicU64::new(0);
@@ -77,7 +82,9 @@ const TOLD: usize = 8;
 /// What all seeds together did.
 #[derive(Default)]
 pub(crate) struct Total {
-    pub(crate) seeds: u64,
+    seeds: u64,
+    /// Whether they were enough to reach the rare paths.
+    is_full: bool,
     hopeless: u64,
     asked: usize,
     executed: usize,
@@ -113,6 +120,13 @@ impl Total {
         self.slowest.truncate(TOLD);
     }
 
+    /// A full run must take each of these paths.
+    pub(crate) fn assert_taken(&self, paths: &[&str]) {
+        for path in paths.iter().filter(|_| self.is_full) {
+            assert!(self.taken.of(path) > 0, "no seed took this path: {path}");
+        }
+    }
+
     fn tell(&self) {
         println!("path: seeds that took it, how often in all");
         for (name, seeds) in self.reached.each() {
@@ -132,9 +146,9 @@ impl Total {
     }
 }
 
-/// Runs `FTQ_RUNS` seeds of some kind, or else `runs`. None must fail; `run` gives nothing for a seed that does not fit.
-pub(crate) fn run_all(runs: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> Total {
-    let runs = from_environment("FTQ_RUNS").unwrap_or(runs);
+/// Runs `FTQ_RUNS` seeds of some kind, or else the [`share_of`] `full`. None must fail; `run` gives nothing for a seed that does not fit.
+pub(crate) fn run_all(full: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> Total {
+    let runs = from_environment("FTQ_RUNS").unwrap_or_else(|| share_of(full));
     let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);
     let total = Mutex::new(Total::default());
     each_on_all_cores(runs, |number| {
@@ -148,7 +162,8 @@ pub(crate) fn run_all(runs: u64, run: impl Fn(u64) -> Option<Report> + Sync) -> 
         }
         total.failed.len() < MOST_FAILED
     });
-    let total = total.into_inner().expect("no check runs under the lock");
+    let mut total = total.into_inner().expect("no check runs under the lock");
+    total.is_full = runs >= full;
     total.tell();
     for (seed, said) in &total.failed {
         println!("seed {seed}: {said}\n");
@@ -179,7 +194,8 @@ fn large_clusters() {
             let options = Options::of_seed(*seed);
             options.replicas == replicas && options.changes_from.is_none()
         };
-        let seeds: Vec<_> = (EVERY_SIZE_FROM..).filter(is_large).take(LARGE_CLUSTERS).collect();
+        let seeds: Vec<_> =
+            (EVERY_SIZE_FROM..).filter(is_large).take(share_of(LARGE_CLUSTERS) as usize).collect();
         let failed = Mutex::new(Vec::new());
         each_on_all_cores(seeds.len() as u64, |number| {
             let seed = seeds[number as usize];
@@ -204,9 +220,7 @@ fn losses_that_are_accepted() {
         (options.replicas > 1 && options.changes_from.is_none())
             .then(|| World::new(options.with_lost_majority(), None).run())
     });
-    for path in ["majority_of_disks_lost_again", "loss_accepted", "loss_accepted_in_part"] {
-        assert!(total.taken.of(path) > 0, "no seed took this path: {path}");
-    }
+    total.assert_taken(&["majority_of_disks_lost_again", "loss_accepted", "loss_accepted_in_part"]);
 }
 
 /// Delivery pauses after a few steps, beside all other faults. A fifth of the seeds of the nightly hunts are like these.
@@ -234,7 +248,7 @@ fn changing_lists() {
         Some(run(seed, None).unwrap_or_else(|said| panic!("{said}\n{}", repeat(seed))))
     });
     assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
-    for path in [
+    total.assert_taken(&[
         "configuration_in_force",
         "list_objected_to",
         "machine_destroyed",
@@ -243,9 +257,7 @@ fn changing_lists() {
         "told_removed",
         "told_replaced",
         "voters_changed",
-    ] {
-        assert!(total.taken.of(path) > 0, "no seed took this path: {path}");
-    }
+    ]);
 }
 
 /// Jobs are handed out, done, given back and forgotten by workers that die, while replicas fail: each is done in the end, and
@@ -260,7 +272,7 @@ fn workers() {
 fn jobs() {
     let total =
         run_all(JOBS, |seed| Some(World::new(Options::of_seed(seed).with_jobs(), None).run()));
-    for path in [
+    total.assert_taken(&[
         "clocks_differ",
         "commit_refused",
         "group_in_order",
@@ -269,9 +281,7 @@ fn jobs() {
         "rate_reached",
         "schedule_fired",
         "schedule_fired_again",
-    ] {
-        assert!(total.seeds < JOBS || total.taken.of(path) > 0, "no seed took this path: {path}");
-    }
+    ]);
 }
 
 /// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item, and
@@ -299,9 +309,7 @@ fn rolling_upgrades() {
     let total = run_all(5, |seed| {
         Some(World::new(Options::before_upgrade_with_jobs(4 * seed), None).run_upgrade())
     });
-    for path in ["old_rate_reached", "rate_reached"] {
-        assert!(total.seeds < 5 || total.taken.of(path) > 0, "no seed took this path: {path}");
-    }
+    total.assert_taken(&["old_rate_reached", "rate_reached"]);
 }
 
 /// Disks and memory run short under a backlog, files of bodies are slow, and disks are replaced.
@@ -320,7 +328,7 @@ pub(crate) fn run_script(seed: u64, planted: Option<PlantedBug>) -> Report {
 /// Many seeds, none of which fails; each rare path is taken by one of them at least.
 #[test]
 fn seeds() {
-    let runs = from_environment("FTQ_RUNS").unwrap_or(RUNS);
+    let runs = from_environment("FTQ_RUNS").unwrap_or_else(|| share_of(RUNS));
     // `FTQ_BACKLOG=1` runs only the seeds with a backlog, and `0` only the others.
     let only = from_environment("FTQ_BACKLOG").map(|only| only > 0);
     let first = from_environment("FTQ_FIRST_SEED").unwrap_or(1);

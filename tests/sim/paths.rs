@@ -145,9 +145,7 @@ fn narrow_paths_and_broken_offload() {
     let total =
         run_all(RUNS, |seed| Some(World::new(Options::of_seed(seed).with_paths(), None).run()));
     assert_eq!(total.reached.forbidden(), [""; 0], "what never is to happen");
-    for path in ["datagrams_split", "offload_lost", "path_too_narrow"] {
-        assert!(total.seeds < RUNS || total.taken.of(path) > 0, "no seed took this path: {path}");
-    }
+    total.assert_taken(&["datagrams_split", "offload_lost", "path_too_narrow"]);
 }
 
 /// In the first seed, offload cut the parts of one long entry short every time, while the other entries passed. In the others, it

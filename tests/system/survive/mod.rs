@@ -2,7 +2,7 @@
 //! Nothing that was answered may be lost, doubled, reordered or stale, the majority goes on, and all come back by
 //! themselves.
 //!
-//! `FTQ_ROUNDS` says how often each test does what it does; 20 before a release.
+//! `FTQ_ROUNDS` says how often each test repeats its faults: once by default, twice with `FTQ_FULL=1`. Use 20 before a release.
 
 mod client;
 mod copies;
@@ -18,7 +18,10 @@ mod workers;
 /// How often a test does what it does.
 fn rounds() -> usize {
     let set = std::env::var("FTQ_ROUNDS").ok();
-    set.map_or(2, |rounds| rounds.parse().expect("FTQ_ROUNDS is a number"))
+    let is_full = std::env::var("FTQ_FULL").is_ok_and(|full| full == "1");
+    set.map_or(if is_full { 2 } else { 1 }, |rounds| {
+        rounds.parse().expect("FTQ_ROUNDS is a number")
+    })
 }
 
 /// The replicas of a cluster but for one.
