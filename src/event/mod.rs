@@ -19,7 +19,7 @@ use crate::operation::{Executed, Operation};
 use crate::types::{Instant, List, ReplicaId, Stub};
 use crate::wire::{Chunk, CopyPosition, FragmentNack};
 
-/// A call that waits for its answer, named by the runtime; never used twice in one incarnation of a replica.
+/// Identifies a call that waits for its answer. The runtime never uses an id twice in one incarnation of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct CallId(pub u64);
 
@@ -34,17 +34,17 @@ pub enum Event {
         operation: Operation,
         /// When the call is refused if it is not answered by then.
         deadline: Instant,
-        /// Until when a receive may wait for items; none where it may not.
+        /// Until when a receive can wait for items; none if it must not wait.
         wait_until: Option<Instant>,
     },
     /// The callers of these receives are gone.
     Gone(Vec<CallId>),
-    /// These items were handed out, and their caller was gone by then.
+    /// These items were handed out, but their caller was already gone.
     Unheard {
         /// Their leases.
         leases: Vec<u64>,
     },
-    /// This replica is about to stop: nobody is to wait for items here.
+    /// This replica is about to stop, so no receive can wait for items here.
     EndWaits,
     /// A datagram arrived; nothing of it is trusted yet.
     Datagram {
@@ -53,32 +53,31 @@ pub enum Event {
         /// What came.
         bytes: Bytes,
     },
-    /// The first so many of this incarnation's [`Effect::Write`]s are durable here.
+    /// The first `writes` of this incarnation's [`Effect::Write`]s are durable.
     Synced {
         /// How many; never fewer than before.
         writes: u64,
     },
-    /// Storage has no room for what was to be written and tries again (true), or has room again (false). Nothing that
-    /// was to be written is lost.
+    /// Storage is out of space and keeps retrying (true), or has space again (false). No pending write is lost.
     StorageFull(bool),
-    /// Storage cannot read back what it was given, and what is in its log is not to be relied on.
+    /// Storage cannot read back what it wrote, so its log cannot be trusted.
     LogUnreadable,
     /// What [`Effect::ServeCopy`] asked for was read.
     CopyRead {
-        /// For whom.
+        /// The replica that asked.
         to: ReplicaId,
         /// What [`ReadRequest::answer`] gave.
         pieces: Vec<Chunk>,
     },
-    /// So many bytes that [`Effect::KeepCopied`] gave take no memory any more.
+    /// This many bytes from [`Effect::KeepCopied`] no longer take memory.
     CopyKept(usize),
-    /// A copy could not be kept, or what [`Effect::ReadCopy`] gave is not what a replica's storage holds.
+    /// A copy could not be stored, or the files of [`Effect::ReadCopy`] are not valid storage of a replica.
     CopyUnreadable,
-    /// What [`Effect::StoreBodies`] gave is durable (true), or found no room (false).
+    /// The file of [`Effect::StoreBodies`] is durable (true), or did not fit on the disk (false).
     BodiesStored(bool),
     /// What [`Effect::ServeBody`] asked for was read.
     BodyRead {
-        /// For whom.
+        /// The replica that asked.
         to: ReplicaId,
         /// What was asked for.
         nack: FragmentNack,
@@ -87,37 +86,37 @@ pub enum Event {
     },
     /// These bodies in the files were found damaged.
     BodiesDamaged(Vec<Stub>),
-    /// The check of [`Effect::CheckBodies`] has ended, and all damage that it found was told.
+    /// The check of [`Effect::CheckBodies`] has ended, and all damage that it found was reported.
     BodiesChecked,
-    /// How much room the disk has. It is told before the first timeout, and within a second of a change.
+    /// How much space the disk has. It is reported before the first timeout, and within a second of a change.
     Space(Space),
-    /// A datagram to this replica came back refused: nobody listens there. Evidence, never more.
+    /// A datagram to this replica was refused: nothing listens at its address. This is a hint, never proof.
     Refused(ReplicaId),
-    /// This replica is to stop: it leaves the view in order, so that nobody waits for a timeout.
+    /// This replica must stop. It leaves the view gracefully, so that the others need not wait for a timeout.
     Leave,
     /// The time that `next_timeout` named has come (or passed; being early does no harm).
     Timeout,
 }
 
-/// What is to be done, in the order given.
+/// What the runtime must do, in the order given.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
     /// Send a datagram to a replica.
     Send {
-        /// To whom.
+        /// The receiver.
         to: ReplicaId,
         /// The sealed bytes.
         datagram: Bytes,
         /// Whether it can share a system call with its neighbours that can too (UDP segmentation offload).
         offload: bool,
     },
-    /// These are the other replicas from now on. Until the list first changes, those of the command line are.
+    /// These are the other replicas from now on. Until the list first changes, the command line names them.
     Addresses(List),
-    /// Send a datagram to a machine that does not have the place of its id.
+    /// Send a datagram to a machine that does not hold the slot of its id.
     Tell {
         /// That id.
         id: ReplicaId,
-        /// The address that it spoke from.
+        /// The address that it sent from.
         address: IpAddr,
         /// Where it listens; none for the port that the list of replicas has for its id.
         port: Option<u16>,
@@ -126,15 +125,15 @@ pub enum Effect {
     },
     /// Write a record to storage, after all earlier ones; answer with [`Event::Synced`] once it is durable.
     Write(Record),
-    /// Put this in the place of the log in storage, after all earlier writes; it counts as one.
+    /// Replace the log in storage with this, after all earlier writes. It counts as one write.
     Replace(Arc<Replacement>),
-    /// The same with all that was written so far: what was durable is that until this is.
+    /// The same, but this contains all that was written so far. What was durable must stay durable until this is.
     Rewrite(Arc<Replacement>),
     /// Read from storage for another replica; answer with [`Event::CopyRead`], or not at all.
     ServeCopy {
-        /// For whom.
+        /// The replica that asked.
         to: ReplicaId,
-        /// What.
+        /// What to read.
         request: ReadRequest,
     },
     /// Add these bytes to a file of a copy, after all earlier ones; answer with [`Event::CopyKept`].
@@ -148,7 +147,7 @@ pub enum Effect {
     StoreBodies(Vec<(Stub, Bytes)>),
     /// Read a body for another replica; answer with [`Event::BodyRead`], or not at all.
     ServeBody {
-        /// For whom.
+        /// The replica that asked.
         to: ReplicaId,
         /// Which body.
         stub: Stub,
@@ -164,7 +163,7 @@ pub enum Effect {
     /// Read what was copied of another replica's storage; answer by `Replica::take_over` or with
     /// [`Event::CopyUnreadable`].
     ReadCopy(Arc<Copied>),
-    /// Nothing but to know: a receive was executed, got nothing, and waits for items.
+    /// For information only: a receive was executed, found no items, and now waits for some.
     Waits {
         /// The call.
         call: CallId,
@@ -175,22 +174,22 @@ pub enum Effect {
         call: CallId,
         /// What to answer.
         result: Result<Executed, Refusal>,
-        /// Of an answer that tells how long leases or delays last: when the operation was sent. They last as long from then
-        /// on at least.
+        /// When the operation was sent, if the answer says how long leases or delays last. They last at least that long from
+        /// this time.
         sent: Option<Instant>,
     },
 }
 
-/// All of a copy, to be read.
+/// A complete copy, ready to be read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Copied {
-    /// The snapshot: the first segment that it does not cover; 1 where there is none.
+    /// The snapshot: the first segment that it does not cover; 1 if there is none.
     pub snapshot: u64,
     /// The files that were kept, by segment; 0 is the snapshot's own.
     pub segments: Vec<u64>,
 }
 
-/// How much room a replica's disk has, in bytes.
+/// How much space a replica's disk has, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Space {
     /// The size of the file system.

@@ -7,13 +7,13 @@ use crate::wire::{Chunk, CopyPosition, FragmentNack};
 /// What must be read from a file for another replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadRequest {
-    /// Pieces, which also tell how long the file is. If there is a newer snapshot, they are of its beginning.
+    /// Pieces, which also give the file's length. If there is a newer snapshot, they come from its beginning instead.
     Pieces {
         /// Where the first begins.
         at: CopyPosition,
         /// How many at most.
         count: usize,
-        /// How long each is but the last, in bytes.
+        /// The length of each piece but the last, in bytes.
         length: usize,
     },
     /// Fragments of a block.
@@ -47,7 +47,7 @@ impl ReadRequest {
                     let bytes = bytes.slice(from..bytes.len().min(from + each));
                     Chunk::Copy { at, length, last_segment, bytes }
                 };
-                // A file's end is told by an empty piece.
+                // An empty piece marks the end of a file.
                 (0..bytes.len().max(1)).step_by(each).map(piece).collect()
             }
             Self::Fragments { nack, .. } if (at, bytes.len()) == self.span() => {

@@ -7,9 +7,9 @@ use crate::types::ReplicaId;
 /// Why a replica did not answer a call with an executed operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Refusal {
-    /// As many calls wait as may. Nothing was executed.
+    /// The limit of waiting calls is reached. Nothing was executed.
     Overloaded {
-        /// How many may wait.
+        /// That limit.
         limit: usize,
     },
     /// More bytes wait to be multicast than can leave in time. Nothing was executed.
@@ -17,16 +17,16 @@ pub enum Refusal {
         /// How many bytes can wait, at the present speed of the ring.
         limit: usize,
     },
-    /// Storage has no room left, and every operation takes some. Nothing was executed.
+    /// Storage has no space left, and every operation needs some. Nothing was executed.
     StorageFull,
-    /// No majority of the replicas has room on its disks for more items. Nothing was executed.
+    /// No majority of the replicas has disk space for more items. Nothing was executed.
     DisksShort {
         /// The replicas whose disks are nearly full, in id order.
         replicas: Vec<ReplicaId>,
     },
     /// The call's deadline came first.
     DeadlineExceeded {
-        /// Whether the operation was multicast: then it may be executed still, or was.
+        /// Whether the operation was multicast. If so, it may have been executed, or may still be.
         sent: bool,
         /// How long the call waited.
         waited: Duration,
@@ -37,9 +37,9 @@ pub enum Refusal {
     Unavailable {
         /// Why.
         reason: Unavailable,
-        /// Whether the operation was multicast: then it may be executed still, or was.
+        /// Whether the operation was multicast. If so, it may have been executed, or may still be.
         sent: bool,
-        /// More of the reason, for people: lower case, no full stop.
+        /// Details of the reason, for people: lower case, no full stop.
         detail: String,
     },
 }
@@ -49,9 +49,9 @@ pub enum Refusal {
 pub enum Unavailable {
     /// It is in no view (yet).
     NoView,
-    /// It cannot reach a majority of the replicas, or not one that can take part.
+    /// It cannot reach a majority of replicas that can take part.
     NoMajority {
-        /// Whom it reaches, itself included, in id order.
+        /// The replicas that it reaches, itself included, in id order.
         reachable: Vec<ReplicaId>,
     },
     /// It is stopping.
@@ -63,6 +63,6 @@ pub enum Unavailable {
         /// Which, in id order.
         waiting_for: Vec<ReplicaId>,
     },
-    /// The call counts from now, and no majority of the clocks agrees on when that is.
+    /// The call needs the time of day, and no majority of the clocks agrees on it.
     ClocksDiffer,
 }

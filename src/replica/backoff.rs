@@ -1,4 +1,4 @@
-//! A timer for something that is done again until it has worked: waits that double, with jitter.
+//! A timer for retries: exponential backoff with jitter.
 
 use std::time::Duration;
 
@@ -29,11 +29,11 @@ impl Jitter {
     }
 }
 
-/// After how many tries the waits begin to double. Where a fifth of all datagrams is lost a try and its answer come
-/// through two times in three: doubling at once would make the third try wait for what chance did.
+/// After how many tries the waits begin to double. If a fifth of all datagrams is lost, a try and its answer get through
+/// only two times in three. Doubling at once would delay the third try for mere bad luck.
 const EVEN: u32 = 3;
 
-/// The waits of one thing that is tried again.
+/// The timer of one action that is retried.
 #[derive(Debug, Default)]
 pub(super) struct Backoff {
     due: Option<Instant>,
@@ -41,7 +41,7 @@ pub(super) struct Backoff {
 }
 
 impl Backoff {
-    /// Waits no more.
+    /// Stops the timer.
     pub(super) fn stop(&mut self) {
         *self = Self::default();
     }
@@ -51,7 +51,7 @@ impl Backoff {
         *self = Self { due: Some(due), attempt: 0 };
     }
 
-    /// Begins, unless it has begun.
+    /// Starts the timer, unless it is running.
     pub(super) fn start(&mut self, due: Instant) {
         if self.due.is_none() {
             self.restart(due);
@@ -63,8 +63,8 @@ impl Backoff {
         self.due
     }
 
-    /// Whether a try is due. If so the next one is set: after the shortest wait at first, a few times, then doubling up
-    /// to the longest.
+    /// Whether a try is due. If so, schedules the next one. The first few waits are the shortest; later ones double, up to
+    /// the longest.
     pub(super) fn take_due(
         &mut self,
         now: Instant,

@@ -1,5 +1,5 @@
-//! The wall clocks. Each heartbeat tells its sender's, and the calendar is the latest time that a majority has reached. So no
-//! minority can move it ahead.
+//! The wall clocks. Each heartbeat carries its sender's time, and the calendar is the latest time that a majority has
+//! reached. So no minority can move it ahead.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use crate::wire::Heard;
 
 /// How far the true time can be ahead of the calendar while calls still count from it, in milliseconds.
 const TOLERANCE: u64 = 5_000;
-/// A reading that can have been under way for longer is ignored. After a pause or a step of this length, all are forgotten.
+/// A reading that may have been in flight for longer is ignored. After a longer pause or clock step, all are forgotten.
 const STALE: Duration = Duration::from_secs(2);
-/// No clock is believed to show more. That leaves room for any delay and time to live.
+/// Readings are capped at this. Any delay and time to live can then still be added.
 const HIGHEST: u64 = LATEST / 2;
 
-/// The calendar lags by the way of a heartbeat. Up to this much ahead of it, in milliseconds, the replica's clock is the better
-/// time: if all clocks are right, no delay then ends early.
+/// The calendar lags by the transit time of a heartbeat. The replica's own clock is used instead while it is at most this
+/// many milliseconds ahead. So if all clocks are right, no delay ends early.
 const LAG: u64 = 50;
 
 /// What a wall clock showed.
@@ -42,7 +42,7 @@ impl Reading {
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
     readings: [Option<Reading>; MAX_SLOTS],
-    /// How long its last heartbeat was under way at most, if that is known.
+    /// The longest that each replica's last heartbeat can have been in flight, if that is known.
     transits: [Option<Duration>; MAX_SLOTS],
 }
 
@@ -60,12 +60,12 @@ impl Replica {
         readings[self.me.id.index()] = Some(Reading { time, at: now, age: 0 });
     }
 
-    /// What this replica's heartbeats tell of its clock; 0 if it has none.
+    /// The time that this replica's heartbeats carry; 0 if it has no clock.
     pub(super) fn own_clock(&self, now: Instant) -> u64 {
         self.reading_of(self.me.id).map_or(0, |reading| reading.shows(now))
     }
 
-    /// A heartbeat echoes one of this replica. It was sent after that one, which bounds its age.
+    /// A heartbeat echoes one that this replica sent. It was sent after that one, which bounds its age.
     pub(super) fn note_transit(&mut self, now: Instant, from: ReplicaId, heard: &[Heard]) {
         let is_me = |it: &&Heard| (it.replica, it.incarnation) == (self.me.id, self.me.incarnation);
         self.clocks.transits[from.index()] = heard.iter().find(is_me).map(|heard| {
@@ -84,7 +84,7 @@ impl Replica {
         }
     }
 
-    /// A place has another machine, or none.
+    /// The slot now has another machine, or none.
     pub(super) fn forget_clock(&mut self, id: ReplicaId) {
         self.clocks.readings[id.index()] = None;
     }
@@ -113,7 +113,8 @@ impl Replica {
             .map(|calendar| self.own_clock(now).clamp(calendar, calendar + LAG) + 1)
     }
 
-    /// How far another replica's clock is ahead of this one's, in milliseconds. None unless it is connected and has told.
+    /// How far another replica's clock is ahead of this one's, in milliseconds. None unless it is connected and has sent its
+    /// time.
     pub(super) fn clock_offset_of(&self, id: ReplicaId, now: Instant) -> Option<i64> {
         let (own, other) = (self.reading_of(self.me.id)?, self.reading_of(id)?);
         let offset = (other.shows(now) + other.age / 2).checked_signed_diff(own.shows(now));

@@ -10,13 +10,14 @@ counters! {
         datagrams_accepted,
         /// Datagrams that could not be opened or read: malformed, foreign, replayed, corrupt.
         datagrams_dropped,
-        /// Datagrams dropped that are not sealed with this cluster's key, or not for it, or by one that has this replica's id.
+        /// Datagrams dropped because they are not sealed with this cluster's key, are for another cluster, or carry this
+        /// replica's id.
         datagrams_of_strangers,
-        /// Datagrams dropped that were seen before, or are too old to tell.
+        /// Datagrams dropped because they were seen before, or are too old to tell.
         datagrams_replayed,
-        /// Datagrams dropped that are of an earlier incarnation of their sender.
+        /// Datagrams dropped because they come from an earlier incarnation of their sender.
         datagrams_of_old_incarnations,
-        /// Datagrams dropped that are of a second replica with the id of one that is there.
+        /// Datagrams dropped because they come from a second replica with the id of a running one.
         datagrams_of_rivals,
         /// Datagrams whose chunks belong to another view.
         datagrams_of_other_views,
@@ -32,7 +33,7 @@ counters! {
         messages_duplicate,
         /// Messages that arrived too far ahead and were dropped.
         beyond_window,
-        /// Names of no member's incarnation.
+        /// Message names whose origin is no member in that incarnation.
         foreign_names,
         /// Numberings that contradict known ones: a member broke the rules.
         conflicting_numberings,
@@ -62,7 +63,7 @@ counters! {
         resends_held_back,
         /// Messages of this replica resent to the member whose turn it is, because they stayed unnumbered.
         unnumbered_resent,
-        /// Last numbers repeated, because nobody went on.
+        /// Last numbers repeated, because no member gave out the next one.
         handovers_resent,
         /// Acks asked for, because an entry stayed undelivered.
         acks_asked_for,
@@ -84,7 +85,7 @@ counters! {
         prepares_declined,
         /// Promises sent.
         promises_sent,
-        /// Entries dropped because the chosen log, or what others delivered, has others.
+        /// Entries dropped because they conflict with the chosen log, or with what others delivered.
         entries_dropped,
         /// Entries fetched from others.
         entries_fetched,
@@ -100,7 +101,7 @@ counters! {
         copy_pieces_sent,
         /// Pieces of snapshots taken from others.
         copy_pieces_taken,
-        /// Snapshots of others that took the place of this replica's log.
+        /// Snapshots of others that replaced this replica's log.
         copies_taken,
         /// How often this replica's disk was found to be lost.
         disks_lost,

@@ -7,7 +7,7 @@ use crate::service::Call;
 use crate::types::Instant;
 
 impl Replica {
-    /// Takes one event in. What follows from it comes with the next [`Self::settle`].
+    /// Handles one event. Its consequences come with the next [`Self::settle`].
     pub fn handle(&mut self, now: Instant, event: Event, effects: &mut Vec<Effect>) {
         self.forgive_own_pause(now);
         self.follow_configuration(now);
@@ -72,7 +72,7 @@ impl Replica {
         self.assert_invariants();
     }
 
-    /// Sends what has come together since the last time.
+    /// Sends what has accumulated since the last call.
     pub fn send(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if self.status.is_member() {
             self.watch_for_gaps(now);

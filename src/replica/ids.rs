@@ -1,4 +1,4 @@
-//! Replica ids as places in per-replica tables. An id past the last one is a bug, and panics.
+//! Replica ids as indexes of per-replica tables. An id past the last one is a bug, and panics.
 
 use crate::types::{MAX_SLOTS, ReplicaId};
 

@@ -1,40 +1,40 @@
 //! A replica without its socket, disk and clock: the protocol of the ring and of its views.
 //!
-//! First [`Replica::replay`] takes in what storage holds. Then events go in by [`Replica::handle`], as many as are there;
-//! [`Replica::settle`] does what follows from them; then [`Replica::send`], once, packs all that is to be said into
-//! datagrams. Where something becomes durable at once, its `Event::Synced` goes in before `send`, after another
-//! `settle`, and the ack shares a datagram with the rest. The effects must be carried out in their order. None of
-//! these can fail: what comes from outside and makes no sense is counted and dropped; a broken invariant panics. Time is
-//! an argument, jitter is seeded by one: the same events at the same times give the same effects, to the byte.
+//! First, [`Replica::replay`] loads what storage holds. Then [`Replica::handle`] takes all waiting events,
+//! [`Replica::settle`] does what follows from them, and one [`Replica::send`] packs all output into datagrams. If a write
+//! becomes durable at once, its `Event::Synced` and another `settle` come before `send`, so that the ack shares a datagram
+//! with the rest. The effects must be carried out in order. None of these calls can fail: invalid input is counted and
+//! dropped, and a broken invariant panics. Time and the seed for jitter are arguments, so the same events at the same times
+//! give the same effects, to the byte.
 //!
 //! Start with `ring/steps.rs`, which follows one operation, and `views/steps.rs`, which follows one change of view.
 //! `drive.rs` passes events to them, and `slices.rs` bounds the work between two `send`s. The protocol orders bytes: what they
 //! mean is up to the service, which `host.rs` connects.
 //!
-//! Each folder is a room with one subject, and its `mod.rs` lists its files in the order in which to read them:
+//! Each folder is a module with one subject, and its `mod.rs` lists its files in the order in which to read them:
 //!
 //! ```text
-//! ring       one operation in one view
-//! log        what this replica holds, and what it gave to storage
-//! repair     datagrams of the ring that were lost
-//! transfer   what is longer than a datagram
-//! detector   which replicas are there, and fit to be members
-//! views      a change of view
-//! catch_up   how a replica that is behind catches up
-//! disk       disks that are new, lost or outdated
-//! bodies     long bodies: in memory, in files, or missing
-//! datagrams  datagrams in and out
+//! ring           one operation in one view
+//! log            what this replica holds, and what it gave to storage
+//! repair         datagrams of the ring that were lost
+//! transfer       what is longer than a datagram
+//! detector       which replicas are there, and fit to be members
+//! views          a change of view
+//! catch_up       how a replica that is behind catches up
+//! disk           disks that are new, lost or outdated
+//! bodies         long bodies: in memory, in files, or missing
+//! datagrams      datagrams in and out
 //! configuration  which replicas the cluster has, and how that changes
 //! ```
 //!
-//! What is `pub(super)` in a room stays in that room. `tests/architecture.rs` lists the files that other rooms can import.
+//! What is `pub(super)` in a module stays in that module. `tests/architecture.rs` lists the files that others can import.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod drive;
 mod host;
 
-// The rooms.
+// The modules with one subject each.
 mod bodies;
 mod catch_up;
 mod configuration;
@@ -47,7 +47,7 @@ mod ring;
 mod transfer;
 mod views;
 
-// What all rooms share.
+// What all of them share.
 mod backoff;
 mod clocks;
 mod counters;
@@ -170,8 +170,7 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// A replica that has just started: in no view, hearing nobody. `seed` is for jitter and the
-    /// id of a new disk.
+    /// A replica that has just started: it is in no view, and hears no other. `seed` is for jitter and the id of a new disk.
     pub fn new(
         config: Config,
         incarnation: Incarnation,
@@ -225,8 +224,8 @@ impl Replica {
         replica
     }
 
-    /// Takes in a record that storage held, and holds durably, when this incarnation began: all of them, in their order, after the
-    /// snapshot and before any event.
+    /// Replays a record that was durable in storage when this incarnation began. All records must be replayed in order,
+    /// after the snapshot and before any event.
     ///
     /// # Panics
     /// When the records contradict each other, which storage has checked.
@@ -270,8 +269,8 @@ impl Replica {
         self.assess_readiness(now);
     }
 
-    /// Whether it has left, after [`Event::Leave`]: no view needs it any more, or none can be formed without it. The view that
-    /// was formed without it may need the end of its log, until another replica has installed that view.
+    /// Whether it has left, after [`Event::Leave`]: no view needs it any more, or none can be formed without it. A view that
+    /// was formed without it may need the end of its log until another replica has installed that view.
     pub fn has_left(&self, now: Instant) -> bool {
         let staying = self.connected(now) - self.peers.leaving() - ReplicaSet::of(self.me.id);
         let alone =
@@ -289,7 +288,7 @@ impl Replica {
         &self.readiness
     }
 
-    /// The other replicas that may not be reached where they are looked for: their addresses may have changed.
+    /// The other replicas that may not be reachable at their known addresses, which may have changed.
     pub fn unreached_peers(&self, now: Instant) -> Vec<Unreached> {
         self.peers.unreached(now, self.config.silence)
     }
@@ -309,7 +308,7 @@ impl Replica {
         self.promised
     }
 
-    /// What the disk is good for, durably or not.
+    /// The disk's state, which may not be durable yet.
     pub fn disk_state(&self) -> DiskState {
         self.own_disk.state()
     }
@@ -363,8 +362,8 @@ impl Replica {
     }
 }
 
-/// How far past its log's end a replica takes numberings in. No member gives out more than that: it would have to run
-/// past the delivered number of a majority.
+/// How far past its log's end a replica accepts numberings. No member gives out higher numbers: it would have to run too far
+/// past what a majority has delivered.
 fn known_window(config: &Config) -> u64 {
     config.undelivered_window + MAX_SLOTS as u64
 }

@@ -29,7 +29,7 @@ impl Replica {
         }
     }
 
-    /// That this replica does not reach a majority that can take part, and which replicas it reaches, if that is so.
+    /// The refusal, if this replica does not reach a majority that can take part. It lists the replicas that it reaches.
     pub(super) fn lacks_majority(&self, now: Instant) -> Option<(Unavailable, String)> {
         let (connected, leaving, quorum) =
             (self.connected(now), self.peers.leaving(), self.quorum());
@@ -53,13 +53,13 @@ impl Replica {
         Some((Unavailable::NoMajority { reachable }, detail))
     }
 
-    /// The same for people, as the end of a sentence; empty if none were.
+    /// Why datagrams were rejected lately, as the end of a sentence for people; empty if none were.
     pub(super) fn describe_rejected(&self, now: Instant) -> String {
         let rejected = |dropped: Dropped| format!("; it rejects datagrams {}", dropped.in_words());
         self.rejects(now).map(rejected).unwrap_or_default()
     }
 
-    /// Whether those that are connected make a majority without the ones that members teach yet.
+    /// Whether the connected replicas are a majority without those that are still catching up.
     fn has_majority_of_use(&self, now: Instant) -> bool {
         self.quorum().is_met_by(self.connected(now) & self.of_use())
     }
@@ -140,7 +140,7 @@ impl Replica {
             Some((reason, why)) => Readiness::NotReady(reason, why),
             None => Readiness::Ready,
         };
-        // While the view changes calls wait; that is no reason to send callers away.
+        // Calls wait while the view changes. That is no reason to send callers away.
         let passing =
             matches!(self.status, Status::Changing(_) | Status::Installing(_) | Status::Member(_))
                 && self.readiness == Readiness::Ready
@@ -152,7 +152,8 @@ impl Replica {
                 && now.since(self.status_since) < self.config.view_timeout;
         if self.readiness != readiness && !passing {
             if (self.readiness == Readiness::Ready) != (readiness == Readiness::Ready) {
-                // Why not, and how far it is, may change all the time meanwhile.
+                // Only a switch between ready and not ready restarts the time. The reason and its progress can change
+                // constantly.
                 self.readiness_since = now;
             }
             self.readiness = readiness;

@@ -15,14 +15,14 @@ use crate::service::{ServiceReport, Usage};
 use crate::types::{Incarnation, Instant, ReplicaId, Seq, ViewNumber};
 use crate::wire::Dropped;
 
-/// What a replica is doing, what it knows, and whom it hears.
+/// What a replica is doing, what it knows, and which replicas it hears.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Report {
     /// The replica.
     pub id: ReplicaId,
     /// Its incarnation.
     pub incarnation: Incarnation,
-    /// What it is: `new`, `recovering`, `outside`, `catching up`, `changing view`, `installing`, `member`, `leaving`,
+    /// Its status: `new`, `recovering`, `outside`, `catching up`, `changing view`, `installing`, `member`, `leaving`,
     /// `left`, `joining` or `removed`.
     pub status: &'static str,
     /// How long it has been that.
@@ -37,12 +37,12 @@ pub struct Report {
     pub readiness_for: Duration,
     /// The log's marks.
     pub marks: Marks,
-    /// Why datagrams were rejected lately that may be of replicas with other settings, if some were: the name of a
+    /// Why datagrams were rejected lately, if some were that may come from replicas with other settings: the name of a
     /// [`Dropped`].
     pub rejects: Option<&'static str>,
-    /// What its disk is good for.
+    /// The state of its disk.
     pub disk: DiskState,
-    /// How much has come of a copy of what a member holds, in bytes; none where nothing is copied.
+    /// How many bytes of a copy from a member have arrived; none if no copy is in progress.
     pub copied: Option<u64>,
     /// What its service says.
     pub service: ServiceReport,
@@ -54,7 +54,7 @@ pub struct Report {
     pub peers: Vec<PeerReport>,
 }
 
-/// How far the log goes in which sense. All inclusive; 0 for nothing.
+/// The log's watermarks. All are inclusive; 0 means none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Marks {
     /// Executed.

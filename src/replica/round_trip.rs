@@ -6,7 +6,7 @@ use std::time::Duration;
 const INITIAL: Duration = Duration::from_millis(2);
 /// Nothing is expected to be quicker: waking a process takes tens of microseconds.
 const LEAST: Duration = Duration::from_micros(200);
-/// Beyond this the detector judges.
+/// The upper limit. Longer delays are a matter for the failure detector.
 const MOST: Duration = Duration::from_millis(500);
 
 /// A smoothed round trip and its variation.
@@ -17,7 +17,7 @@ pub(super) struct RoundTrip {
 }
 
 impl RoundTrip {
-    /// Takes a measured round trip in.
+    /// Adds a measured round trip.
     pub(super) fn sample(&mut self, measured: Duration) {
         let measured = measured.min(MOST);
         self.quickest = Some(self.quickest.map_or(measured, |other| other.min(measured)));

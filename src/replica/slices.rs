@@ -1,4 +1,4 @@
-//! Much work is cut into slices, so that heartbeats, acks and callers get their turn between them.
+//! Long work is cut into slices, so that heartbeats, acks and callers get their turn between them.
 //!
 //! A slice ends with each [`Replica::settle`]. It is measured in steps, which the service counts, because the core has no clock.
 //! Delivery pauses once `Config::slice` steps are taken, even within a message. Only an operation is never cut, and the
@@ -64,7 +64,8 @@ impl Replica {
         self.slices.was_full || self.slice_is_full()
     }
 
-    /// Whether an own message may be waiting for a later slice. It is not lost then, and to repeat it would only add work.
+    /// Whether a message of this replica may be waiting for a later slice. It is not lost then, and repeating it would only
+    /// add work.
     pub(super) fn waits_for_slice(&self, local: LocalSeq) -> bool {
         let paused = self.slices.paused.as_ref().map(|message| message.name);
         let is_paused = paused.is_some_and(|name| name.member() == self.me && name.local == local);

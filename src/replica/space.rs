@@ -1,4 +1,5 @@
-//! The service judges whether this replica has room. This is what follows for the protocol.
+//! The service judges whether this replica has enough memory and disk space. This file has the consequences for the
+//! protocol.
 
 use super::Replica;
 use crate::event::{Effect, Reason};
@@ -7,7 +8,7 @@ use crate::types::{Instant, ReplicaId};
 use crate::wire::SpaceReport;
 
 impl Replica {
-    /// Why this replica wants a view without it, if it lacks room.
+    /// Why this replica wants a view without it, if it lacks space.
     pub(super) fn lacks_space(&self) -> Option<Reason> {
         if self.own_disk.is_full() {
             Some(Reason::StorageFull)
@@ -16,7 +17,7 @@ impl Replica {
         }
     }
 
-    /// Whether it has no room for the entries that it lacks.
+    /// Whether it has no space for the entries that it lacks.
     pub(super) fn cannot_learn(&self) -> bool {
         let is_stuck =
             self.status.new_view().is_none() && self.cannot_spill() && self.has_too_much_loose();
@@ -28,12 +29,12 @@ impl Replica {
         self.service.headroom().is_short || self.cannot_spill()
     }
 
-    /// How full a replica is. None for one that has told nothing.
+    /// How full a replica is. None if it has sent no report.
     pub(super) fn space_report_of(&self, id: ReplicaId) -> Option<SpaceReport> {
         self.service.space_report_of(self, id)
     }
 
-    /// Another replica has told how full it is. None if its place has another machine, or none.
+    /// Another replica has reported how full it is. None if its slot now has another machine, or none.
     pub(super) fn note_space_report(
         &mut self,
         now: Instant,
@@ -52,7 +53,7 @@ impl Replica {
         self.rewrite_if_shrunk(effects);
     }
 
-    /// Another verdict calls for another view.
+    /// Lets the service judge its space. If the verdict changes, another view may be needed.
     fn judge_space(&mut self, judge: impl FnOnce(&mut Service, &Self)) {
         let before = self.service.headroom().lack;
         self.with_service(judge);

@@ -1,4 +1,4 @@
-//! What a replica is: outside of any view, changing to one, installing one, or a member of one.
+//! A replica's status: outside of any view, changing to one, installing one, or a member of one.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use super::views::proposal::Proposal;
 use crate::config::Config;
 use crate::types::{Incarnation, Instant, ReplicaSet, ViewNumber};
 
-/// What a replica is.
+/// A replica's status.
 #[derive(Debug)]
 pub(super) enum Status {
     /// In no view: it multicasts, numbers and acks nothing, and learns what others deliver.
     Outside(Learner),
-    /// It promised a view and waits for it; of earlier views it numbers, appends, acks and delivers nothing.
+    /// It promised a view and waits for it. It numbers, appends, acks and delivers nothing of earlier views.
     Changing(Change),
     /// It was told the view and fetches what it lacks of the chosen log.
     Installing(Install),
@@ -26,15 +26,15 @@ pub(super) enum Status {
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) number: ViewNumber,
-    /// The incarnation of the replica that proposes it, where that is another: the next one knows nothing of the proposal.
+    /// The proposer's incarnation, if that is another replica. Its next incarnation knows nothing of the proposal.
     pub(super) proposer_incarnation: Option<Incarnation>,
     /// The write that makes the promise durable.
     pub(super) write: u64,
     /// Whether that write is durable.
     pub(super) durable: bool,
-    /// The proposal, where it is this replica's own.
+    /// The proposal, if it is this replica's own.
     pub(super) proposal: Option<Proposal>,
-    /// When somebody was first heard who is in that view: NEWVIEW is in flight.
+    /// When a member of that view was first heard. NEWVIEW is then in flight.
     pub(super) formed_at: Option<Instant>,
 }
 
@@ -52,9 +52,9 @@ impl Change {
 pub(super) struct Install {
     pub(super) new_view: NewView,
     pub(super) fetch: Fetch,
-    /// Whether its log cannot be compared with the chosen one: what the source holds takes its place.
+    /// Whether its log cannot be compared with the chosen one. A copy from the source then replaces it.
     pub(super) needs_copy: bool,
-    /// Who is ready to be a member; none where that is not waited for.
+    /// The replicas that are ready to be members; none if the view does not wait for that.
     pub(super) ready: Option<ReplicaSet>,
 }
 

@@ -67,10 +67,10 @@ impl fmt::Display for View {
 #[derive(Clone, Debug)]
 pub(super) struct NewView {
     pub(super) view: View,
-    /// Whose log was chosen, and its boundaries.
+    /// The replica whose log was chosen, and that log's boundaries.
     pub(super) source: ReplicaId,
     pub(super) boundaries: Vec<Boundary>,
-    /// Whether NEWVIEW and the view's entry say who votes. They do not before the list first changes.
+    /// Whether NEWVIEW and the view's entry name the voters. They do not before the list first changes.
     pub(super) names_voters: bool,
 }
 

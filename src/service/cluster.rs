@@ -28,16 +28,17 @@ pub(crate) trait Cluster {
     fn lacks_majority(&self, now: Instant) -> Option<(Unavailable, String)>;
     /// Why this replica was removed, once it cannot learn of any further delivery.
     fn removed_for_good(&self, now: Instant) -> Option<String>;
-    /// What an operation waits for that was not multicast yet.
+    /// What an operation is waiting for before it is multicast.
     fn describe_unsent(&self, now: Instant) -> String;
-    /// What one waits for that was.
+    /// What an operation is waiting for after it was multicast.
     fn describe_undelivered(&self, now: Instant) -> String;
 
     /// The number that this replica's next message gets.
     fn next_message(&self) -> LocalSeq;
     /// How long that message can be at this level, in bytes. Only for a member.
     fn message_limit(&self, level: Level) -> usize;
-    /// Whether an own message may be waiting for a later slice. It is not lost then, and to repeat it would only add work.
+    /// Whether a message of this replica may be waiting for a later slice. It is not lost then, and repeating it would only
+    /// add work.
     fn waits_for_slice(&self, local: LocalSeq) -> bool;
 
     /// The time that a majority of the clocks has reached, in milliseconds since 1970. None unless this replica can act on
@@ -46,8 +47,8 @@ pub(crate) trait Cluster {
     /// The time from which a call counts, in the same unit. None unless a majority of the clocks agrees.
     fn time_of_call(&self, now: Instant) -> Option<u64>;
 
-    /// Whether the last write to the log found no room.
+    /// Whether the last write to the log did not fit on the disk.
     fn disk_is_full(&self) -> bool;
-    /// Whether the last body file found no room.
+    /// Whether the last body file did not fit on the disk.
     fn cannot_spill(&self) -> bool;
 }

@@ -14,10 +14,11 @@ pub(crate) struct Message {
     /// Whether it has this replica's name, but not its operations. Only a member that lies can have made it.
     pub(crate) is_forged: bool,
     operations: Vec<Operation>,
-    /// For each operation of an own message, its call, if it has one.
+    /// The call of each operation that has one, if this replica is the origin.
     calls: Vec<Option<CallId>>,
     executed: usize,
-    /// So many are executed without a pause. Views rely on the configuration to be that of the last delivered entry.
+    /// How many operations are executed without a pause. Views rely on the configuration to be that of the last delivered
+    /// entry.
     urgent: usize,
 }
 

@@ -6,8 +6,8 @@ use super::Service;
 use crate::planted::planted;
 use crate::types::Instant;
 
-/// Nobody waits for the freeing of deleted queues. So after each slice it rests so many times as long as that took: on a slow or
-/// busy machine it is slow too, and leaves the processor to others.
+/// No caller waits for deleted queues to be freed. So each slice is followed by a rest this many times as long as the slice
+/// took. On a slow or busy machine freeing is slow too, and leaves the processor to others.
 const REST: u32 = 3;
 /// The bounds of that rest. The process can have been paused.
 const SHORTEST_REST: Duration = Duration::from_millis(1);

@@ -126,7 +126,7 @@ impl Service {
 
     /// A turn begins, before the ring runs.
     pub(crate) fn begin_turn(&mut self, cluster: &impl Cluster, now: Instant) {
-        // A replica that is away may be on its way back to the release before.
+        // A replica that is away may be in the middle of a downgrade to the previous release.
         if cluster.all_take_part() {
             self.raise_level(cluster);
         }
@@ -213,7 +213,7 @@ impl Service {
 
 /// Memory and disk.
 impl Service {
-    /// Whether this replica has room.
+    /// Whether this replica has enough memory and disk space.
     pub(crate) fn headroom(&self) -> Headroom {
         Headroom::of(self)
     }
@@ -225,7 +225,7 @@ impl Service {
         self.send_limit(cluster, now);
     }
 
-    /// How full a replica is, this one or another. None for one that has told nothing.
+    /// How full a replica is, this one or another. None if it has sent no report.
     pub(crate) fn space_report_of(
         &self,
         cluster: &impl Cluster,
@@ -234,7 +234,7 @@ impl Service {
         self.known_space_report(cluster, id)
     }
 
-    /// Another replica has told how full it is. None if its place has another machine, or none.
+    /// Another replica has reported how full it is. None if its slot now has another machine, or none.
     pub(crate) fn note_space_report(
         &mut self,
         cluster: &impl Cluster,
@@ -244,7 +244,7 @@ impl Service {
     ) {
         self.space_usage.note(from, fill);
         if fill.is_some() {
-            // Before it asks for a copy that it cannot hold.
+            // Decide now, before this replica asks for a copy that it cannot hold.
             self.consider_stepping_aside(cluster, now);
         }
     }

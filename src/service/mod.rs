@@ -1,5 +1,5 @@
-//! The service: all that knows jobs. It turns calls into messages, and delivered messages into answers. The protocol in
-//! `replica` orders those messages without looking into them.
+//! The service: all code that knows about jobs. It turns calls into messages, and delivered messages into answers. The
+//! protocol in `replica` orders those messages without looking into them.
 //!
 //! It is as pure as the protocol: no I/O, clock or randomness. Three short files say how the two meet:
 //!
@@ -12,13 +12,14 @@
 //! The rest is private to the service:
 //!
 //! ```text
-//! calls      calls, from their arrival to their answer
-//! execute    a delivered message, while it is executed
-//! calendar   due times, expiries and schedules
-//! space      memory and disk, before they run out
-//! upgrade    the level of the state
-//! freeing    the memory of deleted queues
-//! report     what the runtime and people can ask
+//! calls     calls, from their arrival to their answer
+//! execute   a delivered message, while it is executed
+//! calendar  due times, expiries and schedules
+//! space     memory and disk, before they run out
+//! upgrade   the level of the state
+//! freeing   the memory of deleted queues
+//! report    what the runtime and people can ask
+//! bugs      planted bugs, for tests
 //! ```
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]

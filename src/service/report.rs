@@ -1,4 +1,4 @@
-//! What the runtime asks of the service, past the protocol.
+//! What the runtime asks of the service directly, bypassing the protocol.
 
 use super::Service;
 use super::cluster::Cluster;
@@ -15,7 +15,7 @@ pub struct ServiceReport {
     pub open_calls: usize,
     /// How full the replica is.
     pub usage: Usage,
-    /// Whether pushes are refused because no majority has room on its disks.
+    /// Whether pushes are refused because no majority has enough disk space.
     pub disks_refuse_pushes: bool,
     /// What this replica's calls and ticks did to items since the start.
     pub item_events: ItemEvents,
@@ -44,7 +44,8 @@ impl Service {
         self.state.queues.take_activity()
     }
 
-    /// Says whether earlier answers wait for their callers. If further ones took bodies along, no bound would count those.
+    /// Sets whether earlier answers still wait for their callers. Further answers then carry only stubs, since no bound
+    /// would count their bodies.
     pub fn set_answers_wait(&mut self, answers_wait: bool) {
         self.answers_wait = answers_wait;
     }

@@ -8,7 +8,7 @@ use crate::planted::PlantedBug;
 use crate::queue::{Bodies, Limits, Queues, Stored};
 use crate::types::{Level, Member, ViewNumber};
 
-/// What the delivered entries come to, in a running replica or in a snapshot.
+/// The result of the delivered entries, in a running replica or in a snapshot.
 #[derive(Debug)]
 pub struct ServiceState {
     pub(super) queues: Queues,
@@ -21,7 +21,7 @@ impl From<Queues> for ServiceState {
 }
 
 impl ServiceState {
-    /// The state before the first entry; with a bug planted, if it is one of the state machine's.
+    /// The state before the first entry. `planted` takes effect if it is a bug of the state machine.
     pub(crate) fn new(limits: Limits, planted: Option<PlantedBug>) -> Self {
         let mut queues = Queues::new(limits);
         queues.plant(planted);

@@ -1,5 +1,5 @@
-//! Each operation has a level. Once all replicas know a higher one, the members raise the level of the state. From then on no
-//! replica of the release before takes part. Until then, calls that need the higher level are refused.
+//! Each operation has a level. Once all replicas know a higher one, the members raise the level of the state. From then on
+//! no replica of the previous release takes part. Until then, calls that need the higher level are refused.
 
 use crate::event::Unavailable;
 use crate::operation::{InternalOp, Operation};

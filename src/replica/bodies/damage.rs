@@ -30,7 +30,7 @@ impl Replica {
         self.body_store.damage.check == Check::InProgress
     }
 
-    /// Has all files checked, once for each loss of the disk. Returns whether that is done.
+    /// Starts a check of all files, once for each loss of the disk. Returns whether it is done.
     pub(in crate::replica) fn check_bodies(&mut self, effects: &mut Vec<Effect>) -> bool {
         if self.body_store.damage.check == Check::NotBegun {
             self.body_store.damage.check = Check::InProgress;

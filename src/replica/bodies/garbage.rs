@@ -18,13 +18,13 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Collector {
     /// The member whose answer is expected.
     asked: Option<ReplicaId>,
-    /// The next request is for the numbers after this one, and not before that time.
+    /// The next request is for the numbers past `after`, and is not sent before `not_before`.
     after: u64,
     not_before: Instant,
 }
 
 impl Replica {
-    /// Asks for the next page, if it lacks room and its files hold more than a member's queues.
+    /// Asks for the next page, if this replica lacks disk space and its files hold more than a member's queues.
     pub(in crate::replica) fn ask_for_garbage(&mut self, now: Instant, stored: u64) {
         if self.lacks_space() != Some(Reason::StorageFull)
             || now < self.body_store.collector.not_before
@@ -45,7 +45,7 @@ impl Replica {
         };
         let collector = &mut self.body_store.collector;
         (collector.asked, collector.not_before) = (Some(member), now + INTERVAL);
-        // Apart from the other chunks: release 0.3.0 drops the whole datagram.
+        // Sent apart from the other chunks, because release 0.3.0 drops the whole datagram.
         self.outbox.bulk_for_one(member, once(Chunk::GarbageRequest { from: collector.after + 1 }));
     }
 
@@ -55,7 +55,8 @@ impl Replica {
         self.outbox.for_one_once(asker, Chunk::Garbage { runs });
     }
 
-    /// The bodies stay live in its own state, but do not become missing: it would fetch them again.
+    /// Discards the bodies. They stay live in this replica's state, but are not marked missing, or it would fetch them
+    /// again.
     pub(in crate::replica) fn on_garbage(
         &mut self,
         now: Instant,

@@ -16,13 +16,13 @@ use crate::wire::MAX_TRANSFER;
 const AT_ONCE: usize = 96;
 const BYTES_OUTSIDE: u64 = 2 << 20;
 const BYTES_AS_MEMBER: u64 = 256 << 10;
-/// How long a replica can send nothing before the next one is asked.
+/// How long a replica can stay silent before the next one is asked.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a pass through all missing bodies, and after one that left only lost ones.
 const PAUSE: Duration = Duration::from_millis(200);
 const PAUSE_IF_LOST: Duration = Duration::from_secs(10);
 
-/// A body on its way.
+/// A body that is being fetched.
 #[derive(Debug)]
 struct Fetch {
     stub: Stub,
@@ -38,7 +38,7 @@ pub(super) struct Healer {
     fetches: BTreeMap<u64, Fetch>,
     /// The numbers that callers wait for.
     urgent: BTreeSet<u64>,
-    /// With which number the pass goes on, and not before when.
+    /// The number with which the pass continues, and the earliest time for that.
     next: u64,
     not_before: Instant,
     /// For missing bodies, the replicas that are sure not to have them.
@@ -80,7 +80,7 @@ impl Replica {
         BodyStatus::Coming
     }
 
-    /// Goes on with the bodies that are on their way, and asks for more.
+    /// Continues the fetches in progress, and starts more.
     pub(in crate::replica) fn heal(&mut self, now: Instant) {
         self.apply_damage_to_copy();
         if self.service.state().bodies().missing().is_empty() && self.body_store.healer.is_idle() {
@@ -105,7 +105,7 @@ impl Replica {
         }
     }
 
-    /// Ends the fetches of bodies whose items have left, and turns away from silent holders.
+    /// Ends the fetches of bodies whose items have left. Moves those of silent holders to the next replica.
     fn end_useless_fetches(&mut self, now: Instant) {
         let Healer { fetches, heard, .. } = &self.body_store.healer;
         let is_missing =
@@ -169,7 +169,7 @@ impl Replica {
         fetch.is_some_and(|fetch| (fetch.stub, fetch.holder) == (stub, from))
     }
 
-    /// So many new bytes of a body came.
+    /// This many new bytes of a body arrived.
     pub(in crate::replica) fn note_body_progress(
         &mut self,
         now: Instant,
@@ -264,8 +264,9 @@ impl Replica {
                 && missing.keys().all(|number| are_enough(healer.deniers_of(*number)))
     }
 
-    /// Whether it has each body that a change of the list must keep. A body is given up only if all replicas that can answer deny
-    /// it, and a majority of those that should have had it lacks it. A dead machine must not hold up its own replacement.
+    /// Whether this replica has each body that a change of the list must keep. A body is given up only if all replicas that
+    /// can answer deny having it, and a majority of those that should have it lacks it. A dead machine must not hold up its
+    /// own replacement.
     pub(in crate::replica) fn has_bodies_that_others_have(&self, now: Instant) -> bool {
         let (former, me) = (self.log.configuration().former, ReplicaSet::of(self.me.id));
         let holders = if former.is_empty() { self.quorum().voters } else { former };

@@ -3,9 +3,9 @@
 //! ```text
 //! spill    bodies move from memory to files
 //! damage   damaged bodies become missing; a recovery checks all
-//! heal     missing bodies are fetched from other replicas      FRAGMENTNACK
-//! lend     those replicas answer                               FRAGMENT, NOBODY
-//! garbage  a full disk learns which files it can delete        GARBAGEREQUEST, GARBAGE
+//! heal     missing bodies are fetched from other replicas    FRAGMENTNACK
+//! serve    those replicas answer                             FRAGMENT, NOBODY
+//! garbage  a full disk learns which files it can delete      GARBAGEREQUEST, GARBAGE
 //! ```
 
 mod damage;

@@ -1,4 +1,5 @@
-//! Another replica misses a body. Any replica answers, even outside a view: the stub checks what comes.
+//! Serves a body that another replica is missing. Any replica answers, even outside a view: the receiver checks the body
+//! against its stub.
 
 use bytes::Bytes;
 
@@ -8,7 +9,7 @@ use crate::types::{ReplicaId, Stub};
 use crate::wire::{Chunk, FragmentNack, Subject, block_of};
 
 impl Replica {
-    /// Answers from memory, or has the files read.
+    /// Answers from memory, or asks storage to read the files.
     pub(in crate::replica) fn serve_body(
         &mut self,
         to: ReplicaId,
@@ -37,7 +38,7 @@ impl Replica {
                 let span = body.slice(block_of(stub, block)).slice(nack.span());
                 self.outbox.bulk_for_one(to, nack.answer(span).map(Chunk::from));
             }
-            // It was healed since the read, and the asker asks again.
+            // It was healed since the read. The other replica will ask again.
             None if self.body_store.stored.has(stub) => {}
             None => {
                 let is_sure = self.takes_part() && stub.number <= bodies.last();

@@ -8,14 +8,14 @@ use crate::planted::planted;
 use crate::replica::Replica;
 use crate::types::{Instant, Stub};
 
-/// How soon a file is tried again that found no room.
+/// How soon a file that did not fit on the disk is tried again.
 const RETRY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Spill {
     /// The bodies that are being written; one file at a time.
     writing: Vec<Stub>,
-    /// When to try again, if the last file found no room.
+    /// When to try again, if the last file did not fit on the disk.
     retry_at: Option<Instant>,
     /// Loose bodies through this number can have come from other replicas. No log has those, so they need a file.
     pub(super) healed_through: u64,
@@ -24,7 +24,7 @@ pub(super) struct Spill {
 }
 
 impl Replica {
-    /// Has a file written if one is due.
+    /// Asks storage to write a file, if one is due.
     pub(in crate::replica) fn spill(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let spill = &self.body_store.spill;
         if !spill.writing.is_empty() || spill.retry_at.is_some_and(|at| now < at) {
@@ -50,7 +50,7 @@ impl Replica {
         effects.push(Effect::StoreBodies(bodies));
     }
 
-    /// The file is durable, or found no room.
+    /// The file is durable, or did not fit on the disk.
     pub(in crate::replica) fn on_bodies_stored(
         &mut self,
         now: Instant,
@@ -89,7 +89,7 @@ impl Replica {
         }
     }
 
-    /// Whether the last file found no room.
+    /// Whether the last file did not fit on the disk.
     pub(in crate::replica) fn cannot_spill(&self) -> bool {
         self.body_store.spill.retry_at.is_some()
     }

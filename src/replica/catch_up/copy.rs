@@ -1,6 +1,6 @@
-//! Copying what a member's storage holds: for a replica outside that lacks entries which no member has in memory any
-//! more. It asks for a file's first piece, then for its blocks; what came stays while the source is the same and its snapshot
-//! too. What the copy comes to, as far as it was delivered, takes the place of its log.
+//! Copies a member's storage, if a replica outside the view lacks entries that no member still has in memory. The replica
+//! asks for a file's first piece, then for its blocks. It keeps what has arrived as long as the source and its snapshot stay
+//! the same. The delivered part of the copy then replaces its log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::wire::{Chunk, CopyPosition, Subject, Transfer};
 /// What a source may need to read from its disk, besides the round trip.
 const READ_TIME: Duration = Duration::from_millis(1);
 
-/// No more is asked for while so many bytes wait to be written.
+/// No more is requested while more than this many bytes wait to be written.
 const MAX_UNKEPT: usize = 4 << 20;
 
 impl Replica {
@@ -32,7 +32,7 @@ impl Replica {
 
     /// Begins to copy what a member holds, unless that is in progress.
     pub(in crate::replica) fn begin_copying(&mut self, now: Instant, source: ReplicaId) {
-        // One that is being read needs its source no more.
+        // A copy that is being read no longer needs its source.
         let gone = |copying: &Copying| {
             !copying.complete && self.unreachable(copying.source, now).is_some()
         };
@@ -42,8 +42,8 @@ impl Replica {
         }
     }
 
-    /// Asks for the next pieces: at first, when all of what was asked for has come, and again when it has not. Gives a copy
-    /// up that makes no progress.
+    /// Asks for the next pieces: at the start, when all requested pieces have arrived, and after a timeout. Abandons a copy
+    /// that makes no progress.
     pub(in crate::replica) fn ask_for_copy(&mut self, now: Instant) {
         let longest = self.config.longest_repair_wait;
         let wanted = matches!(self.status, Status::Outside(_) | Status::Installing(_))
@@ -62,7 +62,7 @@ impl Replica {
             if let Status::Installing(install) = &self.status
                 && install.needs_copy
             {
-                // Nothing is fetched before, which would tell whether there is something to copy.
+                // No entry is fetched before the copy, so nothing else would show that a copy is needed.
                 self.begin_copying(now, install.new_view.source);
             }
             return;
@@ -98,7 +98,7 @@ impl Replica {
             })
     }
 
-    /// So many new bytes of a block came.
+    /// This many new bytes of a block arrived.
     pub(in crate::replica) fn note_copy_progress(&mut self, now: Instant, bytes: usize) {
         self.throttle.received(now, bytes);
         if let Some(copying) = &mut self.copies.copying {
@@ -121,15 +121,15 @@ impl Replica {
         }
     }
 
-    /// How long to wait for a source that sends nothing. If there is another one, that is as long as the copy has taken so far:
-    /// starting again costs no more.
+    /// How long to wait for a source that sends nothing. If there is another source, the timeout is as long as the copy has
+    /// taken so far, since starting again costs no more than that.
     fn timeout_for(&self, copying: &Copying, now: Instant) -> Duration {
         let longest = self.config.view_timeout * 5;
-        // Its disk may be slow, as those of all may be: each is given more time once all were tried.
+        // Its disk may be slow, and so may all others. Once all sources were tried, each gets more time.
         let untried = |id: &ReplicaId| *id != copying.source && !self.copies.sources.is_last(*id);
         let members = || self.peers.members_heard(now, self.config.silence);
         let least = match &self.status {
-            // A view waits for this replica, and its source surely has all.
+            // A view waits for this replica, and the view's source is known to have everything.
             Status::Installing(install) if install.new_view.source != copying.source => {
                 self.config.silence.max(self.distance())
             }
@@ -162,7 +162,7 @@ impl Replica {
             self.copies.unkept += bytes.len();
             effects.push(Effect::KeepCopied { at, bytes });
         }
-        // While some come, the rest may be in flight.
+        // While pieces keep arriving, the rest may still be in flight.
         copying.again.restart(if copying.came >= PIECES { now } else { due });
         if copying.complete {
             copying.again.stop();
@@ -171,13 +171,13 @@ impl Replica {
         }
     }
 
-    /// What was lacking came otherwise, before the copy did.
+    /// The missing entries arrived by other means before the copy did.
     pub(super) fn stop_copying(&mut self) {
-        // One that is being read is in memory, and the next one would be beside it.
+        // A copy that is being read takes memory, and the next copy would add to that.
         self.copies.copying.take_if(|copying| !copying.complete);
     }
 
-    /// What was copied could not be read, or does not come: it is asked for again, of others first.
+    /// The copy could not be read, or does not arrive. It is requested again, from other replicas first.
     pub(in crate::replica) fn give_copy_up(&mut self) {
         let Some(copying) = self.copies.copying.take() else {
             return;
@@ -186,21 +186,22 @@ impl Replica {
         tracing::info!(replica = %self.me.id, peer = %source, "copying failed; retrying from another replica");
         self.copies.sources.gave_nothing(source);
         if let Status::Outside(learner) = &mut self.status {
-            // A fetch beside it was not quicker: the members are asked again, in their new order.
+            // A parallel fetch was no quicker, so the members are asked again, in their new order.
             learner.fetch = None;
         }
     }
 
-    /// Puts what a member delivered, by what was copied of it, in the place of its log.
+    /// Replaces this replica's log with what a member had delivered, according to a copy.
     ///
-    /// Its log's undelivered entries go with it: they are below what is put there, and either the same or of a log that
-    /// was never chosen.
+    /// The old log's undelivered entries are dropped too. They lie below the copy's end, so they are either in the copy or
+    /// from a log that was never chosen.
     pub fn take_over(&mut self, now: Instant, copy: Snapshot, effects: &mut Vec<Effect>) {
         self.copies.copied = Some(copy);
         self.take_over_copied(now, effects);
     }
 
-    /// The same, as soon as the status lets it: what was promised with the log as it is must be told with it.
+    /// Does that as soon as the status allows. During a change of view it waits: a promise must report the log that it was
+    /// made with.
     pub(in crate::replica) fn take_over_copied(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if matches!(self.status, Status::Changing(_)) {
             return;
@@ -228,14 +229,14 @@ impl Replica {
                 if copy.promised() > self.promised || !is_of_view {
                     self.enter_outside(now, "the view went on during the copy");
                 } else if !begun && !copy.agrees_with(&install.fetch.log) {
-                    // Nobody who keeps the rules chooses a log without what was delivered.
+                    // No correct replica chooses a log that lacks delivered entries.
                     self.counters.impossible_views += 1;
                     return;
                 }
             }
         }
         let through = copy.delivered_through();
-        // Where its log has that entry and it is the delivered one, what was lacking came otherwise.
+        // If this replica's log has the copy's last entry, the missing entries arrived by other means.
         let own = self.log.boundaries().view_at(through);
         if through <= self.log.ordered_through() && (own.is_none() || own == copy.last_view()) {
             return self.discard(copy);
@@ -246,7 +247,7 @@ impl Replica {
         self.copies.sources.forgive();
         tracing::debug!(replica = %self.me.id, %through, "installing the copy");
         if !planted!(self, LearnWithoutPromise) {
-            // Before any of it counts: no view below the source's is taken part in any more.
+            // Before the copy counts, this replica must promise to take part in no view below the source's.
             copy.raise_promise(self.promised);
         }
         copy.keep(self.own_disk.state(), self.log.incarnations(), self.own_disk.first_disks());
@@ -264,12 +265,12 @@ impl Replica {
         self.last_local = self.last_local.max(own);
         self.view_attention = true;
         self.watch_learner(now);
-        // What was fetched beside it was to follow the log that was there.
+        // A parallel fetch continued the old log, so it must start again.
         match &mut self.status {
             Status::Installing(install) => {
                 let Fetch { log, last, source, .. } = &install.fetch;
                 install.fetch = Fetch::new(log.clone(), *last, *source, now);
-                // What was delivered of the view itself follows the whole chosen log.
+                // If the copy has delivered entries of the view itself, it has the whole chosen log.
                 let begun = through >= install.new_view.view.start;
                 install.needs_copy = !begun && install.fetch.log.view_at(through).is_none();
             }
@@ -279,8 +280,9 @@ impl Replica {
         self.try_to_begin_view(now, effects);
     }
 
-    /// Whether entries that are lacking can only be copied: a member said that it holds none below `held_from`. A
-    /// replica that lacked room copies too: the entries have every push that it missed, and would fill it before their acks come.
+    /// Whether the missing entries can only be copied, because a member said that it holds none below `held_from`. A replica
+    /// that lacked space copies too: the entries contain every push that it missed, and would fill it up before their acks
+    /// come.
     pub(super) fn must_copy(&self, through: Seq, held_from: Seq) -> bool {
         let next = self.log.ordered_through().next();
         next <= through && (next < held_from || self.service.headroom().needs_copy)

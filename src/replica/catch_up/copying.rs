@@ -9,43 +9,43 @@ use crate::replica::backoff::Backoff;
 use crate::types::{Instant, ReplicaId, in_words};
 use crate::wire::{CopyPosition, MAX_TRANSFER};
 
-/// How many pieces the release before asks for at a time.
+/// How many pieces the previous release asks for at a time.
 pub(super) const PIECES: usize = 64;
 
-/// A file is transferred in blocks of so many bytes, and so many of them at a time: more than the largest window.
+/// A file is transferred in blocks of `BLOCK` bytes, `BLOCKS` at a time. That is more than the largest window.
 const BLOCK: u64 = MAX_TRANSFER as u64;
 const BLOCKS: usize = 8;
 
-/// The most that is copied of a member, in bytes: more than a full state and a log take.
+/// The largest copy, in bytes: more than a full state and a log take.
 const MOST: u64 = 16 << 30;
 
-/// No segment that another follows is shorter, in bytes.
+/// The least length of any segment but the last, in bytes.
 const SHORTEST_SEGMENT: u64 = 56;
 
 /// A copy that is being made.
 #[derive(Debug)]
 pub(crate) struct Copying {
     pub(super) source: ReplicaId,
-    /// What comes next; of snapshot 0 before the first piece.
+    /// The position that comes next. Its snapshot is 0 before the first piece.
     pub(crate) next: CopyPosition,
     /// How many bytes came, by segment; 0 is the snapshot's file.
     files: BTreeMap<u64, u64>,
     /// The bytes that came in order, until they are given to storage.
     pub(super) to_keep: Vec<(CopyPosition, Bytes)>,
-    /// With which segment the copy ends, as far as is known, and how many there were after the one before that.
+    /// The segment with which the copy ends so far, and how many segments were added when that end was last moved.
     end: Option<(u64, u64)>,
     /// How long the present file is, in bytes, and which segment was the last then. What is added to it later is not copied.
     pub(super) file: Option<(u64, u64)>,
     /// Pieces of the present file past the next one, by offset.
     ahead: BTreeMap<u64, Bytes>,
-    /// How many pieces came since they were asked for last.
+    /// How many pieces arrived since the last request.
     pub(super) came: usize,
     pub(crate) again: Backoff,
-    /// When it was begun; later by all the time in which no piece was asked for.
+    /// When it began, shifted by all the time in which no piece was wanted.
     pub(super) begun: Instant,
-    /// When the last piece came that was lacking; later by all the time in which none was asked for.
+    /// When the last new piece arrived, shifted by all the time in which none was wanted.
     pub(crate) progress: Instant,
-    /// When it was last looked at.
+    /// When `is_overdue` was last called.
     looked_at: Instant,
     /// Whether all has come, and is being read.
     pub(super) complete: bool,
@@ -70,7 +70,7 @@ impl Copying {
         }
     }
 
-    /// Of whom it is.
+    /// The replica that is copied.
     pub(super) fn source(&self) -> ReplicaId {
         self.source
     }
@@ -104,8 +104,8 @@ impl Copying {
         self.progress
     }
 
-    /// Whether no piece came for longer than `timeout`, the time apart in which none was wanted: a replica that is tried as a
-    /// member again and again would else wait for ever.
+    /// Whether no piece arrived for longer than `timeout`. Only time in which none was wanted is left out. Otherwise, a
+    /// replica that is tried as a member again and again would wait for ever.
     pub(crate) fn is_overdue(&mut self, now: Instant, wanted: bool, timeout: Duration) -> bool {
         let passed = now.since(self.looked_at);
         self.looked_at = now;
@@ -140,7 +140,7 @@ impl Copying {
         })
     }
 
-    /// Takes a piece or block in; gives whether it was new.
+    /// Accepts a piece or block. Returns whether the copy advanced.
     pub(crate) fn take(
         &mut self,
         now: Instant,
@@ -153,7 +153,8 @@ impl Copying {
             if (at.segment, at.offset) != (0, 0) || at.snapshot < self.next.snapshot {
                 return false;
             }
-            // The first piece at all, or the source has a newer snapshot. The whole segments after that stay what they are.
+            // This is the very first piece, or the source has a newer snapshot. Complete segments after that snapshot stay
+            // valid.
             let whole = at.snapshot.max(1)..self.next.segment;
             self.files.retain(|segment, _| whole.contains(segment));
             self.ahead.clear();
@@ -203,8 +204,8 @@ impl Copying {
             while self.files.contains_key(&segment) {
                 segment += 1;
             }
-            // The source's log grows meanwhile. What came since is copied, too, as long as that is less each time; the rest is
-            // fetched from the members' memory.
+            // The source's log grows meanwhile. The new segments are copied too, as long as there are fewer each time. The
+            // rest is fetched from the members' memory.
             let more = last.saturating_sub(self.next.segment);
             let goes_on = 0 < more && more < more_before;
             self.complete = is_last && !goes_on;
@@ -214,7 +215,7 @@ impl Copying {
             self.next = CopyPosition { segment, offset: 0, ..self.next };
             self.file = None;
             self.ahead.clear();
-            // What follows in the window is of the next file, and was not asked for.
+            // All further pieces belong to the next file, and have not been requested yet.
             self.came = PIECES;
         }
         let new = self.complete || before != (self.next.segment, self.next.offset);
@@ -273,7 +274,7 @@ mod tests {
         assert!(!overdue(163, false));
         assert!(!overdue(165, true));
         assert!(overdue(166, true));
-        // One that comes when none is wanted is no promise of others.
+        // A piece that arrives while none is wanted does not extend the timeout into the future.
         copying.progress = second(176);
         assert!(!copying.is_overdue(second(176), false, Duration::from_secs(5)));
         assert!(!copying.is_overdue(second(181), true, Duration::from_secs(5)));

@@ -1,5 +1,5 @@
-//! Entries that a replica lacks of a log that it was told of, and who sends them. An entry of the right number and the
-//! right view is the right entry, whoever sends it.
+//! Fetches the entries that a replica lacks of a log that was announced to it, and serves such fetches. An entry with the
+//! right number and view is the right entry, no matter which replica sends it.
 
 use super::copying::Copying;
 use super::learner::{Fetch, WINDOW};
@@ -52,7 +52,7 @@ impl Replica {
         fetch.is_some_and(|fetch| fetch.lacks(self.log.ordered_through(), seq, view))
     }
 
-    /// So many new bytes of entries came. While some come, the rest may be in flight.
+    /// This many new bytes of entries arrived. While bytes keep arriving, the rest may still be in flight.
     pub(in crate::replica) fn note_fetch_progress(
         &mut self,
         now: Instant,
@@ -67,14 +67,15 @@ impl Replica {
         }
     }
 
-    /// Asks for what is lacking: at first, when all of what was asked for has come, and again when it has not.
+    /// Asks for missing entries: at the start, when all requested ones have arrived, and after a timeout.
     pub(in crate::replica) fn ask_for_entries(&mut self, now: Instant) {
         let next = self.log.ordered_through().next();
         let Some(source) = fetch_of(&mut self.status).map(|fetch| fetch.source) else {
             return;
         };
         let holders = self.holders(source, now);
-        // What is not written or executed yet is in memory: a slow or full disk is waited for, and so is a slow processor.
+        // Entries stay in memory until they are written and executed. So the fetch waits for a slow or full disk, and for a
+        // slow processor.
         let mut done = self.log.durable_through();
         if self.is_behind() {
             done = done.min(self.log.delivered_through());
@@ -111,8 +112,8 @@ impl Replica {
         self.outbox.for_one(holder, Chunk::Fetch { from: next, to });
     }
 
-    /// Who may have entries: all that are heard, the source first. The one that is copied from has said that it has none in
-    /// memory. Those whose copies failed are last: what they say may begin the next copy.
+    /// The replicas that may have entries: all connected ones, the source first. The replica that is being copied has said
+    /// that it has none in memory. Replicas whose copies failed come last, because an answer can start the next copy.
     fn holders(&self, source: ReplicaId, now: Instant) -> Vec<ReplicaId> {
         let copied_from =
             self.copies.copying.as_ref().map(Copying::source).filter(|id| *id != source);
@@ -122,7 +123,7 @@ impl Replica {
         holders
     }
 
-    /// A replica lacks entries: it gets what is held of them, within the budget of resends, or is told that it is to copy.
+    /// Another replica lacks entries. It gets those that are in memory, within the resend budget, or is told to copy.
     pub(in crate::replica) fn on_fetch(
         &mut self,
         now: Instant,

@@ -11,11 +11,11 @@ use crate::types::{Boundary, Instant, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, MAX_BOUNDARIES};
 
 impl Replica {
-    /// Watches how far the members are, and asks them.
+    /// Compares this replica's progress with the members', and schedules an inquiry if it is behind.
     pub(in crate::replica) fn watch_learner(&mut self, now: Instant) {
         let (target, delivered) = (self.peers.delivered_by_members(), self.log.delivered_through());
         let ordered = self.log.ordered_through();
-        // What a new disk is to hold is not known yet.
+        // It is not known yet what a new disk must hold.
         let new = self.has_new_disk();
         let (due, full) = (now, self.cannot_learn() || self.copies.copying.is_some() || new);
         let is_busy = self.is_behind();
@@ -24,7 +24,7 @@ impl Replica {
         };
         (learner.target, learner.reached) = (target, delivered);
         let fetching = learner.fetch.as_ref().is_some_and(|fetch| fetch.last > ordered);
-        // What there is no room for would wait in memory.
+        // Entries for which there is no space would wait in memory.
         if delivered < target && !fetching && !full && !is_busy {
             learner.inquiry.start(due);
         } else {
@@ -50,8 +50,8 @@ impl Replica {
         self.outbox.for_one(members[attempt % members.len()], Chunk::Inquiry { from });
     }
 
-    /// Another replica wants to know what was delivered here. A member whose view has just begun says so once its beginning is
-    /// delivered, too: then the other one is told all at once. But where that takes long the other one may be just who is lacking.
+    /// Another replica asks what was delivered here. If the view has just begun, the answer waits until its first entry is
+    /// delivered, so that one answer covers everything. It does not wait long, because the view may need that very replica.
     pub(in crate::replica) fn on_inquiry(&mut self, now: Instant, to: ReplicaId, from: Seq) {
         let Some(view) = self.status.view() else {
             return;
@@ -70,7 +70,7 @@ impl Replica {
         if planted!(self, TeachUndelivered) {
             last = self.log.ordered_through();
         }
-        // The one that asks compares logs from the number before on: that one it has delivered.
+        // The other replica compares logs from the previous entry on, which it has delivered.
         let before = Seq(from.0 - 1);
         let (boundaries, through) = self.log.boundaries().first_from(before, last, MAX_BOUNDARIES);
         let held_from = self.log.trimmed_through().next();
@@ -89,10 +89,10 @@ impl Replica {
         self.end_trimmed_entries(from, held_from);
         let (heard_out, ordered) = (self.disk_checked_by(from), self.log.ordered_through());
         match &self.status {
-            // What is learnt would hide that the disk is lost: first who teaches says what must be on it.
+            // Learnt entries would hide that the disk is lost. So the sender must first say what this disk should hold.
             Status::Outside(_) if self.has_new_disk() || !heard_out => return,
-            // Another one than the source was asked for entries in passing, and has none in memory. It is copied from beside the
-            // fetch: which of the two is slow, or fails, nobody knows.
+            // A replica other than the source was asked for entries, and has none in memory. Copy from it in parallel with
+            // the fetch, since either of the two may be slow or fail.
             Status::Outside(Learner { fetch: Some(fetch), .. })
                 if fetch.source != from && ordered < fetch.last =>
             {
@@ -113,15 +113,15 @@ impl Replica {
         let told = Boundaries::of(boundaries);
         let next = self.log.delivered_through().next();
         let behind = view != ViewNumber::NONE && next <= through && next < held_from;
-        // Logs are compared from what was delivered last on.
+        // Logs are compared from the last delivered entry on.
         let comparable =
             [self.log.delivered_through(), next].iter().all(|seq| told.view_at(*seq).is_some());
         if behind && !comparable {
-            // So far behind that the member does not remember of which view that was.
+            // This replica is so far behind that the member no longer remembers that entry's view.
             return self.copy_instead(now, from);
         }
         if view == ViewNumber::NONE || through < next || !comparable {
-            // Not a member's word, nothing new, or an answer to what was asked in an incarnation that had delivered more.
+            // The sender is no member, has nothing new, or answers an earlier incarnation that had delivered more.
             return;
         }
         if told.last_view() > view {
@@ -132,7 +132,7 @@ impl Replica {
         if view > self.promised && !planted!(self, LearnWithoutPromise) {
             self.write_promise(now, view, effects);
         }
-        // What is held and the same is delivered; what differs gives way.
+        // Entries that both logs have are delivered. Those that differ are dropped.
         let last = self.log.ordered_through().min(through);
         let own = self.log.boundaries();
         let common = own.common_with(&told, self.log.delivered_through(), last);
@@ -154,7 +154,8 @@ impl Replica {
         }
     }
 
-    /// Copies what a member holds: there is nothing to fetch. A fetch that was complete before would end the copy.
+    /// Copies a member's storage, since there is nothing to fetch. Drops the fetch, because a completed one would end the
+    /// copy.
     fn copy_instead(&mut self, now: Instant, source: ReplicaId) {
         if let Status::Outside(learner) = &mut self.status {
             learner.fetch = None;
@@ -171,7 +172,7 @@ impl Replica {
             return;
         };
         let (last, ordered) = (fetch.last, self.log.ordered_through());
-        // Own entries past the told log's end may be there; up to its end they were compared.
+        // This log may go on past the end of the announced one. The two were compared only up to that end.
         self.deliver_through(last.min(ordered), effects);
         if last <= ordered {
             self.stop_copying();

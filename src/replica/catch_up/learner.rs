@@ -6,13 +6,13 @@ use crate::replica::backoff::Backoff;
 use crate::replica::log::boundaries::Boundaries;
 use crate::types::{Instant, ReplicaId, Seq, ViewNumber};
 
-/// How many entries are asked for at a time: what a holder's budget of resends sends in a millisecond.
+/// How many entries are requested at a time: a holder's resend budget for one millisecond.
 pub(super) const WINDOW: u64 = 64;
 
 /// What a replica outside learns.
 #[derive(Debug, Default)]
 pub(crate) struct Learner {
-    /// What members said they delivered, being fetched.
+    /// The fetch of the entries that members said they delivered.
     pub(crate) fetch: Option<Fetch>,
     /// When they are asked for more.
     pub(super) inquiry: Backoff,
@@ -25,7 +25,7 @@ pub(crate) struct Learner {
 }
 
 impl Learner {
-    /// Of a replica without which a view was formed.
+    /// For a replica that was left out of `view`.
     pub(crate) fn of_view(view: ViewNumber) -> Self {
         Self { left_out_of: Some(view), ..Self::default() }
     }
@@ -56,21 +56,21 @@ impl Learner {
     }
 }
 
-/// A log that is fetched, as far as it is not held.
+/// The fetch of the missing part of a log.
 #[derive(Debug)]
 pub(crate) struct Fetch {
     /// The views of its entries.
     pub(crate) log: Boundaries,
     /// Its last number.
     pub(crate) last: Seq,
-    /// Who surely had it.
+    /// The replica that is known to have had it.
     pub(crate) source: ReplicaId,
-    /// Entries past its log's end, by their distance from it.
+    /// Entries that arrived out of order, indexed by their distance from the end of this replica's log.
     ahead: Vec<Option<Entry>>,
-    /// What was asked for last, and when again.
+    /// The last entry that was requested, and when to ask again.
     pub(super) asked_through: Seq,
     pub(crate) again: Backoff,
-    /// When the last entry came that was lacking.
+    /// When the last missing entry arrived.
     pub(crate) progress: Instant,
 }
 
@@ -80,7 +80,7 @@ impl Fetch {
         Self { log, last, source, ahead, asked_through: Seq(0), again, progress: now }
     }
 
-    /// When the last lacking entry came.
+    /// When the last missing entry arrived.
     pub(crate) fn progress(&self) -> Instant {
         self.progress
     }
@@ -98,7 +98,7 @@ impl Fetch {
             && self.log.view_at(seq) == Some(view)
     }
 
-    /// Takes in an entry that it [lacks](Self::lacks); gives those that follow `ordered` without a gap.
+    /// Accepts an entry that it [lacks](Self::lacks). Returns those that follow `ordered` without a gap.
     pub(super) fn take(&mut self, ordered: Seq, entry: Entry) -> Vec<Entry> {
         let place = usize::try_from(entry.seq.0 - ordered.0 - 1).expect("within the window");
         if self.ahead.len() <= place {

@@ -2,14 +2,14 @@
 //! memory, and copies their storage if they do not.
 //!
 //! ```text
-//! learner  what is still lacking
-//! learn    ask a member how far it has delivered            INQUIRY, SUMMARY
-//! fetch    ask for entries, and send them                   FETCH, ENTRY
-//! copy     ask for a snapshot and the log after it          COPYREQUEST
-//! copying  the pieces that have arrived
-//! givers   which replica to ask first
-//! lend     send such pieces                                 COPY
-//! brake    the members slow down, so that it gains on them
+//! learner   what is still lacking
+//! learn     ask a member how far it has delivered      INQUIRY, SUMMARY
+//! fetch     ask for entries, and send them             FETCH, ENTRY
+//! copy      ask for a snapshot and the log after it    COPYREQUEST
+//! copying   the pieces that have arrived
+//! sources   which replica to ask first
+//! serve     send such pieces                           COPY
+//! throttle  the members slow down, so that it gains on them
 //! ```
 
 mod copy;
@@ -44,7 +44,7 @@ impl Copies {
         self.copying.as_ref()
     }
 
-    /// So many bytes have left the memory.
+    /// This many bytes no longer take memory.
     pub(crate) fn note_kept(&mut self, bytes: usize) {
         self.unkept -= bytes;
     }

@@ -8,8 +8,8 @@ use crate::types::{Instant, Level, ReplicaId};
 use crate::wire::{Chunk, CopyPosition, max_payload};
 
 impl Replica {
-    /// A replica copies what storage holds here. Any replica answers: what was delivered anywhere is the cluster's. One piece tells
-    /// the asker how long the file is, and it asks for the rest in fragments.
+    /// Another replica copies this one's storage. Any replica answers, since an entry that was delivered anywhere is
+    /// committed. One piece tells the other replica the file's length, and it asks for the rest in fragments.
     pub(in crate::replica) fn on_copy_request(
         &mut self,
         to: ReplicaId,
@@ -24,12 +24,12 @@ impl Replica {
         effects.push(Effect::ServeCopy { to, request: ReadRequest::Pieces { at, count, length } });
     }
 
-    /// Whether both replicas know fragments. With the release before, all of a copy travels in pieces.
+    /// Whether both replicas know fragments. With the previous release, a whole copy travels in pieces.
     pub(super) fn transfers_with(&self, other: ReplicaId) -> bool {
         self.level_of(other).min(self.config.level) >= Level::WIDE
     }
 
-    /// What was read is sent.
+    /// Sends what storage has read.
     pub(in crate::replica) fn on_copy_read(
         &mut self,
         now: Instant,

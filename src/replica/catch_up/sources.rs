@@ -1,33 +1,33 @@
-//! Whom a replica outside asks first for what it lacks: not those whose copies failed.
+//! The order in which a replica that catches up asks the others. Those whose copies failed come last.
 
 use crate::types::ReplicaId;
 
-/// Whose copies failed since one was of use.
+/// The replicas whose copies failed since the last successful copy.
 #[derive(Debug, Default)]
 pub(super) struct Sources {
-    /// In the order in which they last did.
+    /// In the order of their last failures.
     gave_nothing: Vec<ReplicaId>,
 }
 
 impl Sources {
-    /// A copy of what this one holds could not be read, or did not come.
+    /// A copy from this replica could not be read, or did not arrive.
     pub(super) fn gave_nothing(&mut self, source: ReplicaId) {
         self.gave_nothing.retain(|id| *id != source);
         self.gave_nothing.push(source);
     }
 
-    /// Whether a copy of this one failed, so that others are asked first.
+    /// Whether a copy from this replica failed, so that others are asked first.
     pub(super) fn is_last(&self, source: ReplicaId) -> bool {
         self.gave_nothing.contains(&source)
     }
 
-    /// A copy was of use.
+    /// A copy succeeded.
     pub(super) fn forgive(&mut self) {
         self.gave_nothing.clear();
     }
 
-    /// The members as they are to be asked: those that gave nothing last, and of these the one whose turn was longest ago
-    /// first. All are asked in the end: the others may not answer.
+    /// The members in the order in which to ask them. Those whose copies failed come last, the oldest failure first. None is
+    /// left out, because the others may not answer.
     pub(super) fn in_order(&self, mut members: Vec<ReplicaId>) -> Vec<ReplicaId> {
         let place = |id: &ReplicaId| self.gave_nothing.iter().position(|other| other == id);
         members.sort_by_key(place);

@@ -1,5 +1,5 @@
-//! The brake: while a replica is far behind, the log grows more slowly than that replica receives. Otherwise, producers at full
-//! speed could keep it out for ever (docs/internals/protocol.md, T6). Only long operations wait for it.
+//! The throttle: while a replica is far behind, the log grows more slowly than that replica receives. Otherwise, producers
+//! at full speed could keep it out for ever (docs/internals/protocol.md, T6). Only long operations are throttled.
 
 use std::time::Duration;
 
@@ -10,25 +10,25 @@ use crate::types::{Instant, MAX_SLOTS, ReplicaId, Seq};
 /// Over how long a replica measures what it receives.
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// The log can grow by this part of that.
+/// The log can grow at that rate divided by this.
 const PART: u64 = 4;
 
-/// No brake is harder, in bytes a second.
+/// The lowest rate of a throttle, in bytes a second.
 const LEAST: u64 = 128 << 10;
 
-/// A replica that receives nothing for so long is stuck, and gains nothing by a brake.
+/// A replica that receives nothing for this long is stuck, and gains nothing from a throttle.
 const STUCK: Duration = Duration::from_secs(2);
 
-/// For so long it can read and store a copy. What the members add meanwhile must stay in their memory.
+/// How long it can take to read and store a copy. What the members add meanwhile must stay in their memory.
 const INSTALL: Duration = Duration::from_secs(30);
 
 /// For how long unused time can be saved up: waiting operations are looked at again with each heartbeat.
 const SAVED: Duration = Duration::from_millis(50);
 
-/// After so long a message passes, even if short operations alone use up the rate.
+/// After this long a message passes, even if short operations alone use up the rate.
 const LONGEST_HOLD: Duration = Duration::from_secs(1);
 
-/// Both sides of the brake.
+/// Both sides of the throttle.
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
     /// What this replica has received since `period_began`, in bytes, and when it last received anything.
@@ -47,7 +47,7 @@ pub(crate) struct Throttle {
 }
 
 impl Throttle {
-    /// This replica has received so many bytes that it lacked.
+    /// This replica has received this many bytes that it lacked.
     pub(crate) fn received(&mut self, now: Instant, bytes: usize) {
         if self.received == 0 {
             self.period_began = now;

@@ -1,5 +1,5 @@
-//! The call that asks for another list. The replica that is called objects to what only it can see: which machines run. All
-//! else is judged when the operation is delivered, by `log/configure.rs`.
+//! The call that asks for another list. The replica that is called checks what only it can see: which machines are running.
+//! `log/configure.rs` checks everything else when the operation is delivered.
 
 use crate::event::Effect;
 use crate::operation::{Command, Configure, Executed, Objection, Operation};
@@ -32,7 +32,7 @@ impl Replica {
         Some(call)
     }
 
-    /// A new address makes a place's disk count as lost. So its machine must be gone, and a majority must stay (A10).
+    /// A new address makes a slot's disk count as lost. So its machine must be gone, and a majority must stay (A10).
     fn check_machines(&self, now: Instant, asked: &Configure) -> Result<(), Objection> {
         if self.configuration().wants(&asked.list) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! When a view takes up the wanted voters, and when that is in force (docs/internals/members.md, A6 and A7).
+//! When a view switches to the wanted voters, and when that is in force (docs/internals/members.md, A6 and A7).
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::types::{Instant, Quorum, ReplicaSet};
 /// How soon "in force" is sent again: it can get lost with a view.
 const REPEAT: Duration = Duration::from_millis(500);
 
-/// It begins again with each step of the configuration.
+/// The attempts to change the voters. They are reset with each step of the configuration.
 #[derive(Debug, Default)]
 pub(super) struct Change {
     /// How many views kept their voters although the wanted ones seemed ready, and when to try again.
@@ -64,7 +64,7 @@ impl Replica {
         })
     }
 
-    /// Why a member wants another view for the configuration's sake, if it does.
+    /// Why the configuration makes a member want another view, if it does.
     pub(in crate::replica) fn reason_of_configuration(
         &self,
         now: Instant,

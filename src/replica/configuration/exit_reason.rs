@@ -1,5 +1,6 @@
-//! A replica that has lost its place, or got one (docs/internals/members.md, A7 and A10). The others do not accept its datagrams.
-//! Its own log cannot tell it why, since the list may have changed again. So it asks by notice, and a member answers.
+//! A replica that has lost its slot, or was given one (docs/internals/members.md, A7 and A10). The others do not accept its
+//! datagrams. Its own log cannot tell it why, since the list may have changed again. So it asks by notice, and a member
+//! answers.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -12,20 +13,21 @@ use crate::replica::status::Status;
 use crate::types::{Instant, Level, MAX_SLOTS, Member, ReplicaSet, address_in};
 use crate::wire::Notice;
 
-/// How often a replica asks whether it is still in the list. Answers about one place are at most twice as frequent.
+/// How often a replica asks whether it is still in the list. Answers about one slot are at most twice as frequent.
 const ASK_EACH: Duration = Duration::from_millis(400);
 
 /// Why this incarnation of a replica cannot go on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ExitReason {
-    /// Its address was given this tenure of its place. It must begin an incarnation in that. Its disk says already that it is lost.
+    /// Its address was given this generation of its slot. It must start an incarnation in that generation. Its disk is
+    /// already marked as lost.
     NewGeneration(u16),
     /// It is not in the list, and nobody needs it.
     Removed {
         /// The configuration that lacks it.
         configuration: u64,
     },
-    /// Its place has another address than the one that it was started with.
+    /// Its slot has another address than the one that it was started with.
     Replaced {
         /// The configuration that says so.
         configuration: u64,
@@ -59,7 +61,7 @@ impl fmt::Display for ExitReason {
 
 #[derive(Debug, Default)]
 pub(super) struct Ends {
-    /// What another replica has said, and by which configuration.
+    /// The reason that another replica gave, and the number of the configuration behind it.
     told: Option<(ExitReason, u64)>,
     next_question: Instant,
     next_answer: [Instant; MAX_SLOTS],
@@ -75,7 +77,7 @@ impl Replica {
         told.map(|(exit_reason, _)| exit_reason).or(new)
     }
 
-    /// The tenure that this machine was given, if it is not in that yet.
+    /// The generation that this machine was given, if this incarnation is from an earlier one.
     pub(in crate::replica) fn new_generation(&self) -> Option<u16> {
         let (configuration, id) = (self.configuration(), self.me.id);
         let is_meant = || address_in(&configuration.slots, id) == address_in(&self.config.list, id);
@@ -115,7 +117,7 @@ impl Replica {
             .then(|| format!("configuration {} removes it from the cluster", configuration.number))
     }
 
-    /// With each heartbeat: asks whether it is still in the list, if there is a doubt.
+    /// With each heartbeat: asks whether this replica is still in the list, if that is in doubt.
     pub(in crate::replica) fn ask_if_listed(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if self.readiness == Readiness::Ready
             || now < self.membership.ends.next_question
@@ -138,7 +140,7 @@ impl Replica {
         }
     }
 
-    /// Another replica asks that. If it is in the list, it hears from this one anyway.
+    /// Another replica asks that. If it is in the list, it gets this one's heartbeats and needs no answer.
     pub(in crate::replica) fn on_listed(
         &mut self,
         now: Instant,
@@ -163,7 +165,7 @@ impl Replica {
         }
     }
 
-    /// The answer: by that configuration it is not.
+    /// The answer: this replica is not in that configuration.
     pub(in crate::replica) fn on_dismissed(
         &mut self,
         now: Instant,

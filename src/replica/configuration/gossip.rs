@@ -11,7 +11,7 @@ use crate::wire::{Attained, Chunk, Notice};
 
 /// How often a configuration is repeated to a replica that has not confirmed it.
 const REPEAT: Duration = Duration::from_millis(100);
-/// How often a replica tells its endpoint.
+/// How often a replica announces its endpoint.
 const ADVERTISE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -38,7 +38,7 @@ impl Gossip {
 }
 
 impl Replica {
-    /// With each heartbeat. A cluster that never changed its list tells only what people want to see.
+    /// With each heartbeat. A cluster that never changed its list sends only what status reports show.
     pub(in crate::replica) fn tell_of_list(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if self.config.level < Level::WIDE || self.is_mute() {
             return;
@@ -59,8 +59,8 @@ impl Replica {
         }
     }
 
-    /// After a restart it must still know what it says that it has delivered: the replicas that it would otherwise need may be
-    /// destroyed by then.
+    /// A replica must remember across a restart the configuration that it reports as delivered. The replicas from which it
+    /// could learn it again may be destroyed by then.
     fn note_durable_configuration(&mut self, effects: &mut Vec<Effect>) {
         let version = self.log.configuration().version();
         if self.membership.gossip.written.0 != version {
@@ -90,7 +90,7 @@ impl Replica {
         }
     }
 
-    /// Another replica tells a configuration.
+    /// Another replica sent a configuration.
     pub(in crate::replica) fn on_configuration(&mut self, now: Instant, told: Configuration) {
         if self.config.level < Level::WIDE {
             return;

@@ -1,13 +1,13 @@
 //! Which replicas the cluster has, and how that changes while calls go on (docs/internals/members.md). The voters change
-//! where a view begins, so `views` has the rules for safety. This room has all that comes before and after.
+//! when a view begins, so `views` has the rules for safety. This module has all that comes before and after.
 //!
 //! ```text
-//! places    whom this replica talks to, and whose votes count
-//! call      the call that asks for another list
-//! telling   what replicas tell each other about the list       CONFIGURATION, ATTAINED, ENDPOINT
-//! change    when a view takes up the wanted voters, and when that is in force
-//! fate      a replica that has lost its place, or got one      LISTED, DISMISSED
-//! progress  how far a change is, for people
+//! slots        which replicas this one talks to, and whose votes count
+//! call         the call that asks for another list
+//! gossip       what replicas tell each other about the list          CONFIGURATION, ATTAINED, ENDPOINT
+//! change       when a view switches to the wanted voters, and when that is in force
+//! exit_reason  a replica that has lost its slot, or was given one    LISTED, DISMISSED
+//! progress     how far a change is, for people
 //! ```
 
 mod call;

@@ -16,7 +16,7 @@ pub struct ConfigurationReport {
     pub slots: Vec<SlotReport>,
 }
 
-/// One place of a configuration.
+/// One slot of a configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SlotReport {
     /// Its id.
@@ -35,12 +35,12 @@ pub struct SlotReport {
     pub progress: Progress,
 }
 
-/// How far a replica is from taking part. Percentages are 0 to 100, where they are known.
+/// How far a replica is from taking part. Percentages are 0 to 100, if they are known.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Progress {
     /// It is not heard, or does not hear this replica.
     Unheard,
-    /// It says that it cannot take part: for example, it is stopping or lacks room.
+    /// It says that it cannot take part: for example, it is stopping or lacks space.
     Unable,
     /// It joins, or its disk was lost.
     Recovering {
@@ -57,9 +57,9 @@ pub enum Progress {
         /// Of all bodies.
         percent: Option<u8>,
     },
-    /// It has all, and is in no view.
+    /// It has everything, but is in no view.
     Ready,
-    /// It has all, and is a member of a view.
+    /// It has everything, and is a member of a view.
     Member,
 }
 

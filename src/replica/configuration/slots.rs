@@ -1,4 +1,4 @@
-//! Whom this replica talks to, and whose votes count (docs/internals/members.md, A11 and A12).
+//! Which replicas this one talks to, and whose votes count (docs/internals/members.md, A11 and A12).
 
 use crate::config::Config;
 use crate::entry::{Configuration, DiskState};
@@ -16,7 +16,7 @@ pub(super) struct Slots {
     pub(super) told: Option<Configuration>,
     /// The ids of the command line.
     listed: ReplicaSet,
-    /// The replicas that it talks to, and itself; and of which version of the configuration that is.
+    /// The replicas that it talks to, itself included, and the version of the configuration that they come from.
     known: ReplicaSet,
     version: u64,
     /// Whether the runtime has yet to get their addresses.
@@ -54,8 +54,8 @@ impl Replica {
         self.membership.slots.told.as_ref().filter(|told| self.is_news(told)).unwrap_or(own)
     }
 
-    /// Whether a configuration follows this replica's own. One from before its last delivered view does not: it was lost, or is
-    /// of the cluster from whose backup this one was restored.
+    /// Whether a configuration follows this replica's own. One from before its last delivered view does not: that one was
+    /// lost, or belongs to the cluster from whose backup this one was restored.
     pub(super) fn is_news(&self, other: &Configuration) -> bool {
         other.version() > self.log.configuration().version()
             && other.view >= self.log.delivered_view()
@@ -76,8 +76,8 @@ impl Replica {
         self.membership.slots.listed
     }
 
-    /// The replicas of the first start. The command line tells them only if nothing else does. It is then guarded: datagrams that
-    /// have a higher id are dropped.
+    /// The replicas of the first start. The command line is used only if nothing else names them. A wrong command line is
+    /// guarded against: datagrams with a higher id are dropped.
     pub(in crate::replica) fn first_voters(&self) -> ReplicaSet {
         let configuration = self.configuration();
         match self.own_disk.first_disks().len() {
@@ -92,8 +92,8 @@ impl Replica {
         quorum.unwrap_or_else(|| Quorum::of(self.first_voters()))
     }
 
-    /// Whose votes count at present, as far as this replica knows. It serves to judge what is worth trying. Nothing is committed
-    /// or chosen by it.
+    /// Whose votes count at present, as far as this replica knows. It only decides what is worth trying: no commit and no
+    /// choice of a log depends on it.
     pub(in crate::replica) fn quorum(&self) -> Quorum {
         match (&self.status, &self.membership.slots.told) {
             (Status::Member(ring), _) if self.log.delivered_through() < ring.view().start => {
@@ -109,7 +109,7 @@ impl Replica {
         }
     }
 
-    /// The addresses of the known replicas; empty where the command line lacks one of the first start.
+    /// The addresses of the known replicas; empty if the command line lacks one of the first start.
     pub(super) fn addresses(&self) -> List {
         if !self.configuration().is_first() {
             return self.configuration().slots.clone();
@@ -118,7 +118,7 @@ impl Replica {
         self.first_voters().iter().map(|id| (id, address(id))).collect()
     }
 
-    /// Whether an incarnation is of a machine whose place has gone to another (A10).
+    /// Whether an incarnation belongs to a machine whose slot was given to another (A10).
     pub(in crate::replica) fn is_of_earlier_generation(&self, member: Member) -> bool {
         member.incarnation.generation() < self.configuration().generation_of(member.id)
             && !planted!(self, NoGeneration)
@@ -136,7 +136,7 @@ impl Replica {
         self.listed().end() > self.listed().len()
     }
 
-    /// Whether nothing says who the voters are: its disk does not, and its command line cannot be that of the first start.
+    /// Whether the voters are unknown: its disk does not name them, and its command line cannot be that of the first start.
     pub(in crate::replica) fn awaits_configuration(&self) -> bool {
         let was_added =
             self.own_disk.state() == DiskState::Lost && self.me.incarnation.generation() > 0;
@@ -146,7 +146,7 @@ impl Replica {
             && (was_added || self.own_disk.first_disks().is_empty() && is_wrong())
     }
 
-    /// Whether it joins, and waits until it is spoken to. Until then its place may belong to another machine.
+    /// Whether it is joining, and waits to be contacted. Until then its slot may belong to another machine.
     pub(in crate::replica) fn awaits_slot(&self) -> bool {
         let is_blank = self.config.joins && self.log.ordered_through().0 == 0 && !self.takes_part();
         is_blank && !self.membership.slots.is_spoken_to || self.awaits_configuration()
@@ -199,7 +199,7 @@ impl Replica {
         }
     }
 
-    /// What was known of a place says nothing about its next machine.
+    /// What was known of a slot says nothing about its next machine.
     fn forget_machine(&mut self, now: Instant, id: ReplicaId) {
         self.membership.slots.sought_as_listed =
             self.membership.slots.sought_as_listed - ReplicaSet::of(id);
@@ -231,8 +231,8 @@ impl Replica {
         slots.next_look = now + if missed.is_empty() { wait } else { self.jitter.spread(wait) };
     }
 
-    /// Whether its disk is lost, and the configuration has another address for its place. A new machine gets a place only with a
-    /// tenure, even if others look for it here.
+    /// Whether its disk is lost, and the configuration has another address for its slot. A new machine gets a slot only with
+    /// a new generation, even if others look for the slot at this address.
     pub(super) fn is_lost_at_other_address(&self) -> bool {
         let (configuration, id) = (self.configuration(), self.me.id);
         self.own_disk.state() == DiskState::Lost

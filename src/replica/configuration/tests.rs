@@ -1,4 +1,4 @@
-//! What a replica makes of a configuration that it is told, where the simulator never goes.
+//! How a replica treats a configuration from another one, in cases that the simulator never reaches.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ fn started(ids: &[u8], first: Record) -> Replica {
     replica
 }
 
-/// It gives place 0 a new tenure, at the same address.
+/// A configuration that gives slot 0 a new generation, at the same address.
 fn told(round: u64, first_disk: u64) -> Configuration {
     let all = ReplicaSet::below(3);
     let mut told = Configuration {
@@ -80,7 +80,7 @@ fn a_list_that_cannot_be_the_first_never_says_who_votes() {
     assert_eq!(replica.quorum().voters, ReplicaSet::below(5));
 }
 
-/// r0 was once the only voter, and has lost all since. Its own promise must not do.
+/// r0 was once the only voter, and has lost everything since. Its own promise must not suffice.
 #[test]
 fn an_accepted_disk_from_before_a_change_forms_no_view_alone() {
     let proposed = |is_told: bool, after: u64| {

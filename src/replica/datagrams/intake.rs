@@ -1,4 +1,4 @@
-//! Datagrams as they come in: opened, judged by their header, taken apart. Nothing of one that cannot be opened is
+//! Incoming datagrams are opened, judged by their header, and split into chunks. If one cannot be opened, nothing in it is
 //! looked at.
 
 use std::net::IpAddr;
@@ -84,16 +84,16 @@ impl Replica {
         }
     }
 
-    /// Why datagrams were rejected lately that another replica of this cluster may have sent, if some were.
+    /// Why datagrams were rejected lately, if some were that another replica of this cluster may have sent.
     pub(in crate::replica) fn rejects(&self, now: Instant) -> Option<Dropped> {
         let (at, dropped) = self.datagrams.stranger?;
         (now.since(at) < self.config.silence).then_some(dropped)
     }
 
-    /// Leaves a view that is past.
+    /// Leaves a view that has been superseded.
     fn judge_view(&mut self, now: Instant, header: &Header) {
         if header.view > self.promised {
-            // A majority promised that view, and this replica is not among them: its own can deliver nothing more.
+            // A majority promised that view without this replica, so its own view can deliver nothing more.
             let learns = matches!(self.status, Status::Outside(_));
             if !learns {
                 self.enter_outside(now, &format!("{} is in view {}", header.sender, header.view));
@@ -108,8 +108,8 @@ impl Replica {
         }
     }
 
-    /// Tells the sender of the view that it lacks. By its heartbeats alone: two that install a view would tell each other
-    /// without end.
+    /// Sends NEWVIEW to a sender that promised this view but is not in it. Only heartbeats trigger this. Otherwise, two
+    /// replicas that are installing a view would send it to each other for ever.
     fn tell_who_lacks_view(&mut self, header: &Header) {
         let new_view = self.status.new_view().map(|new_view| new_view.view.number);
         if new_view.is_some_and(|new_view| header.view != new_view && header.promised == new_view) {

@@ -32,7 +32,7 @@ pub(crate) struct Datagrams {
     paths: Paths,
     upgrade: Upgrade,
     rivals: Rivals,
-    /// When and why a datagram was last dropped that can be from a replica with other settings.
+    /// When and why the last datagram was dropped that may be from a replica with other settings.
     stranger: Option<(Instant, Dropped)>,
 }
 

@@ -1,4 +1,4 @@
-//! What is to be sent after this batch of events: chunks that leave together share datagrams.
+//! What must be sent after this batch of events. Chunks that leave together share datagrams.
 
 use std::iter::once;
 use std::mem::{discriminant, take};
@@ -17,10 +17,10 @@ const MAX_BULK: usize = 1_024;
 pub(crate) struct Outbox {
     all: Vec<Chunk>,
     one: [Vec<Chunk>; MAX_SLOTS],
-    /// What fills datagrams. It leaves last, so that numbers and acks do not wait behind it.
+    /// Chunks that fill whole datagrams. They leave last, so that numbers and acks do not wait behind them.
     bulk_for_members: Vec<Chunk>,
     bulk_for_one: [Vec<Chunk>; MAX_SLOTS],
-    /// Who is told of the view: once, however often that was called for.
+    /// The replicas that get NEWVIEW. Each gets it once, however often that was requested.
     new_view: ReplicaSet,
 }
 
@@ -35,7 +35,8 @@ impl Outbox {
         self.one[to.index()].push(chunk);
     }
 
-    /// For one replica, instead of another chunk of its kind: the answer to what was asked several times at once.
+    /// For one replica, replacing any other chunk of its kind. So a request that arrives several times at once gets one
+    /// answer.
     pub(crate) fn for_one_once(&mut self, to: ReplicaId, chunk: Chunk) {
         let chunks = &mut self.one[to.index()];
         chunks.retain(|other| discriminant(other) != discriminant(&chunk));
@@ -58,7 +59,7 @@ impl Outbox {
         self.new_view.insert(to);
     }
 
-    /// Drops what has not left: it belongs to a view that is no more.
+    /// Drops all unsent chunks, because their view has ended.
     pub(crate) fn clear(&mut self) {
         self.all.clear();
         self.bulk_for_members.clear();
@@ -68,7 +69,7 @@ impl Outbox {
 }
 
 impl Replica {
-    /// Packs, seals and sends what is in the outbox: to the next sequencer first, the ring waits for it.
+    /// Packs, seals and sends what is in the outbox. The next sequencer comes first, because the ring waits for it.
     pub(in crate::replica) fn empty_outbox(&mut self, effects: &mut Vec<Effect>) {
         let others = self.known() - ReplicaSet::of(self.me.id);
         if others.is_empty() || self.datagrams.rivals.has_holder() || self.is_mute() {
@@ -95,7 +96,7 @@ impl Replica {
         self.send_chunks(chunks, others.filter(|id| members.contains(*id)), effects);
     }
 
-    /// While a replica of the release before may listen, the chunks that it cannot read get datagrams of their own.
+    /// While a replica of the previous release may listen, the chunks that it cannot read get datagrams of their own.
     fn send_chunks(
         &mut self,
         chunks: Vec<Chunk>,
@@ -125,7 +126,7 @@ impl Replica {
         }
     }
 
-    /// Puts the present view in front of what is said to those that are to be told of it.
+    /// Puts NEWVIEW in front of the chunks for each replica that needs it.
     fn tell_of_view(&mut self) {
         let Some(new_view) = self.status.new_view() else {
             return;

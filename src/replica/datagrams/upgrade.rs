@@ -1,5 +1,5 @@
-//! While replicas are upgraded one by one, some cannot decode the operations that others know. So each operation has a level,
-//! and each replica tells the highest that it knows. The service decides what follows from that.
+//! While replicas are upgraded one by one, some cannot decode the operations that others know. So each operation has a
+//! level, and each replica announces the highest that it knows. The service decides what follows from that.
 
 use crate::planted::planted;
 use crate::replica::Replica;
@@ -11,7 +11,8 @@ const VERSION_BEFORE: u8 = 7;
 /// What is known of the others' levels.
 #[derive(Debug, Default)]
 pub(super) struct Upgrade {
-    /// The highest level that each replica has shown, and in which incarnation. The next one may run the release before.
+    /// The highest level that each replica has shown, and in which incarnation. Its next incarnation may run the previous
+    /// release.
     known: [Option<(Incarnation, Level)>; MAX_SLOTS],
 }
 

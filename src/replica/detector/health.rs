@@ -6,7 +6,7 @@ use crate::replica::Replica;
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, ReplicaSet};
 
-/// How the replicas stand at one moment, as this replica sees them.
+/// The health of all replicas at one moment, as this replica sees it.
 #[derive(Debug)]
 pub(crate) struct PeerHealth {
     pub(crate) links: Links,
@@ -22,7 +22,7 @@ pub(crate) struct PeerHealth {
     pub(crate) larger: Option<ReplicaSet>,
     /// Whether a member of a view that works is heard.
     pub(crate) hears_working_view: bool,
-    /// Whether a majority could form a view that lasts. If not, no view is better than one after the other.
+    /// Whether a majority could form a view that lasts. If not, it is better to have no view than a series of failing ones.
     pub(crate) can_form_view: bool,
     /// The replicas that are reachable and hear the other fit ones.
     pub(crate) fit: ReplicaSet,

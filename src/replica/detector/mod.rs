@@ -1,13 +1,13 @@
 //! Which replicas are there, and fit to be members. A wrong verdict costs time, never data.
 //!
 //! ```text
-//! standing     `judge`: all that follows, as one value for `views`
+//! health       `judge`: all that follows, as one value for `views`
 //! peers        heartbeats, and what each replica last said
 //! pace         how often heartbeats leave
 //! links        which replicas hear which
 //! suspicion    gathers the evidence against each member
 //! verdict      whether that is enough to remove it from the view
-//! stutter      members that stand still again and again
+//! stutter      members that pause again and again
 //! withholding  replicas whose long datagrams get lost
 //! readmission  when a replica can be added to the view
 //! ```
@@ -28,7 +28,7 @@ use self::stutter::Steadiness;
 use self::suspicion::Stall;
 use crate::types::{Instant, MAX_SLOTS, ReplicaId};
 
-/// What the detector remembers besides the last words of each replica.
+/// What the detector remembers besides what each replica last said.
 #[derive(Debug)]
 pub(crate) struct Detector {
     heartbeat_due: Instant,
@@ -50,7 +50,7 @@ impl Detector {
         }
     }
 
-    /// A place has another machine, or none.
+    /// The slot now has another machine, or none.
     pub(crate) fn forget(&mut self, id: ReplicaId) {
         self.readmission[id.index()] = Readmission::default();
         self.steadiness.forget(id);
@@ -66,7 +66,7 @@ impl Detector {
         self.heartbeat_due = now;
     }
 
-    /// Forgets how long the ring has waited: that was in another view, or this replica stood still itself.
+    /// Forgets how long the ring has waited: that was in another view, or this replica itself was paused.
     pub(crate) fn forget_stall(&mut self) {
         self.stall.reset();
     }

@@ -1,8 +1,8 @@
-//! How often a replica says that it is there. Each heartbeat wakes all other replicas, and an idle cluster does nothing else:
-//! once all has been quiet for a while every other heartbeat is left out.
+//! How often a replica sends heartbeats. Each one wakes all other replicas, and an idle cluster does nothing else. So after
+//! a quiet period, every second heartbeat is skipped.
 //!
-//! The limit of silence has to hold many heartbeats, since some may be lost. So a replica that misses one sends all of its own
-//! again, and so does one that hears that its own are missed.
+//! The silence timeout must cover many heartbeats, since some may be lost. So a replica returns to the full rate if it
+//! misses a heartbeat, or hears that its own are missed.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ impl Replica {
         }
     }
 
-    /// One replica, perhaps this one, has not been heard by another for so long. Two intervals are as it should be.
+    /// Some replica, perhaps this one, has not been heard by another for this long. Up to two intervals is normal.
     pub(super) fn note_unheard(&mut self, now: Instant, unheard_for: Duration) {
         if unheard_for > self.config.heartbeat_interval * 5 / 2 {
             self.end_quiet(now);
@@ -61,7 +61,7 @@ mod tests {
     use crate::types::{Incarnation, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};
 
-    /// Two refusals are evidence. The second one is not waited for until the next heartbeat is due.
+    /// Two refusals are evidence. The datagram that can bring the second one does not wait until the next heartbeat is due.
     #[test]
     fn a_refused_datagram_is_followed_by_another_at_once() {
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));

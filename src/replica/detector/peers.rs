@@ -1,5 +1,5 @@
-//! Who is heard: incarnations, silence and round trips, by the datagrams that arrive; and who hears whom, by what the
-//! others say.
+//! What is known of the peers. Their datagrams show incarnations, silence and round trips. Their heartbeats say which
+//! replicas each of them hears.
 
 use std::time::Duration;
 
@@ -12,22 +12,22 @@ use crate::types::{
 };
 use crate::wire::{Chunk, Header, Heard};
 
-/// How many refused datagrams make evidence: a single one may be of a moment before the other was there.
+/// How many refused datagrams count as evidence. A single one may date from just before the peer started.
 const REFUSALS: u32 = 2;
 
-/// Who was not heard for this long does not answer.
+/// A replica that was not heard for this long counts as not answering.
 const RECENT: Duration = Duration::from_secs(1);
 
 /// No datagram is in flight for longer.
 const LONGEST_WAY: Duration = Duration::from_secs(60);
 
-/// Another replica that may not be reached where it is looked for.
+/// Another replica that may not be reachable at its known address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Unreached {
     /// The other one.
     pub id: ReplicaId,
-    /// Whether it is heard, and says that it does not hear this one: then it is surely somewhere else. One that is not heard
-    /// may be where it is looked for, and down, or look for this one in vain.
+    /// Whether it is heard, but says that it does not hear this one. Then it certainly has another address. A replica that
+    /// is not heard may just be down, or may have a wrong address for this one.
     pub heard: bool,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Heartbeat<'a> {
 }
 
 impl Replica {
-    /// Tells every other replica that this one is there, whom it hears, and how long ago each heartbeat came.
+    /// Tells every other replica that this one is up, which replicas it hears, and how long ago each heartbeat came.
     pub(in crate::replica) fn send_heartbeats(&mut self, now: Instant) {
         let heartbeat = self.heartbeat(now);
         self.outbox.for_all(heartbeat);
@@ -54,7 +54,7 @@ impl Replica {
 
     /// What this replica says of itself now.
     pub(in crate::replica) fn heartbeat(&self, now: Instant) -> Chunk {
-        // What is delivered and not durable here would be learnt again by the next incarnation.
+        // The next incarnation would have to learn again what is delivered but not durable here.
         let delivered = self.log.delivered_through().min(self.log.durable_through());
         let leaving = !self.can_take_part();
         let heard = self.peers.heard(now, self.config.silence);
@@ -66,7 +66,7 @@ impl Replica {
         !self.leaving && self.takes_part() && self.lacks_space().is_none() && !self.disk_hangs()
     }
 
-    /// Another replica is there.
+    /// A heartbeat arrived.
     pub(in crate::replica) fn on_heartbeat(
         &mut self,
         now: Instant,
@@ -82,8 +82,8 @@ impl Replica {
         }
     }
 
-    /// A datagram to another replica came back refused. One alone may be of a moment before the other was there: what is sent
-    /// now will tell.
+    /// A datagram to another replica was refused. A single refusal may date from just before that replica started, so a
+    /// heartbeat is sent at once to find out.
     pub(in crate::replica) fn on_refused(&mut self, now: Instant, replica: ReplicaId) {
         self.view_attention |= self.peers.on_refused(replica);
         if !self.peers.is_refused(replica) {
@@ -139,7 +139,7 @@ struct Peer {
     hears: ReplicaSet,
     /// How far it says it has delivered.
     delivered: Seq,
-    /// Whether it says that it wants a view without it: the highest view that it had promised when it did.
+    /// If it asks for a view without it: the highest view that it had promised when it asked.
     leaving: Option<ViewNumber>,
     /// The `sent_at` of its last heartbeat, and when that came.
     last_heartbeat: Option<(u32, Instant)>,
@@ -150,17 +150,17 @@ struct Peer {
 #[derive(Debug)]
 pub(crate) struct Peers {
     me: ReplicaId,
-    /// By place; only those that are `known` are looked at.
+    /// By slot. Only those that are `known` are used.
     all: Vec<Peer>,
     known: ReplicaSet,
     round_trip: Duration,
     highest_view: ViewNumber,
-    /// Round trips are not measured before this time: what arrives has waited here.
+    /// Round trips are not measured before this time, because arriving datagrams have waited in the socket.
     measures_from: Instant,
 }
 
 impl Peers {
-    /// Of these replicas, none of them heard yet.
+    /// The `known` replicas, none of them heard yet.
     pub(crate) fn new(me: ReplicaId, known: ReplicaSet, now: Instant) -> Self {
         let all = (0..MAX_SLOTS).map(|_| Peer::unheard(now)).collect();
         let round_trip = RoundTrip::default().bound();
@@ -173,13 +173,13 @@ impl Peers {
         self.known = known;
     }
 
-    /// A place has another machine, or none.
+    /// The slot now has another machine, or none.
     pub(crate) fn forget(&mut self, now: Instant, id: ReplicaId) {
         self.all[id.index()] = Peer::unheard(now);
     }
 
-    /// A datagram of the replica in the header came. Its incarnation is at least the one known: the opener of
-    /// datagrams drops older ones. Says whether it was started again, or is in another view than before.
+    /// A datagram with this header arrived. Its incarnation is at least the known one, since the opener drops older ones.
+    /// Returns whether its sender has restarted or changed its view.
     pub(crate) fn on_datagram(&mut self, now: Instant, header: &Header) -> bool {
         self.highest_view = self.highest_view.max(header.promised).max(header.view);
         let peer = &mut self.all[header.sender.index()];
@@ -189,7 +189,7 @@ impl Peers {
             (peer.hears, peer.delivered, peer.leaving) = (ReplicaSet::EMPTY, Seq(0), None);
             peer.last_heartbeat = None;
         }
-        // One that was overtaken says what was: promises only rise.
+        // Promises only rise, so a datagram with a lower one was overtaken and is outdated.
         let moved = peer.view != header.view && (anew || peer.promised <= header.promised);
         if anew || moved {
             peer.view_changed = now;
@@ -204,7 +204,7 @@ impl Peers {
         anew || moved
     }
 
-    /// Takes in what a heartbeat says; gives whether that may call for another view.
+    /// Records what a heartbeat says. Returns whether that may call for another view.
     fn on_heartbeat(
         &mut self,
         now: Instant,
@@ -250,7 +250,7 @@ impl Peers {
                 peer.round_trip.sample(Duration::from_micros(measured.into()));
             }
         }
-        // Of those that answer: the others' is of another time.
+        // Only replicas that answer count. The round trips of the others are outdated.
         let answers = self
             .others()
             .filter(|(_, peer)| peer.hears.contains(me) && now.since(peer.last_heard) < RECENT);
@@ -259,7 +259,7 @@ impl Peers {
         news
     }
 
-    /// This replica stood still: what arrives next has waited for it, and says nothing of the network.
+    /// This replica was paused. What arrives next has waited for it, and says nothing about the network.
     pub(crate) fn stood_still(&mut self, measures_from: Instant) {
         self.measures_from = measures_from;
     }
@@ -271,7 +271,7 @@ impl Peers {
         *refusals == REFUSALS
     }
 
-    /// The time after which an answer is overdue, of the slowest replica that answers at all.
+    /// The time after which an answer is overdue, for the slowest replica that answers at all.
     pub(crate) fn round_trip(&self) -> Duration {
         self.round_trip
     }
@@ -306,7 +306,7 @@ impl Peers {
         (replica != self.me).then(|| now.since(self.all[replica.index()].last_heard))
     }
 
-    /// The other replicas that may not be reached where they are looked for.
+    /// The other replicas that may not be reachable at their known addresses.
     pub(crate) fn unreached(&self, now: Instant, silence: Duration) -> Vec<Unreached> {
         let unreached = |(id, peer): (ReplicaId, &Peer)| {
             let heard = peer.is_heard(now, silence);
@@ -335,7 +335,7 @@ impl Peers {
         self.all[replica.index()].promised_more
     }
 
-    /// Since when another replica is where it is.
+    /// When another replica was first heard in its present view, or outside any view.
     pub(super) fn absent_since(&self, replica: ReplicaId) -> Instant {
         self.all[replica.index()].view_changed
     }
@@ -381,24 +381,24 @@ impl Peers {
         self.all[replica.index()].hears.iter().collect()
     }
 
-    /// Whether somebody is heard who is in this view.
+    /// Whether a replica in this view is heard.
     pub(crate) fn hears_in(&self, view: ViewNumber, now: Instant, silence: Duration) -> bool {
         self.others().any(|(_, peer)| peer.is_heard(now, silence) && peer.view == view)
     }
 
-    /// Whether somebody is heard who is in this view or in one after it.
+    /// Whether a replica in this view or a later one is heard.
     pub(crate) fn hears_from(&self, view: ViewNumber, now: Instant, silence: Duration) -> bool {
         self.others().any(|(_, peer)| peer.is_heard(now, silence) && peer.view >= view)
     }
 
-    /// Who is heard and in a view of its own.
+    /// The replicas that are heard and are members of some view.
     pub(crate) fn members_heard(&self, now: Instant, silence: Duration) -> Vec<ReplicaId> {
         let member = |peer: &Peer| peer.is_heard(now, silence) && peer.view != ViewNumber::NONE;
         self.others().filter(|(_, peer)| member(peer)).map(|(id, _)| id).collect()
     }
 
-    /// Whether a member of a view that may work is heard: it promised no other one, does not leave, and hears a majority,
-    /// itself among them, and this one. While the voters change, the view may be of either set.
+    /// Whether a member of a view that may work is heard. That member has promised no other view, is not leaving, and hears
+    /// this replica and a majority that includes itself. While the voters change, a majority of either set will do.
     pub(super) fn hears_member(&self, now: Instant, silence: Duration, quorum: Quorum) -> bool {
         self.others().any(|(id, peer)| {
             peer.is_heard(now, silence)
@@ -412,8 +412,8 @@ impl Peers {
         })
     }
 
-    /// Whether one of those that are `sound` is heard and in no view, and said since `since` that it promised another one: that
-    /// is being agreed on. Where its proposer is not sound, that is so once a majority promised it.
+    /// Whether other replicas are agreeing on a view: a `sound` replica is heard, is in no view, and has reported a new
+    /// promise since `since`. If the proposer is not sound, a majority must have promised that view.
     pub(crate) fn hears_change(
         &self,
         now: Instant,
@@ -487,7 +487,7 @@ fn microseconds(now: Instant) -> u32 {
 mod tests {
     use super::*;
 
-    /// What waited in the socket while this replica stood still comes first, with the present time.
+    /// What waited in the socket while this replica was paused comes first, with the present time.
     #[test]
     fn heartbeats_after_a_long_pause_count() {
         let (me, other, incarnation) = (ReplicaId(0), ReplicaId(1), Incarnation(7));

@@ -1,4 +1,4 @@
-//! When a replica that is outside is added: near enough, and not again and again where that fails.
+//! When a replica outside is added to the view. It must be near enough, and must wait longer after each failed attempt.
 
 use std::time::Duration;
 
@@ -7,22 +7,23 @@ use crate::replica::Replica;
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, ReplicaSet, Seq};
 
-/// A replica is a member for a moment where it is removed again this soon, in view timeouts.
+/// An attempt to join has failed if the replica is removed again within this many view timeouts.
 const MOMENT: u32 = 10;
 
-/// How many round trips a view waits for a replica that fetches long entries. On a slow link, `join_bound` alone would be seconds.
+/// How many round trips a view waits for a replica that fetches long entries. On a slow link, `join_bound` alone would be
+/// seconds.
 const JOIN_ROUND_TRIPS: u64 = 8;
 
 /// When a replica may be added again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Readmission {
-    /// Its failed attempts to join: it was there and was not added, or was removed again soon.
+    /// Its failed attempts to join: it was reachable but was not added, or was removed again soon.
     failed: Times,
-    /// When what it was to send did not come ([`super::withholding`]).
+    /// How often data that it should have sent did not arrive ([`super::withholding`]).
     pub(super) withheld: Times,
     member_since: Option<Instant>,
     pub(super) not_before: Instant,
-    /// How far it had delivered when it was removed though it was there, the first of several times.
+    /// How far it had delivered when it was first left out of a view although it was reachable.
     left_with: Option<Seq>,
 }
 
@@ -34,19 +35,19 @@ pub(super) struct Times {
 }
 
 impl Times {
-    /// Long quiet forgives.
+    /// The count, or 0 after a long time without another occurrence.
     pub(super) fn lately(self, now: Instant, unit: Duration) -> u32 {
         if now.since(self.last) > unit * 30 { 0 } else { self.count }
     }
 
-    /// It happened again. Gives how long to wait before the next time: not at all after the first two, then for twice as
-    /// long each time.
+    /// It happened again. Returns how long to wait before the next try: not at all after the first two, then twice as long
+    /// each time.
     pub(super) fn again(&mut self, now: Instant, unit: Duration) -> Duration {
         *self = Self { count: self.lately(now, unit) + 1, last: now };
         self.wait(now, unit)
     }
 
-    /// How long to wait after so many times.
+    /// How long to wait at the present count.
     pub(super) fn wait(self, now: Instant, unit: Duration) -> Duration {
         match self.lately(now, unit).saturating_sub(2).min(6) {
             0 => Duration::ZERO,
@@ -56,8 +57,8 @@ impl Times {
 }
 
 impl Readmission {
-    /// What it was to send did not come: it is kept out for a while, and longer the next time.
-    /// Says whether that is news: it is noted once in `unit`.
+    /// Data that it should have sent did not arrive. It is kept out for a while, and longer the next time. Returns whether
+    /// this was counted, which happens at most once in `unit`.
     pub(super) fn keep_out(&mut self, now: Instant, unit: Duration) -> bool {
         let news = self.withheld.count == 0 || now.since(self.withheld.last) > unit;
         if news {
@@ -67,7 +68,7 @@ impl Readmission {
         news
     }
 
-    /// It is a member of a new view, or is not, though it was `there` and near enough.
+    /// Notes whether it is a member of a new view. `there` says that it was reachable and near enough.
     fn note(&mut self, now: Instant, unit: Duration, is_member: bool, there: bool) {
         if is_member {
             self.member_since.get_or_insert(now);
@@ -77,7 +78,7 @@ impl Readmission {
         let was_member = self.member_since.take();
         let left_soon = was_member.is_some_and(moment);
         if there && was_member.is_some() && self.withheld.lately(now, unit) > 0 {
-            // Another member saw to it that it was removed, though it is there.
+            // Another member had it removed, although it is reachable.
             self.keep_out(now, unit);
         }
         // A view without a replica that must still wait is no further failure. It starts the wait again, though, so that all
@@ -160,7 +161,7 @@ impl Replica {
         ids.collect()
     }
 
-    /// For how long a replica that is here, and no member, is not added yet, since that failed lately.
+    /// How much longer a replica outside the view must wait, because its attempts to join failed lately.
     pub(super) fn kept_out_for(&self, id: ReplicaId, now: Instant) -> Option<Duration> {
         let view = self.status.view()?;
         let waits = self.detector.readmission[id.index()].not_before.since(now);
@@ -172,7 +173,7 @@ impl Replica {
         self.detector.readmission[id.index()].failed.lately(now, self.config.view_timeout)
     }
 
-    /// Takes in who is no member of the new view: again and again means waits that double.
+    /// Notes which voters are not members of the new view. If that happens repeatedly, their waits double.
     pub(in crate::replica) fn note_absent(&mut self, now: Instant, view: &View) {
         if planted!(self, EagerReadmission) {
             return;
@@ -201,7 +202,7 @@ impl Replica {
 mod tests {
     use super::*;
 
-    /// Members that saw different refusals take one in at the same time: each time stops all.
+    /// Members that saw different failures must admit a replica at the same time, because each attempt stops all of them.
     #[test]
     fn one_that_is_kept_out_waits_with_all_and_not_for_ever() {
         let second = Duration::from_secs(1);

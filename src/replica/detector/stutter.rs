@@ -1,8 +1,8 @@
-//! Replicas that stand still again and again: a process that gets too little of a processor, a machine that swaps. All wait
-//! for each of their turns, so the ring is as slow as they are, and they are never silent for long.
+//! Replicas that pause again and again: a process that gets too little CPU, or a machine that swaps. They are never silent
+//! for long. But all members wait for each of their turns, so the ring is as slow as they are.
 //!
-//! The rule: a member that stands still for more than a fifth of the time is removed, once that comes to a second in all, if
-//! there is a majority of members that are four times as steady; and it is added again once it has gone on steadily.
+//! The rule: a member is removed if it is paused for more than a fifth of the time, that amounts to a second in all, and a
+//! majority of members is four times as steady. It is added again once it has run steadily.
 
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, Seq};
 use crate::wire::Heard;
 
-/// What is so for one part in so many of the time is forgiven.
+/// Pauses of up to the elapsed time divided by this are forgiven.
 const FORGIVEN: u32 = 5;
-/// A member is steady if what is amiss with it is one part in so many of what another one stands still.
+/// A member counts as steady if its own pauses and lag are at most the suspect's pauses divided by this.
 const STEADIER: u32 = 4;
 
-/// For how long something was so lately: a leaky bucket.
+/// For how long a condition held lately: a leaky bucket.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lately {
     level: Duration,
@@ -25,12 +25,12 @@ struct Lately {
 }
 
 impl Lately {
-    /// It was so for a while longer. More than `most` is not remembered.
+    /// The condition held for `longer`. The level never exceeds `most`.
     fn add(&mut self, now: Instant, longer: Duration, most: Duration) {
         *self = Self { level: (self.level(now) + longer).min(most), at: now };
     }
 
-    /// It counts as having been so for `least` by now; when it was so last stays as it is.
+    /// Raises the present level to at least `least`, without changing when the condition last held.
     fn raise(&mut self, now: Instant, least: Duration) {
         self.level = self.level.max(least + now.since(self.at) / FORGIVEN);
     }
@@ -40,7 +40,7 @@ impl Lately {
     }
 }
 
-/// How all replicas go on, this one too.
+/// How steadily all replicas run, this one included.
 #[derive(Debug)]
 pub(super) struct Steadiness {
     replicas: Vec<Steady>,
@@ -48,13 +48,13 @@ pub(super) struct Steadiness {
     delivered: Seq,
 }
 
-/// How one goes on.
+/// How steadily one replica runs.
 #[derive(Clone, Copy, Debug, Default)]
 struct Steady {
-    /// When anybody heard it last, as far as is known here: where only one link is bad the others hear it.
+    /// When any replica last heard it, as far as is known here. If only one link is bad, the others still hear it.
     heard: Instant,
     stood_still: Lately,
-    /// Lately it had not made durable what was delivered: without others it would hold up all.
+    /// For how long its disk lagged behind what was delivered. If a majority needed it, it would hold up all members.
     lagged: Lately,
 }
 
@@ -69,15 +69,15 @@ impl Steadiness {
 }
 
 impl Replica {
-    /// This replica may have stood still itself, if its heartbeat is overdue: what it did not hear meanwhile is nobody else's
-    /// doing.
+    /// If this replica's heartbeat is overdue, it may have been paused itself. The others are not to blame for what it did
+    /// not hear meanwhile.
     pub(in crate::replica) fn note_own_pause(&mut self, now: Instant) {
         let late = now.since(self.detector.heartbeat_due);
         if late <= self.config.heartbeat_interval / 2 {
             return;
         }
         let own = &mut self.detector.steadiness.replicas[self.me.id.index()];
-        // All that waited is taken in before the heartbeat is sent: it counts once.
+        // All waiting events are handled before the heartbeat is sent. The pause must count only once.
         let stood_still = late.min(now.since(own.heard)).min(self.config.silence);
         own.stood_still.add(now, stood_still, self.config.view_timeout * 2);
         own.heard = now;
@@ -85,20 +85,20 @@ impl Replica {
         others.filter(|one| one.heard > Instant::default()).for_each(|one| one.heard = now);
     }
 
-    /// Another replica was heard, here or by a third: when it was heard before tells whether it stood still.
+    /// Another replica was heard, here or by a third one. The gap since it was last heard shows whether it was paused.
     pub(in crate::replica) fn note_heard(&mut self, now: Instant, id: ReplicaId, at: Instant) {
         let expected = self.config.heartbeat_interval * 2;
         let one = &mut self.detector.steadiness.replicas[id.index()];
         let gap = at.since(one.heard);
         if gap > expected && one.heard > Instant::default() {
-            // For what is longer it was suspected.
+            // A gap beyond the silence timeout made it a suspect anyway.
             let stood_still = gap.min(self.config.silence) - expected;
             one.stood_still.add(now, stood_still, self.config.view_timeout * 2);
         }
         one.heard = one.heard.max(at);
     }
 
-    /// Another replica says whom it heard, and how long ago.
+    /// Another replica says which replicas it heard, and how long ago.
     pub(super) fn note_heard_by_others(&mut self, now: Instant, heard: &[Heard]) {
         for Heard { replica, held_for, .. } in heard {
             if *replica != self.me.id {
@@ -107,7 +107,7 @@ impl Replica {
         }
     }
 
-    /// Sees, once in each heartbeat interval, whose disk is behind what was delivered an interval ago.
+    /// Once in each heartbeat interval, notes the members whose disks are behind what was delivered an interval ago.
     pub(in crate::replica) fn watch_disks(&mut self, now: Instant) {
         let Some(view) = self.status.view() else {
             return;
@@ -127,17 +127,16 @@ impl Replica {
         self.detector.steadiness.delivered = self.log.delivered_through();
     }
 
-    /// Whether a member is to be removed because it stands still again and again, now as before.
+    /// Whether a member must be removed because it pauses again and again, and has just done so.
     pub(super) fn stutters(&self, id: ReplicaId, view: &View, now: Instant) -> bool {
-        // Where syncs take long a change of view costs more than it gains.
+        // If syncs take long, a change of view costs more than it gains.
         let bound = self.config.view_timeout.max(self.sync_time.bound() * 10);
         let last = self.detector.steadiness.replicas[id.index()].stood_still.at;
         now.since(last) < self.config.view_timeout / 2 && self.is_unsteady(id, view, now, bound)
     }
 
-    /// A member is removed. If it stood still just now, as far as this replica has seen, it counts as more unsteady than one that may
-    /// be added, though less than one that has to be removed: others may have watched it for longer, and would remove it again
-    /// at once.
+    /// A member was removed. If this replica saw it pause just now, its level is raised: too high to be added, but too low
+    /// to be removed. Other members may have watched it for longer, and would remove it again at once.
     pub(super) fn take_for_unsteady(&mut self, id: ReplicaId, now: Instant) {
         let unit = self.config.view_timeout;
         let stood_still = &mut self.detector.steadiness.replicas[id.index()].stood_still;
@@ -146,8 +145,8 @@ impl Replica {
         }
     }
 
-    /// Whether a replica stood still for more than `bound` lately, while a majority of the members goes on steadily, and gets
-    /// on without it.
+    /// Whether a replica was paused for more than `bound` lately, while a majority of the members runs steadily and makes
+    /// progress without it.
     pub(super) fn is_unsteady(
         &self,
         id: ReplicaId,

@@ -14,20 +14,20 @@ pub(super) struct Stall {
     since: Option<(HeldUp, Instant)>,
     /// The first number that is durable here and not delivered, and since when.
     undelivered: Option<(Seq, Instant)>,
-    /// How often this replica had a view end lately for what it waited for. Where that comes again and again, it is more
+    /// How often this replica lately ended a view because a member held up the ring. If that keeps happening, it is more
     /// likely that its own messages do not get out.
     accusations: Times,
 }
 
 impl Stall {
-    /// What waits now is not measured: nobody watched all the while.
+    /// Discards the running measurements, because they were interrupted.
     pub(super) fn reset(&mut self) {
         (self.since, self.undelivered) = (None, None);
     }
 }
 
 impl Replica {
-    /// Why another replica cannot be talked with, if it cannot.
+    /// Why another replica is unreachable or leaving, if it is.
     pub(in crate::replica) fn unreachable(&self, id: ReplicaId, now: Instant) -> Option<Suspicion> {
         if self.peers.is_leaving(id) {
             return Some(Suspicion::Leaving);
@@ -95,19 +95,19 @@ impl Replica {
         view.members.iter().filter(|member| member.id != self.me.id).filter_map(judge).collect()
     }
 
-    /// What a single member has held up for longer than it may.
+    /// What a single member has held up for longer than allowed.
     fn held_for_too_long(&self, now: Instant) -> Option<HeldUp> {
         let (held, since) = self.detector.stall.since?;
         let longer = self.detector.stall.accusations.wait(now, self.config.view_timeout);
         (now.since(since) > self.config.slot_timeout + longer).then_some(held)
     }
 
-    /// Whether what is durable here waits for others' acks for longer than that.
+    /// Whether an entry that is durable here has waited for others' acks for longer than `long`.
     pub(super) fn is_undelivered_for(&self, now: Instant, long: Duration) -> bool {
         self.detector.stall.undelivered.is_some_and(|(_, since)| now.since(since) > long)
     }
 
-    /// This replica proposes a view: it may be for what it waits for.
+    /// This replica proposes a view. Counts it if a member that holds up the ring may be the reason.
     pub(in crate::replica) fn note_accusation(&mut self, now: Instant) {
         if self.held_for_too_long(now).is_some() {
             self.detector.stall.accusations.again(now, self.config.view_timeout);
@@ -135,7 +135,7 @@ impl Replica {
             return None;
         }
         if !self.is_near_delivered(next) {
-            // A majority does not ack: there is nobody to go on with.
+            // No majority acks, so removing one member would not help.
             return None;
         }
         if !self.is_near_stable(next) {

@@ -14,25 +14,25 @@ pub(crate) enum Suspicion {
     Leaving,
     /// Datagrams to it came back refused.
     Refused,
-    /// It was not heard for so long.
+    /// It was not heard for this long.
     Silent(Duration),
     /// It says that it does not hear this replica.
     Deaf,
     /// It was started again.
     Restarted,
-    /// This replica is connected to a majority that it is not connected to.
+    /// This replica is in a fully connected majority without it.
     CutOff,
-    /// It is not in the view yet, so long after the others.
+    /// It is still not in the view, long after the others.
     NotInView,
-    /// It promised another view, which does not come to be.
+    /// It promised another view, which has not been formed.
     Elsewhere,
     /// It does not give out a number though it is its turn.
     HoldsTurn(Seq),
     /// It does not ack, and everybody waits for it.
     HoldsAcks(Seq),
-    /// It stands still again and again, though never for long.
+    /// It pauses again and again, though never for long.
     Stutters,
-    /// Nothing goes on, and what it was to send did not come lately: most likely it is that again.
+    /// The ring has stopped, and its data failed to arrive lately. That is the most likely cause again.
     Withholds,
 }
 
@@ -64,7 +64,7 @@ pub(super) enum HeldUp {
     Acks(Seq),
 }
 
-/// How the view goes on, as this replica sees it.
+/// The view's progress, as this replica sees it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Progress {
     /// How long this replica has been in the view.

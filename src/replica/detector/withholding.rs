@@ -1,6 +1,6 @@
-//! Replicas whose messages and entries do not get out, though all that is short does: a tunnel or a wrong MTU on the way
-//! drops long datagrams. Such a one seems whole. Its log may be the greatest, since nobody else can get its last entries, and
-//! each view that is to begin after that log fails (docs/internals/protocol.md, V8).
+//! Replicas whose messages and entries do not get out, although their short datagrams do: a tunnel or a wrong MTU drops long
+//! ones. Such a replica seems healthy. Its log may be the greatest, since no other replica can get its last entries. Each
+//! view that chooses that log then fails (docs/internals/protocol.md, V8).
 
 use crate::replica::Replica;
 use crate::replica::status::Status;
@@ -8,7 +8,7 @@ use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, ReplicaSet, Seq, ViewNumber};
 
 impl Replica {
-    /// What this replica was to send did not come.
+    /// Data that replica `id` should have sent did not arrive.
     pub(in crate::replica) fn note_withheld(&mut self, now: Instant, id: ReplicaId) {
         if self.detector.readmission[id.index()].keep_out(now, self.config.view_timeout) {
             tracing::warn!(
@@ -18,7 +18,7 @@ impl Replica {
         }
     }
 
-    /// A view cannot be installed here: where entries are lacking, a replica that surely had them may be the reason.
+    /// A view cannot be installed here. If entries are missing, the source of the chosen log may be to blame.
     pub(in crate::replica) fn judge_source(&mut self, now: Instant) {
         if let Status::Installing(install) = &self.status
             && self.log.ordered_through() < install.fetch.last
@@ -28,16 +28,17 @@ impl Replica {
         }
     }
 
-    /// A replica that lacks nothing of the chosen log itself, or is no member, learns only by own proposals that fail that
-    /// others cannot get it.
+    /// A replica that has the whole chosen log, or is no member, fetches nothing. It learns that others cannot get that log
+    /// only when its own proposals fail.
     pub(in crate::replica) fn judge_last_proposal(&mut self, now: Instant) {
         if let Some((source, number, start)) = self.pending_change.take_failed() {
             self.blame(now, source, number, start);
         }
     }
 
-    /// A view that was to begin at `start`, after the log of `source`, failed: unless others have that log, or its
-    /// holder is not there any more, it cannot be had. One that has promised less than that view has lost its disk since.
+    /// A view failed that should have begun at `start`, after the log of `source`. Blames the source, unless the view's
+    /// first entry was delivered somewhere or the source is not connected. A source that has promised less than that view
+    /// has lost its disk since, and is not blamed either.
     fn blame(&mut self, now: Instant, source: ReplicaId, number: ViewNumber, start: Seq) {
         let delivered = self.peers.delivered_by_members().max(self.log.delivered_through());
         let is_there = self.connected(now).contains(source);
@@ -47,18 +48,18 @@ impl Replica {
         }
     }
 
-    /// How often that was so lately.
+    /// How often a replica withheld data lately.
     pub(in crate::replica) fn times_withheld(&self, id: ReplicaId, now: Instant) -> u32 {
         self.detector.readmission[id.index()].withheld.lately(now, self.config.view_timeout)
     }
 
-    /// Those of which it was so lately.
+    /// The replicas that withheld data lately.
     pub(in crate::replica) fn withholding(&self, now: Instant) -> ReplicaSet {
         let ids = self.replicas();
         ids.filter(|id| self.times_withheld(*id, now) > 0).collect()
     }
 
-    /// Those that are to be no members yet, because of that.
+    /// The replicas that must not be members yet, because they withheld data.
     pub(in crate::replica) fn kept_out(&self, now: Instant) -> ReplicaSet {
         let ids = self.replicas();
         let waits = |id: &ReplicaId| {

@@ -1,9 +1,9 @@
-//! The first start of a cluster (docs/internals/protocol.md, D2). A new disk draws an id. Once all replicas say that
-//! their disks are new, and which, each notes these disks and takes part. A replica with a new disk that comes later is told which
-//! disks those were: if its own is not among them, what was on it is lost.
+//! The first start of a cluster (docs/internals/protocol.md, D2). A new disk draws an id. Once all replicas have announced
+//! new disks, each records their ids and takes part. A replica that comes later with a new disk is told those ids. If its
+//! own is not among them, its earlier disk was lost.
 //!
-//! Each says which disks it has heard of, and goes on only when all say the same: one that has gone on with other disks
-//! never said so.
+//! Each replica says which disks it has heard of, and proceeds only when all say the same. A replica that has proceeded with
+//! other disks never said that.
 
 use crate::entry::{DiskState, Record};
 use crate::event::Effect;
@@ -12,19 +12,19 @@ use crate::replica::Replica;
 use crate::types::{DiskId, Instant, MAX_SLOTS, ReplicaId, Seq, ViewNumber, in_words};
 use crate::wire::Chunk;
 
-/// The disks that each other replica with a new one last said it has heard of; its own among them.
+/// For each other replica with a new disk, the disks that it last said it has heard of, its own included.
 #[derive(Debug, Default)]
 pub(crate) struct NewDisks([Vec<DiskId>; MAX_SLOTS]);
 
 impl NewDisks {
-    /// The disk of another replica, if that is new; 0 where it is not known.
+    /// The disk of another replica, if that is new; 0 if it is not known.
     fn of(&self, id: ReplicaId) -> DiskId {
         self.0[id.index()].get(id.index()).copied().unwrap_or(DiskId(0))
     }
 }
 
 impl Replica {
-    /// Gives a new disk its id; goes on once all have the same word of all disks.
+    /// Gives a new disk its id. Proceeds once all replicas report the same disks.
     pub(super) fn watch_new_disk(&mut self, effects: &mut Vec<Effect>) {
         if self.own_disk.id.is_none() {
             let id = DiskId(self.own_disk.seed | 1);
@@ -46,14 +46,14 @@ impl Replica {
         }
     }
 
-    /// The new disks that are known, by replica; 0 where none is.
+    /// The new disks that are known, by replica; 0 if none is.
     fn new_disks(&self) -> Vec<DiskId> {
         let own = self.own_disk.id.unwrap_or(DiskId(0));
         let of = |id| if id == self.me.id { own } else { self.own_disk.others_new.of(id) };
         self.replicas().map(of).collect()
     }
 
-    /// Says which new disks there are, as long as its one is.
+    /// Announces the known new disks, as long as this replica's disk is new.
     pub(in crate::replica) fn tell_new_disks(&mut self) {
         if self.own_disk.state == DiskState::New
             && self.own_disk.id.is_some()
@@ -78,14 +78,14 @@ impl Replica {
             let before = self.new_disks();
             self.own_disk.others_new.0[from.index()] = disks;
             if self.new_disks() != before {
-                // What this replica has heard of is waited for.
+                // The others are waiting for this replica's list.
                 self.detector.hurry_heartbeat(now);
             }
         } else if self.knows_of_start() {
             let disks = self.own_disk.first_disks.clone();
             self.outbox.for_one_once(from, Chunk::Formatted { disks });
         } else {
-            // Nobody may ever have started the cluster: for people.
+            // The cluster may never have been started. This is kept only for the status text.
             self.own_disk.others_new.0[from.index()] = disks;
         }
     }
@@ -98,9 +98,9 @@ impl Replica {
         })
     }
 
-    /// Whether the cluster was surely started before: a disk that is lost need never have been part of one.
+    /// Whether the cluster was certainly started before. A lost disk does not prove that.
     fn knows_of_start(&self) -> bool {
-        // And an operator may have accepted that there is nothing on it.
+        // Nor does an accepted disk, if its log is empty.
         let sound = self.own_disk.state == DiskState::Sound
             || self.own_disk.state == DiskState::Accepted && self.log.ordered_through() > Seq(0);
         (sound || !self.own_disk.first_disks.is_empty()) && self.own_disk_is_durable()

@@ -1,7 +1,7 @@
-//! A lost disk (docs/internals/protocol.md, D3). A replica that may lack what it once said it has takes no part until it
-//! has asked the others. Who answers lets nothing of the asker's earlier incarnations count any more, durably, before it does.
-//! So many are asked that each majority of which the asker was a part has one that answers: what the asker can have
-//! promised, one of them has promised, and the greatest log among theirs has all that the asker's acks can have
+//! A lost disk (docs/internals/protocol.md, D3). A replica that may lack what it once promised or acked takes no part until
+//! it has asked the others. Before a replica answers, it durably fences off the asker's earlier incarnations. The asker
+//! needs an answer from at least one replica of every majority that it can have been part of. So whatever it can have
+//! promised, one of those replicas has promised too. And the greatest of their logs has all that its acks can have
 //! committed.
 
 use std::cmp::Ordering;
@@ -30,8 +30,8 @@ impl Recovering {
         self.again.due()
     }
 
-    /// The answers that count. Who lost its disk since does not hold any more what it answered with, as others say that
-    /// answered later; it is asked again.
+    /// The answers that count. A later answer can show that a replica has lost its disk since it answered. That replica no
+    /// longer holds what it reported, and is asked again.
     fn counting(&self) -> impl Iterator<Item = &Answer> {
         let answers = || self.answers.iter().flatten();
         let fences = move || answers().flat_map(|answer| &answer.fences);
@@ -62,13 +62,13 @@ fn are_enough(others: ReplicaSet, voters: ReplicaSet) -> bool {
 /// What one other replica answered.
 #[derive(Clone, Debug)]
 struct Answer {
-    /// Who answered, in which incarnation.
+    /// The replica that answered, and its incarnation.
     from: Member,
     promised: ViewNumber,
     /// Its last entry's view and number.
     end: (ViewNumber, Seq),
     fences: Vec<Member>,
-    /// Who votes in its view.
+    /// The voters of its view.
     voters: ReplicaSet,
 }
 
@@ -82,7 +82,7 @@ impl Replica {
         let recovering = &mut self.own_disk.recovering;
         let timeout = self.config.view_timeout * 60;
         if *recovering.stale.get_or_insert(now + timeout) <= now {
-            // Should one have answered what is not so, it is not for ever.
+            // If an answer was false, it must not count for ever.
             (recovering.answers, recovering.stale) = (Default::default(), None);
         }
         recovering.again.start(now);
@@ -96,8 +96,8 @@ impl Replica {
         }
     }
 
-    /// Another replica lost its disk. It is answered by a member whose view's beginning is delivered, and of whose view no
-    /// incarnation of it is a member: then its earlier ones can be part of nothing any more.
+    /// Another replica lost its disk. Only a member answers whose view has delivered its first entry and contains no
+    /// incarnation of the asker. The asker's earlier incarnations can then no longer take part in anything.
     pub(in crate::replica) fn on_recover(&mut self, from: Member, effects: &mut Vec<Effect>) {
         if let Status::Changing(Change { proposal: Some(proposal), .. }) = &mut self.status {
             // It promised before it knew what its disk lacks.
@@ -135,10 +135,10 @@ impl Replica {
         voters: Option<ReplicaSet>,
     ) {
         let fence = fences.iter().find(|fence| fence.id == self.me.id);
-        // An answer to an earlier incarnation says nothing of what was promised and acked between.
+        // An answer to an earlier incarnation says nothing about what was promised and acked since.
         let of_this_incarnation =
             fence.is_some_and(|fence| fence.incarnation == self.me.incarnation);
-        // An incarnation that leaves none to come after it is a lie.
+        // An incarnation so high that it leaves no numbers for later ones must be false.
         let plausible = fences.iter().all(|fence| fence.incarnation.0 < MAX_NUMBER / 2);
         if self.own_disk.state == DiskState::Lost && of_this_incarnation && plausible {
             let voters = voters.unwrap_or_else(|| self.first_voters());
@@ -147,7 +147,7 @@ impl Replica {
         }
     }
 
-    /// Takes part again once enough have answered, and all that they have was delivered here, or something later was.
+    /// Takes part again once enough replicas have answered, and this one has delivered their greatest log or a later one.
     pub(super) fn watch_recovery(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if !self.own_disk_is_durable() {
             return;
@@ -160,11 +160,11 @@ impl Replica {
         if (self.log.delivered_view(), through).cmp(&end) == Ordering::Less {
             return;
         }
-        // If this replica acked a body, one of so many others has it.
+        // If this replica acked a body, at least one of that many others has it.
         if !self.has_bodies_unless_denied(|deniers| are_enough(deniers, voters)) {
             return;
         }
-        // Until a change is in force, the voters before can be the only ones that have it.
+        // Until a change is in force, the former voters can be the only ones that have it.
         if !self.log.configuration().former.is_empty() && !self.has_bodies_that_others_have(now) {
             return;
         }
@@ -186,8 +186,8 @@ impl Replica {
         self.own_disk.settled = true;
     }
 
-    /// The greatest log of those who answered and its voters, once enough of these have. That holds also if this replica is not
-    /// among them: it may have been added since (docs/internals/members.md, A8).
+    /// The end of the greatest log among the answers, and that log's voters, once enough of them have answered. This applies
+    /// even if this replica is not one of them: it may have been added since (docs/internals/members.md, A8).
     fn greatest_answer(&self) -> Option<((ViewNumber, Seq), ReplicaSet)> {
         let &Answer { end, mut voters, .. } = self.own_disk.recovering.greatest()?;
         if planted!(self, AnswersByCommandLine) {
@@ -246,7 +246,7 @@ mod tests {
     use crate::types::{Incarnation, Instant, ReplicaId};
     use crate::wire::{ClusterId, ClusterKey};
 
-    /// Else an earlier incarnation could still be part of something. No simulated run has come to where that shows.
+    /// Otherwise, an earlier incarnation could still take part in something. No simulated run has reached that case.
     #[test]
     fn who_lost_its_disk_is_answered_from_a_view_that_works_without_any_life_of_it() {
         let (me, lost) = (ReplicaId(0), ReplicaId(1));

@@ -2,9 +2,9 @@
 //!
 //! ```text
 //! own_disk     the disk's state: new, sound or lost
-//! first_start  all disks are new                                   NEWDISKS, FORMATTED
-//! old_copy     the others reveal that the disk is an old copy      KNOWN
-//! lost         it recovers from the others                         RECOVER, RECOVERY
+//! first_start  all disks are new                                 NEWDISKS, FORMATTED
+//! old_copy     the others reveal that the disk is an old copy    KNOWN
+//! lost         it recovers from the others                       RECOVER, RECOVERY
 //! ```
 
 mod first_start;
@@ -24,27 +24,28 @@ use crate::wire::{Chunk, Header};
 #[derive(Debug, Default)]
 pub(crate) struct OwnDisk {
     state: DiskState,
-    /// The write that makes the state durable; 0 where this incarnation began with it.
+    /// The write that makes the state durable; 0 if this incarnation began in that state.
     since: u64,
     /// The id of a new disk, once it has one.
     id: Option<DiskId>,
-    /// The disks of all replicas when the cluster was first started; none where that is not known.
+    /// The disks of all replicas when the cluster was first started; none if that is not known.
     first_disks: Vec<DiskId>,
-    /// Which new disks the others said that there are, last.
+    /// The new disks that the others last reported.
     others_new: NewDisks,
     /// What others say while it is lost.
     recovering: Recovering,
     /// What it held when this incarnation began.
     began: Option<Began>,
-    /// Whether what others know of earlier incarnations counts no more: enough of them answered for it, or an operator did.
+    /// Whether to ignore what others know of earlier incarnations, because the disk has recovered or an operator accepted
+    /// the loss.
     settled: bool,
-    /// Whose word of what it must hold came in this incarnation.
+    /// The replicas that have told this incarnation what the disk must hold.
     checked_by: ReplicaSet,
-    /// An incarnation of this replica that is not before this one, but is known to others.
+    /// A later incarnation of this replica that others know of.
     outlived_by: Option<Incarnation>,
     /// Random bits for its id, should it be new.
     seed: u64,
-    /// Whether storage waits for room.
+    /// Whether storage is waiting for free space.
     full: bool,
     /// What the others said that they hold, in any view.
     heard: Heard,
@@ -55,7 +56,7 @@ impl OwnDisk {
         Self { seed, ..Self::default() }
     }
 
-    /// What it is good for, durably or not.
+    /// The disk's state, which may not be durable yet.
     pub(crate) fn state(&self) -> DiskState {
         self.state
     }

@@ -1,9 +1,9 @@
-//! What replicas know of what others must have on their disks, and say to those that are in no view with them. So one that
-//! was given an old copy of its disk hears of it before it takes part again.
+//! Replicas track what the others must have on their disks, and tell those that are not in their view. So a replica that was
+//! started with an old copy of its disk finds out before it takes part again.
 //!
-//! Exact, and no guess: a replica has promised every view that it says it promised, proposes or is in, durably, before it
-//! said so; and has all that it acked in a view until it promised a later one. What is in the log survives restarts of
-//! those who know; what was heard is remembered as long as they run.
+//! This is exact, not a guess. A replica says that it promised, proposes or is in a view only once that promise is durable.
+//! And it keeps all that it acked in a view until it promises a later one. What a replica knows from its log survives a
+//! restart; what it only heard lasts as long as it runs.
 
 use super::own_disk::Began;
 use crate::entry::DiskState;
@@ -13,17 +13,17 @@ use crate::replica::Replica;
 use crate::types::{Incarnation, Instant, MAX_SLOTS, Member, ReplicaId, Seq, ViewNumber};
 use crate::wire::{Chunk, Header, Known};
 
-/// What each replica was heard to say in this incarnation of ours that it holds durably.
+/// What each replica has reported as durable during this incarnation.
 #[derive(Debug)]
 pub(crate) struct Heard([Said; MAX_SLOTS]);
 
-/// What one said.
+/// What one replica reported.
 #[derive(Clone, Copy, Debug)]
 struct Said {
     /// The highest view that it was in, how far it acked in that, and in which incarnation.
     acked: (ViewNumber, Seq, Incarnation),
-    /// The highest view that it promised in its last incarnation that said that it promised any: a replica that lost its disk may promise
-    /// less than before once it has recovered.
+    /// Its last incarnation that reported a promise, and the highest promise of that incarnation. A replica that has
+    /// recovered from a lost disk may promise less than before.
     promised: (Incarnation, ViewNumber),
 }
 
@@ -37,7 +37,7 @@ impl Default for Heard {
 }
 
 impl Heard {
-    /// A replica says something: who is in a view has promised it, and so has who proposes it.
+    /// Notes what a datagram proves. A replica that is in a view, or proposes one, has promised it.
     pub(crate) fn listen(&mut self, header: &Header, chunks: &[Chunk]) {
         let incarnation = header.incarnation;
         let said = &mut self.0[header.sender.index()];
@@ -64,11 +64,12 @@ impl Heard {
         self.0[id.index()].promised.1
     }
 
-    /// Somebody passes on what it heard or has written down: whom it concerns may not hear that one.
+    /// Another replica passes on what it heard or logged, because the replica concerned may not hear it.
     fn learn(&mut self, known: &Known) {
         let said = &mut self.0[known.member.id.index()];
         said.acked = said.acked.max((known.view, known.acked, known.in_incarnation));
-        // A later incarnation that promised less may have had an old copy of the disk: that is no news to one who knows of more.
+        // A later incarnation that promised less may have had an old copy of the disk. So it does not replace a higher
+        // promise.
         let (incarnation, promised) = said.promised;
         if known.promised_in >= incarnation && known.promised >= promised {
             said.promised = (known.promised_in, known.promised);
@@ -77,10 +78,10 @@ impl Heard {
 }
 
 impl Replica {
-    /// Tells those who are not in this replica's view what is known of them all; and those who may be in it no more, since
-    /// they are not heard: they may hear this one nonetheless, in another incarnation.
+    /// Sends what is known of all replicas to those outside this replica's view. Members that are not heard get it too: they
+    /// may have restarted, and may still hear this replica.
     pub(in crate::replica) fn tell_known(&mut self, now: Instant) {
-        // Before they take this one for silent.
+        // Before they suspect this replica of being silent.
         let long = self.config.silence / 2;
         let incarnations: Vec<Known> = self.replicas().filter_map(|id| self.known_of(id)).collect();
         for id in self.replicas().filter(|id| *id != self.me.id) {
@@ -97,7 +98,7 @@ impl Replica {
         let Said { acked, promised } = self.own_disk.heard.0[id.index()];
         let (view, acked, in_incarnation) = acked.max((logged.view, Seq(0), logged.named));
         let (promised_in, promised) = promised;
-        // What is of an earlier incarnation than was heard is not heeded.
+        // Names the latest known incarnation, because a report to an earlier one does not count as a check.
         let incarnation = logged.fence.max(self.peers.incarnation_of(id).unwrap_or(logged.fence));
         let known = incarnation.0 > 0 || view != ViewNumber::NONE;
         let member = Member { id, incarnation };
@@ -117,13 +118,13 @@ impl Replica {
             return;
         };
         if known.member.incarnation == self.me.incarnation {
-            // Else it may have been said to an earlier incarnation, and come late: before what this one must have.
+            // Any other report may be a late one for an earlier incarnation, and older than what this one must have.
             self.own_disk.checked_by.insert(from);
         }
         let is_of_generation =
             known.member.incarnation.generation() == self.me.incarnation.generation();
         if known.member.incarnation > self.me.incarnation && is_of_generation {
-            // Only a configuration leads to a later tenure: the disk must count as lost first.
+            // Only a configuration leads to a later generation: the disk must count as lost first.
             self.own_disk.outlived_by =
                 self.own_disk.outlived_by.max(Some(known.member.incarnation));
         }
@@ -136,7 +137,7 @@ impl Replica {
         if accepted || self.own_disk.settled || trusted {
             return;
         }
-        // What this incarnation said says nothing of the incarnations before.
+        // What this incarnation said proves nothing about earlier ones.
         let earlier = |incarnation| incarnation < self.me.incarnation;
         let lacks_promise = earlier(known.promised_in) && promised < known.promised;
         let lacks_view = earlier(known.in_incarnation) && promised < known.view;
@@ -163,7 +164,7 @@ impl Replica {
     pub(in crate::replica) fn disk_is_checked(&self, now: Instant) -> bool {
         let all = self.quorum().all().iter().all(|id| id == self.me.id || self.disk_checked_by(id));
         let waited = |began: &Began| now.since(began.at) > self.config.silence;
-        // What is left of a lost disk may not know all voters. They need the time to tell it the configuration.
+        // What is left of a lost disk may not name all voters. They need time to send the configuration.
         all && self.own_disk.state != DiskState::Accepted
             || self.own_disk.began.as_ref().is_some_and(waited)
     }
@@ -212,8 +213,8 @@ mod tests {
         let said = listen(header(7, ViewNumber::NONE), &[Chunk::Prepare { number: view(5) }]);
         assert_eq!(said.promised, (Incarnation(7), view(5)));
         assert_eq!(said.acked.1, Seq(12));
-        // A later incarnation that says less had lost its disk: what the earlier one promised does not count any more. That it
-        // proposes does not hide what the earlier one acked.
+        // A later incarnation that promises less had lost its disk, so the earlier promise no longer counts. Its proposal
+        // does not hide what the earlier incarnation acked.
         let said = listen(header(8, ViewNumber::NONE), &[Chunk::Prepare { number: view(4) }]);
         assert_eq!(said.promised, (Incarnation(8), view(4)));
         assert_eq!(said.acked, (view(3), Seq(12), Incarnation(7)));

@@ -1,5 +1,5 @@
-//! What its disk is good for. One that is new, or that may lack what its replica said it had, takes no part: its
-//! replica neither promises, numbers, acks nor proposes.
+//! The state of this replica's disk. If the disk is new, or may lack what the replica once promised or acked, the replica
+//! takes no part: it does not promise, number, ack or propose.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::replica::Replica;
 use crate::replica::status::Status;
 use crate::types::{DiskId, Incarnation, Instant, Seq, ViewNumber};
 
-/// How often the wait for what others know begins again at most: one that stands still all the time is to take part, too.
+/// How often a pause can restart the wait for the others' reports. A replica that pauses all the time must still take part.
 const MOST_STALLS: u8 = 8;
 
 /// What the disk held when an incarnation began, as far as others can know of it.
@@ -19,7 +19,7 @@ const MOST_STALLS: u8 = 8;
 pub(super) struct Began {
     /// When it began to wait for what the others know.
     pub(super) at: Instant,
-    /// How often it stood still meanwhile.
+    /// How often it was paused meanwhile.
     pub(super) stalls: u8,
     pub(super) promised: ViewNumber,
     /// The last entry's view and number.
@@ -33,7 +33,7 @@ impl OwnDisk {
         self.first_disks = first_disks;
     }
 
-    /// Takes in a record that it held when this incarnation began.
+    /// Applies a record to the disk's state.
     pub(crate) fn replay(&mut self, record: &Record) {
         self.state = self.state.after(record);
         match record {
@@ -43,8 +43,8 @@ impl OwnDisk {
         }
     }
 
-    /// The replica stood still from `since` on. If it was still waiting for what the others know, they were not asked for as
-    /// long as it seems.
+    /// The replica was paused from `since` on. If it was still waiting for the others' reports, it has listened for less
+    /// time than it seems, so the wait starts again.
     pub(crate) fn stood_still(&mut self, now: Instant, since: Instant, silence: Duration) {
         let waits = |began: &&mut Began| {
             since.since(began.at) <= silence && began.at != now && began.stalls < MOST_STALLS
@@ -57,20 +57,21 @@ impl OwnDisk {
 }
 
 impl Replica {
-    /// An incarnation of this replica that is not before this one, but is known to others: its disk or its clock was put back, and
-    /// nothing that it says is heard. It is to begin an incarnation above that one. None while another replica holds its id:
-    /// the next incarnation would take that one's place.
+    /// A later incarnation of this replica that others know of. This replica's disk or clock was set back, so the others
+    /// ignore all that it sends. It must start an incarnation above that one. None while another replica holds its id,
+    /// because the next incarnation would displace that replica.
     pub fn outlived_by(&self) -> Option<Incarnation> {
         self.own_disk.outlived_by.filter(|_| !self.datagrams.id_is_taken())
     }
 
-    /// How many replicas the cluster was first started with; none where storage does not tell, or the list has changed.
+    /// How many replicas the cluster was first started with; none if storage does not tell, or the list has changed.
     pub fn first_replicas(&self) -> Option<usize> {
         let count = self.own_disk.first_disks.len();
         (count > 0 && self.log.configuration().is_first()).then_some(count)
     }
 
-    /// Whether this replica may promise, number, ack and propose: its disk is surely sound, and no other replica has its place.
+    /// Whether this replica can promise, number, ack and propose: its disk is certainly sound, and no other replica has its
+    /// slot.
     pub(in crate::replica) fn takes_part(&self) -> bool {
         let sound = matches!(self.own_disk.state, DiskState::Sound | DiskState::Accepted)
             || planted!(self, LostDiskTakesPart) && self.own_disk.state == DiskState::Lost;
@@ -81,12 +82,12 @@ impl Replica {
             && !self.awaits_configuration()
     }
 
-    /// Whether what the disk is good for is on it.
+    /// Whether the disk's state is durable.
     pub(in crate::replica) fn own_disk_is_durable(&self) -> bool {
         self.writes.durable() >= self.own_disk.since
     }
 
-    /// The disk is something else from now on.
+    /// Changes the disk's state, and writes the record.
     pub(super) fn set_disk(&mut self, record: Record, effects: &mut Vec<Effect>) {
         self.own_disk.replay(&record);
         self.write(record, effects);
@@ -107,7 +108,7 @@ impl Replica {
         }
     }
 
-    /// Brings a disk that is new or lost on its way.
+    /// Advances the first start of a new disk, or the recovery of a lost one.
     pub(in crate::replica) fn watch_own_disk(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         if self.own_disk.began.is_none() {
             let end = (self.log.last_view(), self.log.ordered_through());
@@ -131,12 +132,12 @@ impl Replica {
         }
     }
 
-    /// Whether nothing was ever on the disk, as far as is known: then not even what others delivered belongs there.
+    /// Whether nothing was ever on the disk, as far as is known. Then it must not even store what others delivered.
     pub(in crate::replica) fn has_new_disk(&self) -> bool {
         matches!(self.own_disk.state, DiskState::Empty | DiskState::New)
     }
 
-    /// Why this replica may not take part, if that is so.
+    /// Why this replica cannot take part, if it cannot.
     pub(in crate::replica) fn why_no_part(&self, now: Instant) -> Option<(Reason, String)> {
         if let Some(why) = self.describe_id_in_use() {
             return Some((Reason::IdInUse, why));

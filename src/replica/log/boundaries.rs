@@ -1,5 +1,5 @@
-//! Where the views begin in a log: enough to tell two logs apart, since entries of one number and one view are the
-//! same entry, and so is all before them.
+//! Where the views begin in a log. That is enough to compare two logs: entries with the same number and view are the same,
+//! and so are all entries before them.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,7 @@ const REMEMBERED: usize = 4_096;
 pub(crate) struct Boundaries(VecDeque<Boundary>);
 
 impl Boundaries {
-    /// As another replica told them.
+    /// From the list that another replica sent.
     pub(crate) fn of(boundaries: &[Boundary]) -> Self {
         Self(boundaries.iter().copied().collect())
     }
@@ -35,7 +35,7 @@ impl Boundaries {
         }
     }
 
-    /// There is nothing past `after` any more.
+    /// The entries past `after` were dropped.
     pub(crate) fn drop_after(&mut self, after: Seq) {
         while self.0.back().is_some_and(|last| last.first > after) {
             self.0.pop_back();
@@ -49,7 +49,7 @@ impl Boundaries {
         }
     }
 
-    /// The view of entry `seq`, where that is known; `NONE` for 0. The caller knows where the log ends.
+    /// The view of entry `seq`, if that is known; `NONE` for 0. The caller knows where the log ends.
     pub(crate) fn view_at(&self, seq: Seq) -> Option<ViewNumber> {
         if seq == Seq(0) {
             return Some(ViewNumber::NONE);
@@ -63,8 +63,8 @@ impl Boundaries {
         self.0.iter().skip(self.0.len().saturating_sub(most)).copied().collect()
     }
 
-    /// The boundaries from the one that covers `seq` on: at most `most`, the first ones; and the last number that they
-    /// speak of where the log ends at `last`.
+    /// At most `most` boundaries, starting with the one that covers `seq`. Also returns the last entry that they cover, in a
+    /// log that ends at `last`.
     pub(crate) fn first_from(&self, seq: Seq, last: Seq, most: usize) -> (Vec<Boundary>, Seq) {
         let from = self.covering(seq);
         let some =
@@ -78,8 +78,7 @@ impl Boundaries {
         self.0.partition_point(|boundary| boundary.first <= seq).saturating_sub(1)
     }
 
-    /// The last number, at most `last` and not below `least`, at which both logs have the same view; none where
-    /// nothing from `least` on is the same.
+    /// The last number from `least` through `last` at which both logs have the same view; none if there is no such number.
     pub(crate) fn common_with(&self, other: &Self, least: Seq, last: Seq) -> Option<Seq> {
         let mut seq = last;
         loop {
@@ -87,7 +86,7 @@ impl Boundaries {
             if mine == others {
                 return Some(seq);
             }
-            // Below the later one's beginning both may agree; between there and here they do not.
+            // The logs differ from the later of the two views' beginnings up to here. They may agree below it.
             let begins = |boundaries: &Self| boundaries.0[boundaries.covering(seq)].first;
             seq = Seq(begins(self).max(begins(other)).0 - 1);
             if seq < least {

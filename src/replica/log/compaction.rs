@@ -1,4 +1,4 @@
-//! Snapshots for the sake of room: one that gives a drained backlog's files back, and none that would not fit the memory.
+//! Snapshots and space. A snapshot frees the files of a drained backlog, and none is made that would not fit in memory.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::replica::Replica;
 use crate::service::ServiceState;
 use crate::types::{Instant, ReplicaId, Seq};
 
-/// How often a snapshot is made at most, only to give space back.
+/// The least time between snapshots that are made only to free space.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The same while another replica copies: each snapshot makes its copy start again.
 const INTERVAL_WHILE_SERVING: Duration = Duration::from_secs(60);
@@ -20,7 +20,7 @@ pub(in crate::replica) struct Snapshots {
     asked_with: (Seq, u64),
     /// When another replica last asked for a part of the log's files.
     served_at: Option<Instant>,
-    /// Whether a copy has failed since. Its files may need the room of this replica's log.
+    /// Whether a copy has failed since. Its files may need the space that this replica's log takes.
     copy_failed: bool,
     /// Whether the log, as it was read at the start, passes through a state that does not fit the memory twice.
     is_oversized: bool,
@@ -37,7 +37,7 @@ impl Replica {
         self.snapshots.is_oversized
     }
 
-    /// The start has read some more of the log.
+    /// Recovery has replayed more of the log.
     pub(in crate::replica) fn note_replayed_state(&mut self) {
         self.snapshots.is_oversized |= self.service.state().memory() > self.config.memory / 5 * 2;
         self.note_peak();
@@ -48,7 +48,7 @@ impl Replica {
     }
 
     /// A copy passes through every state since the last snapshot. If `taker` has memory for the present state but not for an
-    /// earlier one, the log is written again. Returns whether its files can be lent now.
+    /// earlier one, the log is written again. Returns whether its files can be served now.
     pub(in crate::replica) fn shrink_for_copy(
         &mut self,
         taker: ReplicaId,
@@ -58,7 +58,7 @@ impl Replica {
         let most = self.space_report_of(taker).map(|it| ServiceState::largest_in(it.memory));
         if most.is_some_and(|most| state <= most && most < self.snapshots.peak) {
             if self.space_report_of(self.me.id).is_some_and(|fill| fill.is_tight) {
-                // The new files would take the room that acks need.
+                // The new files would take the space that acks need.
                 return false;
             }
             tracing::info!(replica = %self.me.id, peer = %taker, "writing the log again, so that a copy fits the memory of that replica");
@@ -122,7 +122,7 @@ mod tests {
     const TAKER: ReplicaId = ReplicaId(1);
     const MEMORY: u64 = 64 << 20;
 
-    /// A drained replica whose state was once so much too large for the taker.
+    /// A drained replica whose state was once `excess` bytes too large for the taker.
     fn source(excess: u64) -> Replica {
         let (config, key) =
             (Config::new(ReplicaId(0), 3).unwrap(), ClusterKey::new(0, &[1; 32], ClusterId(1)));
@@ -134,7 +134,7 @@ mod tests {
         source
     }
 
-    /// Whether it lends its files, and whether it writes its log again.
+    /// Whether it serves its files, and whether it writes its log again.
     fn asked(source: &mut Replica) -> (bool, bool) {
         let mut effects = Vec::new();
         let serves = source.shrink_for_copy(TAKER, &mut effects);

@@ -1,5 +1,5 @@
-//! What delivered entries do to the configuration (docs/internals/members.md, A1). It depends on nothing but the log, so
-//! replicas and snapshots come to the same one.
+//! What delivered entries do to the configuration (docs/internals/members.md, A1). It depends only on the log, so all
+//! replicas and snapshots arrive at the same one.
 
 use crate::entry::Configuration;
 use crate::operation::{Command, Configure, Objection};
@@ -72,7 +72,8 @@ impl Configuration {
         if next.is_too_long() { Err(Objection::TooLong) } else { Ok(next) }
     }
 
-    /// Each place that gets an address begins a tenure (A10). Replicas that leave keep theirs while they are needed.
+    /// Each slot that gets a new address begins a generation (A10). Replicas that leave keep their slots while they are
+    /// needed.
     fn give_places(&mut self, list: &List) -> Result<(), Objection> {
         let leaving = (self.voters | self.former) - self.wanted;
         for (id, address) in list {

@@ -1,4 +1,4 @@
-//! The bytes of a snapshot, wherever what it holds is: in a snapshot that was read or folded, or in a running replica.
+//! Encodes a snapshot. Its contents come from a snapshot that was read or folded, or from a running replica.
 
 use std::io;
 
@@ -33,11 +33,11 @@ pub(super) struct Contents<'a> {
     pub(super) drops_loose: bool,
 }
 
-/// What is given each part.
+/// The callback that receives each part.
 type Each<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
 
 impl Contents<'_> {
-    /// All of it, to be put in the place of a log; with the state's parts, if they were encoded ahead.
+    /// Encodes everything as a replacement for a log. `state` has the state's parts, if they were encoded ahead.
     pub(super) fn to_replacement(&self, state: Vec<Vec<u8>>) -> Replacement {
         let mut parts = in_memory(|each| self.encode_all_but_state(each));
         parts.extend(if state.is_empty() { self.state_in_parts() } else { state });
@@ -55,7 +55,7 @@ impl Contents<'_> {
         }
     }
 
-    /// Gives all of it to `each`, in the parts that `snapshot` tells of.
+    /// Passes everything to `each`, in the parts that `snapshot` describes.
     ///
     /// # Errors
     /// Those of `each`.
@@ -120,7 +120,7 @@ fn of_state(each: Each<'_>) -> impl FnMut(&[u8]) -> io::Result<()> {
     }
 }
 
-/// The parts that are given, one after the other.
+/// Collects the parts that `encode` produces.
 fn in_memory(encode: impl FnOnce(Each<'_>) -> io::Result<()>) -> Vec<Vec<u8>> {
     let mut parts = Vec::new();
     let mut each = |part: &[u8]| {

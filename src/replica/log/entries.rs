@@ -1,5 +1,5 @@
-//! The log as it is in memory: entries in order, without gaps. What storage has of it beyond that is behind
-//! `trimmed_through`, and delivered.
+//! The log in memory: entries in order, without gaps. Entries through `trimmed_through` are delivered, and only storage has
+//! them.
 
 use super::boundaries::Boundaries;
 use super::incarnations::Incarnations;
@@ -28,15 +28,15 @@ pub(crate) struct Log {
     boundaries: Boundaries,
     /// Each origin's last message in the log.
     last_names: LastNames,
-    /// What is known of the replicas' incarnations: what its entries say, dropped ones too, and more.
+    /// What is known of the replicas' incarnations, from entries (even dropped ones) and from fences.
     incarnations: Incarnations,
     /// As of the delivered entries.
     configuration: Configuration,
 }
 
 impl Log {
-    /// A durable log of which nothing through `delivered` is in memory, and `entries` follow. `names` are the last ones as
-    /// of the delivered entries.
+    /// A durable log whose entries through `delivered` are not in memory, followed by `entries`. `names` has each origin's
+    /// last delivered message.
     pub(super) fn with(
         delivered: Seq,
         boundaries: Boundaries,
@@ -118,8 +118,8 @@ impl Log {
         self.configuration.number + configures.count() as u64
     }
 
-    /// Who votes in the last entry's view; none for the replicas of the first start. Once the view's first entry is delivered,
-    /// its change is over.
+    /// The voters of the last entry's view; none for the replicas of the first start. Once the view's first entry is
+    /// delivered, its change is over.
     pub(crate) fn quorum(&self) -> Option<Quorum> {
         let start = self.boundaries.last_start().filter(|start| *start > self.delivered_through);
         match start.and_then(|start| self.get(start)) {
@@ -163,7 +163,7 @@ impl Log {
         &self.incarnations
     }
 
-    /// A replica's promises before this incarnation do not count any more. Says whether that is new.
+    /// A replica's promises before this incarnation no longer count. Returns whether that is new.
     pub(crate) fn raise_fence(&mut self, member: Member) -> bool {
         self.incarnations.raise_fence(member)
     }
@@ -201,7 +201,7 @@ impl Log {
         }
     }
 
-    /// Takes the last messages for others than they are, which is a bug to plant.
+    /// For a planted bug: overwrites each origin's last message.
     #[cfg(feature = "planted-bugs")]
     pub(crate) fn count_as_numbered(&mut self, names: &LastNames) {
         self.last_names = names.clone();
@@ -219,7 +219,7 @@ impl Log {
         self.durable_through = self.durable_through.max(through);
     }
 
-    /// Nothing of it is durable yet: it has just taken another one's place.
+    /// Marks the whole log as not durable, because it has just replaced another.
     pub(super) fn nothing_durable(&mut self) {
         self.durable_through = Seq(0);
     }

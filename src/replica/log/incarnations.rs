@@ -1,8 +1,8 @@
-//! What is known, durably, of the incarnations of all replicas: the view that named each last, and the incarnation below which its
-//! promises do not count any more.
+//! What is durably known of each replica's incarnations: the last view that named it, and the incarnation below which its
+//! promises no longer count.
 //!
-//! A view names who promised it. So whoever is named in a view that is in anybody's log, and has not promised that much
-//! itself, has lost what was on its disk.
+//! A view names only replicas that promised it. So if any log has a view that names a replica, and that replica has promised
+//! less, it has lost what was on its disk.
 
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::{
@@ -15,9 +15,10 @@ use crate::wire::MAX_NUMBER;
 /// What is known of one replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct KnownIncarnation {
-    /// Promises of earlier incarnations do not count: the highest incarnation that a view named, or that asked what was on its disk.
+    /// Promises of earlier incarnations do not count. This is the highest incarnation that a view named, or that asked to
+    /// recover a lost disk.
     pub(crate) fence: Incarnation,
-    /// The last view that named it, and in which incarnation; `NONE` where none did.
+    /// The last view that named it, and in which incarnation; `NONE` if none did.
     pub(crate) view: ViewNumber,
     pub(crate) named: Incarnation,
 }
@@ -47,7 +48,7 @@ impl Incarnations {
         new
     }
 
-    /// Takes in whom an entry names, where it begins a view.
+    /// Notes the members that an entry names, if it begins a view.
     pub(crate) fn note(&mut self, entry: &Entry) {
         let Body::View(members, _) = &entry.body else {
             return;
@@ -61,7 +62,7 @@ impl Incarnations {
         }
     }
 
-    /// Takes in what another one knows.
+    /// Adds what `other` knows.
     pub(super) fn merge(&mut self, other: &Self) {
         for (own, other) in self.0.iter_mut().zip(&other.0) {
             own.fence = own.fence.max(other.fence);
@@ -71,7 +72,7 @@ impl Incarnations {
         }
     }
 
-    /// Whether there is a number in it that no replica can say while ids are below `replicas`.
+    /// Whether it has a number that no replica can send while ids are below `replicas`.
     pub(super) fn exceed(&self, replicas: usize) -> bool {
         self.each().any(|(id, it)| {
             let known = it.fence > Incarnation(0) || it.view != ViewNumber::NONE;

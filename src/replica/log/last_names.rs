@@ -1,4 +1,4 @@
-//! Each origin's last message in a log: what decides which one is next, and that none is there twice.
+//! Each origin's last message in a log. It decides which message is next, and keeps any from being appended twice.
 
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::{decode_member, encode_member};
@@ -16,7 +16,7 @@ impl LastNames {
         self.0[name.origin.index()] = Some((name.incarnation, name.local));
     }
 
-    /// The last message of an origin's incarnation; 0 where there is none.
+    /// The last message of an origin's incarnation; 0 if there is none.
     pub(crate) fn of(&self, origin: ReplicaId, incarnation: Incarnation) -> LocalSeq {
         match self.0[origin.index()] {
             Some((last, local)) if last == incarnation => local,

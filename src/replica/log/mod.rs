@@ -1,18 +1,18 @@
 //! What this replica holds, and what it gave to storage.
 //!
 //! ```text
-//! entries     the log in memory
-//! boundaries  where each view begins in it: enough to compare two logs
-//! last_names  each origin's last message in it
-//! lives       what it proves about the replicas' incarnations
-//! configure   what it says about the list of replicas
-//! weights     what entries count for in bounds
-//! writes      which records are durable                   Effect::Write, Event::Synced
-//! snapshot    the state that replaces old records
-//! compaction  when space calls for a snapshot, or forbids one
-//! recovery    reading both at a start
-//! contents    the bytes of a snapshot
-//! rewrite     a log that storage cannot read back is written again
+//! entries       the log in memory
+//! boundaries    where each view begins in it: enough to compare two logs
+//! last_names    each origin's last message in it
+//! incarnations  what it proves about the replicas' incarnations
+//! configure     what it says about the list of replicas
+//! weights       how much each entry counts in bounds
+//! writes        which records are durable    Effect::Write, Event::Synced
+//! snapshot      the state that replaces old records
+//! compaction    when space calls for a snapshot, or forbids one
+//! recovery      reads the snapshot and the log at a start
+//! contents      the bytes of a snapshot
+//! rewrite       a log that storage cannot read back is written again
 //! ```
 
 pub(super) mod boundaries;

@@ -9,7 +9,7 @@ use crate::replica::Replica;
 use crate::service::{ServiceState, Stored};
 use crate::types::Stub;
 
-/// What storage holds, as a replica takes it in when its incarnation begins.
+/// Replays what storage holds into a replica, when its incarnation begins.
 pub struct Recovery<'a> {
     replica: &'a mut Replica,
     snapshot: Option<Snapshot>,

@@ -1,5 +1,5 @@
-//! A log that storage cannot read back is written again. All that it stands for is in memory, too; what was said to be
-//! durable must be that before the next start finds that it is not.
+//! A log that storage cannot read back is written again from memory, which has all that the log stands for. What was
+//! reported as durable must really be durable before the next start reads it.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use crate::replica::Replica;
 use crate::types::Seq;
 
 impl Replica {
-    /// Storage found that it cannot read back what it was given: a snapshot of all of it takes the log's place.
+    /// Storage cannot read back what it wrote. A snapshot of everything replaces the log.
     pub(in crate::replica) fn rewrite_log(&mut self, effects: &mut Vec<Effect>) {
         if self.has_new_disk() {
-            // There is nothing yet, but an id that a snapshot does not have.
+            // The disk holds nothing yet but its id, which a snapshot would lose.
             return;
         }
         tracing::warn!(replica = %self.me.id, through = %self.log.ordered_through(), "the log on disk cannot be read back, and is rewritten from memory: check the disk");
@@ -21,7 +21,7 @@ impl Replica {
         self.write_log_again(effects);
     }
 
-    /// Puts a snapshot of the running replica in the log's place. Calls wait until it is encoded.
+    /// Replaces the log with a snapshot of the running replica. Calls wait until it is encoded.
     pub(in crate::replica) fn write_log_again(&mut self, effects: &mut Vec<Effect>) {
         let delivered = self.log.delivered_through();
         self.deliver_at_once(delivered, effects);

@@ -1,12 +1,13 @@
-//! What a replica's records come to, in their place: a snapshot. It holds what was delivered as the state that came of
-//! it, and the entries past that as they are.
+//! A snapshot replaces a replica's records. It holds the state that results from the delivered entries, and the later
+//! entries as they are.
 //!
 //! ```text
-//! head     1 | promised | delivered | last delivered message of each origin | lives | disk | first disks      first
-//!              | the configuration, unless it is the first
-//! views    2 | boundaries
-//! entry    3 | an entry that is not delivered                                  in order
-//! state    4 | a part of the state, then the loose bodies                in order
+//! head   1 | promised | delivered | last delivered message of each origin      first
+//!          | incarnations | disk | first disks
+//!          | the configuration, unless it is the first
+//! views  2 | boundaries
+//! entry  3 | an entry that is not delivered                                    in order
+//! state  4 | a part of the state, then the loose bodies                        in order
 //! ```
 
 use std::io;
@@ -35,7 +36,7 @@ use crate::wire::MAX_NUMBER;
 
 const _: () = assert!(MAX_STATE_PART < MAX_PART && MAX_MESSAGE + 1_024 <= MAX_PART);
 
-/// What records come to.
+/// The result of a sequence of records.
 #[derive(Debug)]
 pub struct Snapshot {
     promised: ViewNumber,
@@ -44,7 +45,7 @@ pub struct Snapshot {
     delivered_names: LastNames,
     incarnations: Incarnations,
     disk: DiskState,
-    /// The disks of all replicas when the cluster was first started; none where that is not known.
+    /// The disks of all replicas when the cluster was first started; none if that is not known.
     first_disks: Vec<DiskId>,
     configuration: Configuration,
     state: ServiceState,
@@ -53,7 +54,7 @@ pub struct Snapshot {
     undelivered: Blocks<Entry>,
     /// The kind of the last part that was read; 0 before the first.
     part: u8,
-    /// The state's parts as of the last delivered entry, where they were encoded ahead.
+    /// The state's parts as of the last delivered entry, if they were encoded ahead.
     encoded: Vec<Vec<u8>>,
     /// Which bodies need no memory, and how many bytes of the others are kept.
     stored: Stored,
@@ -63,14 +64,14 @@ pub struct Snapshot {
 }
 
 impl Default for Snapshot {
-    /// Of no records, in a cluster.
+    /// An empty snapshot with a cluster's limits.
     fn default() -> Self {
         Self::new(Limits::DEFAULT, None)
     }
 }
 
 impl Snapshot {
-    /// Of no records; with a bug planted in the state machine, if it is one of its.
+    /// An empty snapshot. `planted` takes effect if it is a bug of the state machine.
     pub fn new(limits: Limits, planted: Option<PlantedBug>) -> Self {
         let state = ServiceState::new(limits, planted);
         Self {
@@ -97,15 +98,15 @@ impl Snapshot {
         Self { stored, ..self }
     }
 
-    /// The same for a copy, which keeps at most so many bytes of bodies. The others can be fetched later.
+    /// The same for a copy, which keeps at most this many bytes of bodies. The others can be fetched later.
     pub fn keeping(self, most_loose: u64) -> Self {
         Self { most_loose, ..self }
     }
 }
 
 impl Snapshot {
-    /// The beginning of a cluster that has this state from its first entry on, which was `view`'s and is delivered. So
-    /// a replica without it lacks an entry, and has to copy it.
+    /// The beginning of a cluster that starts with this state. Its first entry belongs to `view` and is delivered. So a
+    /// replica without this snapshot lacks an entry, and has to copy it.
     pub(crate) fn beginning(state: ServiceState, view: ViewNumber) -> Self {
         let first = Seq(1);
         let boundaries = Boundaries::of(&[Boundary { view, first }]);
@@ -129,13 +130,13 @@ impl Snapshot {
         &self.state
     }
 
-    /// The tenure of a place as of that entry.
+    /// The generation of a slot as of that entry.
     pub fn generation_of(&self, id: ReplicaId) -> u16 {
         self.configuration.generation_of(id)
     }
 
-    /// Whether the files can forget a body, now that this state `is_written` as a snapshot or found no room. While a body's
-    /// push is in the log, its file keeps it out of the memory of each start and fold.
+    /// Whether the files can forget a body, now that this state `is_written` as a snapshot or did not fit on the disk. While
+    /// a body's push is in the log, its file keeps it out of the memory of each start and fold.
     pub fn can_sweep(&self, number: u64, is_written: bool) -> bool {
         self.state.bodies().is_garbage(number) && (is_written || number <= self.last_body_read)
     }
@@ -145,23 +146,23 @@ impl Snapshot {
         self.promised
     }
 
-    /// The last delivered entry's view, where that is known.
+    /// The last delivered entry's view, if that is known.
     pub(in crate::replica) fn last_view(&self) -> Option<ViewNumber> {
         self.boundaries.view_at(self.delivered_through)
     }
 
-    /// Whether the last delivered entry is that of a log, too, as far as can be told.
+    /// Whether `log` has the last delivered entry too, as far as the boundaries show.
     pub(in crate::replica) fn agrees_with(&self, log: &Boundaries) -> bool {
         let seq = self.delivered_through;
         log.view_at(seq).is_none_or(|view| self.boundaries.view_at(seq) == Some(view))
     }
 
-    /// Takes all entries for delivered, which is a bug to plant.
+    /// For a planted bug: treats all entries as delivered.
     pub(in crate::replica) fn deliver_all(&mut self) {
         while self.deliver() {}
     }
 
-    /// Whether it has numbers that no replica can say. In the first configuration, ids are below `replicas`.
+    /// Whether it has numbers that no replica can send. In the first configuration, ids are below `replicas`.
     pub(in crate::replica) fn exceeds(&self, replicas: usize) -> bool {
         let replicas = if self.configuration.is_first() { replicas } else { MAX_SLOTS };
         self.promised.round > MAX_NUMBER || self.incarnations.exceed(replicas)
@@ -178,7 +179,8 @@ impl Snapshot {
         self.promised = self.promised.max(promised);
     }
 
-    /// Counts for a disk that is good for as much, in a replica that knows of these incarnations and first disks, too.
+    /// Adapts a copy to this replica: it takes over the disk's state, the known incarnations and, if it has none, the first
+    /// disks.
     pub(in crate::replica) fn keep(
         &mut self,
         disk: DiskState,
@@ -192,8 +194,8 @@ impl Snapshot {
         }
     }
 
-    /// Encodes the state, which can be so large that a replica's turn must not wait for it: what then takes the
-    /// place of a log is that. Finds the missing bodies, too.
+    /// Encodes the state ahead for the replacement of the log. It can be so large that a replica's turn must not wait for
+    /// that. Also finds the missing bodies.
     pub fn encode_ahead(&mut self) {
         self.encoded = self.contents().state_in_parts();
         self.state.find_missing(&self.stored);
@@ -215,7 +217,7 @@ impl Snapshot {
         }
     }
 
-    /// The same, to be put in the place of a log.
+    /// Encodes this snapshot as a replacement for a log.
     pub(crate) fn make_replacement(&mut self) -> Replacement {
         let encoded = std::mem::take(&mut self.encoded);
         self.contents().to_replacement(encoded)
@@ -247,8 +249,8 @@ impl Snapshot {
         self.undelivered.push_back(entry);
     }
 
-    /// Delivers the first entry that is not delivered. False where there is none, or it cannot be read: then it stays, and a
-    /// replica that gets to it ends.
+    /// Delivers the first undelivered entry. False if there is none, or if it cannot be read. An unreadable entry stays, and
+    /// a replica that reaches it exits.
     fn deliver(&mut self) -> bool {
         let Self { undelivered, state, configuration, .. } = self;
         if !undelivered.get(0).is_some_and(|entry| execute(state, configuration, entry, |_| {})) {
@@ -364,7 +366,7 @@ impl Replay for Snapshot {
         match record {
             Record::Append(entry) => self.append(entry),
             Record::Drop { after } => {
-                // What is delivered stays: storage's rules say so, and what was copied is no reason to panic.
+                // Delivered entries stay. Storage's rules forbid dropping them, but a bad copy must not cause a panic.
                 while self.ordered_through() > after && self.undelivered.pop_back().is_some() {}
                 self.boundaries.drop_after(after);
             }
@@ -392,7 +394,7 @@ impl Salvage for Snapshot {
     }
 
     fn promise_beyond_lost(&mut self, incarnation: Incarnation) {
-        // The incarnation's number is higher, as a rule: it is the time in milliseconds. But no clock need be right.
+        // The incarnation's number is usually higher, since it is the time in milliseconds. But the clock may be wrong.
         let round = self
             .promised
             .round
@@ -429,7 +431,7 @@ impl LooseBodies for Snapshot {
 }
 
 impl Replica {
-    /// Takes in a snapshot: what storage held before any record, or what takes the place of the log.
+    /// Loads a snapshot: the one that storage held before its records, or a copy that replaces the log.
     pub(in crate::replica) fn begin_with(&mut self, snapshot: Snapshot) {
         let Snapshot {
             promised,

@@ -1,14 +1,15 @@
-//! In every bound, an entry counts once for each 4 KiB begun: its weight. So a bound on entries bounds their bytes too.
+//! An entry's weight is its size in units of 4 KiB, rounded up. Every bound counts weights, so a bound on entries limits
+//! their bytes too.
 
 use std::collections::VecDeque;
 
 use crate::entry::{Body, Entry};
 use crate::types::Seq;
 
-/// The bytes that weigh one.
+/// The bytes in one unit of weight.
 const UNIT: u64 = 4 << 10;
 
-/// What the entries in memory weigh. Any other counts once.
+/// The weights of the entries in memory. Any other entry weighs one.
 #[derive(Debug, Default)]
 pub(crate) struct Weights {
     /// The entries that weigh more than one, each with the sum of that excess up to it.

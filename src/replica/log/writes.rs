@@ -22,9 +22,9 @@ pub(crate) struct Writes {
     delivered: Seq,
     /// The write after which all fences are durable.
     fences: u64,
-    /// Since when something waits to become durable and nothing has.
+    /// Since when writes have been pending without any becoming durable.
     waiting: Option<Instant>,
-    /// Whether that was for longer than a disk may take.
+    /// Whether that has lasted longer than the timeout.
     overdue: bool,
 }
 
@@ -63,12 +63,12 @@ impl Writes {
         }
     }
 
-    /// What waits now is not measured: nobody watched all the while.
+    /// Discards the running measurement, because it was interrupted.
     pub(crate) fn reset(&mut self) {
         self.waiting = None;
     }
 
-    /// So many writes are durable.
+    /// The first `writes` writes are durable.
     fn synced(&mut self, writes: u64) {
         if writes > self.durable {
             self.durable = writes;
@@ -81,14 +81,14 @@ impl Writes {
         self.appends.retain(|(_, seq)| *seq <= after);
     }
 
-    /// Notes that storage knows already that so much was delivered.
+    /// Storage already knows that the entries through this one were delivered.
     pub(crate) fn knows_delivered(&mut self, through: Seq) {
         self.delivered = through;
     }
 }
 
 impl Replica {
-    /// Has a record written.
+    /// Asks storage to write a record.
     pub(in crate::replica) fn write(&mut self, record: Record, effects: &mut Vec<Effect>) {
         self.writes.last += 1;
         match &record {
@@ -102,15 +102,15 @@ impl Replica {
         effects.push(Effect::Write(record));
     }
 
-    /// Has all that was delivered put in the place of the log. What was written before and is not durable is of no use any
-    /// more.
+    /// Asks storage to replace the log with a snapshot of all that was delivered. Earlier writes that are not durable yet no
+    /// longer matter.
     pub(in crate::replica) fn write_replacement(
         &mut self,
         replacement: Arc<Replacement>,
         effects: &mut Vec<Effect>,
     ) {
         self.writes.last += 1;
-        // The fences that it holds are told once it is durable.
+        // Its fences are reported only once it is durable.
         self.writes.wrote_fences();
         self.writes.appends.clear();
         self.writes.appends.push_back((self.writes.last, replacement.delivered));
@@ -158,14 +158,14 @@ impl Replica {
         self.promise_time.synced(now, writes);
     }
 
-    /// Whether the disk has made nothing durable for so long that it may never again: this replica can promise nothing, and
-    /// wants a view without it until it does.
+    /// Whether the disk has finished no write for so long that it may never do so again. Until it does, this replica can
+    /// promise nothing, and asks for a view without it.
     pub(in crate::replica) fn disk_hangs(&self) -> bool {
         self.writes.overdue && !planted!(self, NoAckTimeout)
     }
 
-    /// Writes down how far was delivered, with what else is written or, when all is quiet, by itself: a restart then
-    /// knows it without asking.
+    /// Records how far the log is delivered, so that a restart knows it without asking. The record goes along with other
+    /// writes, or alone when all is quiet.
     pub(in crate::replica) fn write_delivered(&mut self, effects: &mut Vec<Effect>) {
         if self.writes.delivered < self.log.delivered_through() {
             self.write(Record::Delivered(self.log.delivered_through()), effects);

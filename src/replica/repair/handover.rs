@@ -1,5 +1,6 @@
-//! What a receiver cannot ask for, because it never heard of it: the hand-over of a turn, and the last acks. Whoever
-//! waits for one of them past a round trip, and for acks a sync more, repeats what brings it on (docs/internals/protocol.md, R6).
+//! A receiver cannot ask for what it has never heard of: the hand-over of a turn, and the last acks. So a replica that waits
+//! for one of these repeats the chunk that triggers it. It does so after a round trip, plus a sync for acks
+//! (docs/internals/protocol.md, R6).
 
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ use crate::wire::Chunk;
 /// The things that are waited for.
 #[derive(Debug, Default)]
 pub(crate) struct Handover {
-    /// An own message that stays unnumbered though nobody else's is numbered: it is resent to the member whose turn it
-    /// is. While numbers go on, the ring moves, and a replica that lacks the message asks for it.
+    /// A message of this replica that stays unnumbered while no other is numbered either. It is resent to the member whose
+    /// turn it is. As long as numbers are given out, the ring moves, and a replica that lacks the message asks for it.
     unnumbered: Backoff,
     unnumbered_at: Option<(LocalSeq, Seq)>,
     /// The last number that this replica gave out: repeated until a later one is seen or all have acked it.
@@ -23,7 +24,7 @@ pub(crate) struct Handover {
     /// An entry that stays undelivered: those whose acks are missing are asked for them.
     undelivered: Backoff,
     undelivered_seq: Option<Seq>,
-    /// An entry that stays unstable though it may be delivered: kept for repair, it holds up the window.
+    /// An entry that some member has not acked, even if it is delivered. It is kept for repair, and holds up the window.
     unstable: Backoff,
     unstable_seq: Option<Seq>,
 }
@@ -45,7 +46,7 @@ impl Handover {
 }
 
 impl Replica {
-    /// Starts and stops the waits by what has come to pass.
+    /// Starts and stops the timers according to the ring's progress.
     pub(in crate::replica) fn watch_handovers(&mut self, now: Instant) {
         self.sync_time.watch(now, self.log.ordered_through(), self.log.durable_through());
         let due = now + self.peers.round_trip();
@@ -73,8 +74,8 @@ impl Replica {
         watch(&mut waits.unstable, &mut waits.unstable_seq, unstable, acks_due);
     }
 
-    /// The time after which the ack of what was sent is overdue: there, onto a disk, and back. Asking earlier would ask
-    /// all of those whose disks are slow, many times for each entry.
+    /// The time after which an ack is overdue: a round trip and a sync. With less, members with slow disks would be asked
+    /// many times for each entry.
     pub(in crate::replica) fn ack_time(&self) -> Duration {
         self.peers.round_trip() + self.sync_time.bound()
     }
@@ -119,8 +120,8 @@ impl Replica {
         }
     }
 
-    /// Repeats the last number that this replica gave out to those that have not acked it, with the message where
-    /// it is this replica's own: the two left in one datagram, and were lost together.
+    /// Repeats the last number that this replica gave out to the members that have not acked it. If the message is its own,
+    /// that goes along: the two left in one datagram, and were lost together.
     fn repeat_last_sequence(&mut self) {
         let Some(seq) = self.status.ring().handover.given_seq else {
             return;
@@ -142,7 +143,7 @@ impl Replica {
         }
     }
 
-    /// Asks those whose acks are missing for them.
+    /// Asks for the missing acks.
     fn ask_for_acks(&mut self) {
         for to in self.status.ring().lacking_ack_of(self.log.ordered_through(), self.me.id) {
             self.counters.acks_asked_for += 1;
@@ -151,7 +152,7 @@ impl Replica {
     }
 }
 
-/// Lets `backoff` wait for `thing`: again when it is another thing than before, no more when there is none.
+/// Makes `backoff` wait for `thing`. It restarts if the thing has changed, and stops if there is none.
 fn watch<T: PartialEq>(
     backoff: &mut Backoff,
     before: &mut Option<T>,

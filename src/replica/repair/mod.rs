@@ -1,7 +1,7 @@
 //! Datagrams of the ring that were lost. This is what TCP does for etcd.
 //!
 //! ```text
-//! nack       the receiver sees a gap, and asks                         -> NACK
+//! nack       the receiver sees a gap, and asks    -> NACK
 //! resend     any member that holds it answers, within a budget
 //! handover   the sender repeats what the receiver cannot know it lacks
 //! sync_time  how long to wait for an ack

@@ -1,4 +1,5 @@
-//! Repair, the receiver's half: what is missing, whom to ask for it, when to ask again (docs/internals/protocol.md, R6).
+//! Repair, the receiver's half: what is missing, which replica to ask, and when to ask again (docs/internals/protocol.md,
+//! R6).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use crate::replica::backoff::Backoff;
 use crate::types::{Instant, MessageName, ReplicaId, Seq};
 use crate::wire::{Chunk, MAX_RANGES, MessageRange, SeqRange, Subject};
 
-/// How many missing things are asked for at a time, lowest first: what lies behind them comes later.
+/// How many missing things are requested at a time, lowest first. The rest come later.
 const MOST_WANTED: usize = 256;
 
 /// Something that exists and is not held.
@@ -40,8 +41,8 @@ impl Gaps {
 }
 
 impl Replica {
-    /// Compares what is known to exist with what is held, and wants the difference: newly missing things are asked
-    /// for after a quarter of a round trip (most of them are only reordered), those that have come no more.
+    /// Compares what is known to exist with what is held. A new gap is requested only after a quarter of a round trip, since
+    /// most gaps come from reordering. Gaps that were filled are forgotten.
     pub(in crate::replica) fn watch_for_gaps(&mut self, now: Instant) {
         let missing = self.missing();
         if missing.is_empty() && self.status.ring().gaps.wanted.is_empty() {
@@ -59,8 +60,8 @@ impl Replica {
         }
     }
 
-    /// The shortest and the longest wait before something is tried again that takes `round_trip`: less than that would
-    /// be a try before the last one can have worked.
+    /// The shortest and the longest wait before retrying something that takes `round_trip`. An earlier retry would come
+    /// before the last try can have worked.
     pub(in crate::replica) fn backoff_bounds(&self, round_trip: Duration) -> (Duration, Duration) {
         (round_trip, self.config.longest_repair_wait.max(round_trip))
     }
@@ -89,7 +90,7 @@ impl Replica {
         missing
     }
 
-    /// Asks for everything whose time has come: first the one who made it, then the other members in turn.
+    /// Requests everything that is due: first from the member that made it, then from the other members in turn.
     pub(in crate::replica) fn ask_for_missing(&mut self, now: Instant) {
         if self.status.ring().gaps.due().is_none_or(|due| now < due) {
             return;
@@ -119,7 +120,7 @@ impl Replica {
         }
     }
 
-    /// Who surely had it.
+    /// The member that is known to have had it.
     fn source(&self, want: Want) -> ReplicaId {
         match want {
             Want::Numbering(seq) => self.status.ring().view().sequencer_of(seq),
@@ -127,7 +128,7 @@ impl Replica {
         }
     }
 
-    /// Whom to ask at the `attempt`-th try: all members but this one in turn, from the one who surely had it.
+    /// The replica to ask at the `attempt`-th try: all other members in turn, starting with the source.
     fn holder(&self, want: Want, attempt: u32) -> Option<ReplicaId> {
         let view = self.status.ring().view();
         let source = self.source(want);

@@ -10,7 +10,7 @@ use crate::replica::Replica;
 use crate::types::{Instant, LocalSeq, MessageName, ReplicaId, Seq};
 use crate::wire::{Chunk, MessageRange, SeqRange};
 
-/// What was sent again to whom, and how much of the budget is left. Bounded by the budget of two round trips.
+/// What was resent to each replica, and how much of the budget is spent. Bounded by the budget of two round trips.
 #[derive(Debug, Default)]
 pub(crate) struct Resend {
     recent: BTreeMap<ReplicaId, Recent>,
@@ -46,7 +46,7 @@ impl Resend {
         self.spent += 1;
     }
 
-    /// Whether `want` may be sent to `to` now: not if it was within the last round trip. If so it is taken as sent.
+    /// Whether `want` can be sent to `to` now: not if it was sent within the last round trip. If so, it is recorded as sent.
     fn take(&mut self, now: Instant, to: ReplicaId, want: Want, round_trip: Duration) -> bool {
         let recent = self.recent.entry(to).or_default();
         let age = now.since(recent.began);

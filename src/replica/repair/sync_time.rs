@@ -1,22 +1,22 @@
-//! How long this replica's disk takes to make an entry durable: another's ack is not overdue before its disk, which is
-//! most likely such a one, may have done the same.
+//! How long this replica's disk takes to make an entry durable. The others most likely have similar disks, so their acks are
+//! not overdue before that time.
 
 use std::time::Duration;
 
 use crate::replica::round_trip::RoundTrip;
 use crate::types::{Instant, Seq};
 
-/// The time in which the first entry that is not durable becomes so, estimated as a round trip is. It may have waited for a
-/// sync that was in progress before, and then for its own.
+/// How long the first pending entry takes to become durable, estimated like a round trip. It may wait for a sync that is
+/// already in progress, and then for its own.
 #[derive(Debug, Default)]
 pub(crate) struct SyncTime {
-    /// The first entry that is not durable, and since when it is that.
+    /// The first entry that is not durable, and since when it has been the first.
     waiting: Option<(Seq, Instant)>,
     taken: RoundTrip,
 }
 
 impl SyncTime {
-    /// Takes in what is held and how far that is durable.
+    /// Notes how far the log goes, and how far it is durable.
     pub(crate) fn watch(&mut self, now: Instant, ordered: Seq, durable: Seq) {
         let waiting = (durable < ordered).then(|| durable.next());
         if self.waiting.map(|(seq, _)| seq) == waiting {
@@ -28,7 +28,7 @@ impl SyncTime {
         self.waiting = waiting.map(|seq| (seq, now));
     }
 
-    /// What waits now is not measured: nobody watched all the while.
+    /// Discards the running measurement, because it was interrupted.
     pub(crate) fn reset(&mut self) {
         self.waiting = None;
     }
@@ -49,7 +49,7 @@ mod tests {
         let millisecond = |count: u64| Instant(count * 1_000_000);
         for entry in 0..40 {
             time.watch(millisecond(entry * 30), Seq(entry + 1), Seq(entry));
-            // Seen again meanwhile, and with more behind it, it waits no shorter.
+            // Seeing the same entry again must not restart its measurement.
             time.watch(millisecond(entry * 30 + 5), Seq(entry + 1), Seq(entry));
             time.watch(millisecond(entry * 30 + 20), Seq(entry + 1), Seq(entry + 1));
         }

@@ -1,4 +1,4 @@
-//! Who holds what durably: acks, and which of them commit.
+//! Acks: which member holds what durably, and what that commits.
 
 use crate::replica::Replica;
 use crate::types::{MAX_SLOTS, Quorum, ReplicaId, ReplicaSet, Seq};
@@ -39,17 +39,19 @@ pub(crate) struct Acks {
     members: ReplicaSet,
     /// The last number before the view: all members hold it, or are about to.
     before: Seq,
-    /// What was known to be committed when this replica became a member: one that copied may have delivered some of the view.
+    /// What was known to be committed when this replica became a member. After a copy, it may have delivered entries of the
+    /// view.
     committed: Seq,
     /// The highest ack that was sent to all.
     announced_through: Seq,
-    /// Who asked for this replica's ack, and whose ack this replica asks for.
+    /// The members that asked for this replica's ack, and those whose ack it asks for.
     owed: ReplicaSet,
     asked: ReplicaSet,
 }
 
 impl Acks {
-    /// None yet, in a view of `members` that starts after `before`, where all through `committed` is known to be committed.
+    /// No acks yet, in a view of `members` that starts after `before`. The entries through `committed` are known to be
+    /// committed.
     pub(crate) fn new(quorum: Quorum, members: ReplicaSet, before: Seq, committed: Seq) -> Self {
         Self {
             quorum,
@@ -63,7 +65,7 @@ impl Acks {
         }
     }
 
-    /// Takes over what others acked in an earlier view, which is a bug to plant.
+    /// For a planted bug: keeps what others acked in an earlier view.
     pub(super) fn keep_earlier(&mut self, earlier: &Self, me: ReplicaId) {
         self.through = earlier.through;
         self.through[me.index()] = Seq(0);
@@ -97,8 +99,8 @@ impl Acks {
         self.before
     }
 
-    /// The highest number that a majority of the voters is known to hold durably. If the view changes them, nothing counts
-    /// until a majority of those before has its first entry too (docs/internals/members.md, A5).
+    /// The highest number that a majority of the voters is known to hold durably. If the view changes the voters, nothing
+    /// counts until a majority of the former ones has its first entry too (docs/internals/members.md, A5).
     pub(crate) fn committed_through(&self) -> Seq {
         let Quorum { voters, before } = self.quorum;
         let has_begun = before.is_empty()
@@ -108,7 +110,7 @@ impl Acks {
         held.max(self.committed)
     }
 
-    /// The highest number that `count` of these replicas have acked, 1 of them or more.
+    /// The highest number that `count` of these replicas have acked. `count` must be at least 1.
     pub(super) fn held_by(&self, count: usize, among: ReplicaSet) -> Seq {
         let mut sorted = [Seq(0); MAX_SLOTS];
         sorted.iter_mut().zip(among.iter()).for_each(|(place, id)| *place = self.of(id));

@@ -7,8 +7,8 @@ use crate::replica::status::Status;
 use crate::service::Message;
 use crate::types::Seq;
 
-/// How many entries are trimmed in a turn: more than come in one, and none waits for it. Once all replicas are back after a
-/// long log there may be millions (measured: 100 ms).
+/// How many entries are trimmed in a turn: more than arrive in one, but too few to delay a call. Once all replicas are back
+/// after a long absence, there may be millions (measured: 100 ms).
 const TRIMMED_AT_ONCE: usize = 4_096;
 
 /// An entry that this replica cannot execute, while the others can. Without it, its state would differ from theirs for ever.
@@ -75,8 +75,8 @@ impl Replica {
         None
     }
 
-    /// Discards what nobody needs any more: messages that all members hold as entries, and entries that all replicas hold,
-    /// or that take more memory than past ones may.
+    /// Discards messages that all members hold as entries. Also discards entries that all replicas hold, and old entries
+    /// beyond the log's memory limit.
     pub(in crate::replica) fn trim(&mut self) {
         let mut past = self.log.delivered_through().min(self.log.durable_through());
         let (mut in_all, all) = (Seq(0), self.known());
@@ -112,7 +112,7 @@ mod tests {
     use crate::types::{Incarnation, Instant, ReplicaId, ViewNumber};
     use crate::wire::{ClusterId, ClusterKey};
 
-    /// All at once would stall whoever calls meanwhile.
+    /// Trimming all at once would stall callers.
     #[test]
     fn a_long_log_is_let_go_of_bit_by_bit() {
         let mut config = Config::new(ReplicaId(0), 3).unwrap();

@@ -1,4 +1,5 @@
-//! The messages that are held, by origin: in arrival out of order, handed out in local order, kept for repair.
+//! The messages that a member holds, by origin. They arrive in any order, are numbered in their origin's order, and are kept
+//! for repair.
 
 use std::collections::VecDeque;
 
@@ -6,12 +7,12 @@ use bytes::Bytes;
 
 use crate::types::{Incarnation, LocalSeq, Member, ReplicaId};
 
-/// What came of a message that arrived.
+/// What happened to a message that arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Arrival {
     /// It was not held and is now.
     New,
-    /// It was held already, or is past need.
+    /// It was held already, or is no longer needed.
     Duplicate,
     /// It is further ahead than the window lets an origin be.
     BeyondWindow,
@@ -22,9 +23,9 @@ pub(crate) enum Arrival {
 struct Origin {
     /// The incarnation that sent them.
     incarnation: Option<Incarnation>,
-    /// Messages through this one are past need.
+    /// Messages through this one are no longer needed.
     trimmed_through: LocalSeq,
-    /// All messages through this one are held, or past need.
+    /// All messages through this one are held, or no longer needed.
     received_through: LocalSeq,
     /// The origin is known to have sent messages through this one.
     highest: LocalSeq,
@@ -61,7 +62,7 @@ impl Messages {
         if !keep || back > window {
             (messages.highest, messages.held) = (past, VecDeque::new());
         } else if back > 0 {
-            // Entries were dropped: messages that were numbered are not any more, and wanted again.
+            // Entries were dropped, so their messages have lost their numbers and are needed again.
             for _ in 0..back {
                 messages.held.push_front(None);
             }
@@ -76,7 +77,7 @@ impl Messages {
         messages.receive();
     }
 
-    /// Takes a message in. `next` is the origin's next one to be numbered: the window counts from there.
+    /// Adds a message. `next` is the origin's next one to be numbered: the window counts from there.
     pub(crate) fn insert(
         &mut self,
         origin: ReplicaId,
@@ -124,7 +125,7 @@ impl Messages {
         if past == 0 {
             return;
         }
-        // All of them are held, unless a member lied about what has a number: then it may be any.
+        // All of them are held, unless a member lied about a numbering. Then `local` can be anything.
         let held = usize::try_from(past).unwrap_or(usize::MAX).min(messages.held.len());
         messages.held.drain(..held);
         messages.trimmed_through = local;

@@ -57,13 +57,13 @@ impl Replica {
         }
     }
 
-    /// A message that is not full waits until the last such one has its number.
+    /// A message that is not full waits until the previous such message has its number.
     fn message_can_leave(&mut self, is_full: bool) -> bool {
         let (ring, unnumbered) = (self.status.ring(), self.unnumbered());
         if !is_full && ring.last_partial > ring.order.own_numbered_through() {
             return false;
         }
-        // Counted from what is delivered too: what is numbered past it may turn out not to be.
+        // Also count from the last delivered message: later ones can lose their numbers again.
         let past_delivered = self.last_local.0.saturating_sub(self.own_delivered().0);
         let full =
             unnumbered >= self.config.unnumbered_window && !planted!(self, NoUnnumberedWindow);

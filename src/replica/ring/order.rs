@@ -9,7 +9,7 @@ use crate::replica::Replica;
 use crate::types::{Instant, LocalSeq, MessageName, ReplicaId, Seq};
 use crate::wire::MAX_NAMES;
 
-/// How many numberings a SEQUENCE repeats besides its own: a lost one is then made good by the next.
+/// How many earlier numberings a SEQUENCE repeats, so that the next one makes up for a lost one.
 const REPEATED: u64 = 3;
 const _: () = assert!(REPEATED < MAX_NAMES as u64);
 
@@ -63,8 +63,9 @@ impl Replica {
 
     /// The message to number next. Origins take turns, and each one's messages keep their order.
     ///
-    /// An own message that is not full comes last. Its callers wait for acks: those of another sequencer follow the number at
-    /// once, those of its own number take a round trip. The origins come round again before the turn does, so it is passed only once.
+    /// This replica's own message comes last if it is not full. Its callers wait for acks: another sequencer's ack follows
+    /// the number at once, while acks of this replica's own number take a round trip. The origins come round again before
+    /// the turn does, so the message is passed over only once.
     pub(super) fn next_unnumbered_message(&self) -> Option<MessageName> {
         let ring = self.status.ring();
         let members = &ring.view().members;
@@ -79,7 +80,7 @@ impl Replica {
         })
     }
 
-    /// The numbering of `seq` and of the few before it, as far as they are held; `seq` itself is.
+    /// The numberings of `seq` and the few entries before it, as far as they are held. That of `seq` always is.
     pub(in crate::replica) fn numberings_up_to(&self, seq: Seq) -> (Seq, Vec<MessageName>) {
         let start = self.status.ring().view().start;
         let held_from = self.log.trimmed_through().max(start).next();
@@ -121,8 +122,8 @@ impl Replica {
         }
     }
 
-    /// Whether a message can have a number that is not known here: it is not behind its origin's next one, nor further
-    /// ahead than an origin gets; an own one was sent.
+    /// Whether a message can have a number that is not known here. It must not be behind its origin's next message, or
+    /// beyond the window. If it is this replica's, it must have been sent.
     fn may_be_numbered(&self, name: MessageName) -> bool {
         let next = self.status.ring().order.next_local(name.origin);
         let last = if name.origin == self.me.id {
@@ -133,7 +134,7 @@ impl Replica {
         (next..=last).contains(&name.local)
     }
 
-    /// How far past its next message to be numbered, as this replica knows it, an origin's messages are taken in.
+    /// How far past an origin's next unnumbered message this replica accepts messages.
     pub(in crate::replica) fn message_window(&self) -> u64 {
         self.config.unnumbered_window + self.known_window()
     }
@@ -180,8 +181,8 @@ impl Order {
         self.highest_seq
     }
 
-    /// Notes that `seq` was given out. No member gives out more than `window` past another's log's end, since that
-    /// one's own turn would have come: what says otherwise is not believed.
+    /// Notes that `seq` was given out. A claim of more than `window` past the log's end is ignored: this replica's own turn
+    /// would have come before that.
     pub(crate) fn note_highest(&mut self, seq: Seq, window: u64) {
         if seq.0 <= self.ordered_through.0 + window {
             self.highest_seq = self.highest_seq.max(seq);
@@ -193,12 +194,12 @@ impl Order {
         self.next_local[origin.index()]
     }
 
-    /// This replica's own messages through this one are known to be numbered: an origin's are in their order.
+    /// This replica's messages through this one are known to be numbered, since an origin's messages are numbered in order.
     pub(super) fn own_numbered_through(&self) -> LocalSeq {
         self.own_numbered_through
     }
 
-    /// Which message has `seq`, where `seq` is past the log's end and its numbering is known.
+    /// Which message has `seq`, if `seq` is past the log's end and its numbering is known.
     fn numbered(&self, seq: Seq) -> Option<MessageName> {
         *self.beyond.get(self.place(seq)?)?
     }
@@ -207,7 +208,7 @@ impl Order {
         usize::try_from(seq.0.checked_sub(self.ordered_through.0 + 1)?).ok()
     }
 
-    /// Takes a numbering in; `seq` is past the log's end, within the window.
+    /// Records a numbering. `seq` is past the log's end, within the window.
     fn note_numbering(&mut self, seq: Seq, name: MessageName) {
         let place = self.place(seq).expect("past the log's end");
         if self.beyond.len() <= place {
@@ -239,7 +240,7 @@ impl Order {
         self.next_local[name.origin.index()] = name.local.next();
     }
 
-    /// The numbers past the log's end that are known to be given out, with their messages where those are known.
+    /// The numbers past the log's end that are known to be given out, with their messages if those are known.
     pub(crate) fn beyond_log(&self) -> impl Iterator<Item = (Seq, Option<MessageName>)> + '_ {
         (self.ordered_through.0 + 1..=self.highest_seq.0)
             .map(|seq| (Seq(seq), self.numbered(Seq(seq))))

@@ -17,7 +17,7 @@ pub(crate) struct Ring {
     pub(crate) acks: Acks,
     pub(crate) gaps: Gaps,
     pub(crate) handover: Handover,
-    /// This replica's last message that left although less than the limit waited.
+    /// This replica's last message that left before it was full.
     pub(super) last_partial: LocalSeq,
     /// The messages of the entries through this one are trimmed.
     pub(super) messages_trimmed_through: Seq,
@@ -50,7 +50,8 @@ impl Replica {
             let past = if id == self.me.id { own } else { last };
             self.messages.begin(*member, past);
         }
-        // Nothing of this incarnation is in a log that was not sent, unless a member lies: then its numbers are not used again.
+        // A log has only messages that this incarnation sent, unless a member lies. Even then, no local number is used
+        // twice.
         self.last_local =
             self.last_local.max(last_in_log[self.me.id.index()]).max(self.own_delivered());
         let before = Seq(view.start.0 - 1);

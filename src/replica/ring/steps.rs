@@ -121,7 +121,7 @@ impl Replica {
     /// `settle` runs this after each batch of events, until no step can go on.
     pub(in crate::replica) fn run_ring(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         while self.status.is_member() {
-            let mut moved = self.deliver(effects); // Steps 6 and 7 make room for more entries.
+            let mut moved = self.deliver(effects); // Steps 6 and 7 open the window for more entries.
             self.take_turn(now);
             while self.append(effects) {
                 moved = true;

@@ -9,7 +9,7 @@ use crate::wire::{MAX_ASKED, Transfer};
 enum State {
     /// It must be asked for.
     Missing,
-    /// It is on its way, as far as is known.
+    /// It is in flight, as far as is known.
     Awaited,
     HeldUp,
 }
@@ -56,7 +56,7 @@ impl Assembly {
         true
     }
 
-    /// Counts a fragment that is not new, which is a bug to plant.
+    /// For a planted bug: counts a fragment that is not new.
     pub(super) fn count_again(&mut self) {
         self.lacking = self.lacking.saturating_sub(1);
     }
@@ -81,7 +81,7 @@ impl Assembly {
         self.fragments.iter().take_while(|state| **state == State::HeldUp).count()
     }
 
-    /// A fragment is on its way.
+    /// A fragment is in flight.
     pub(super) fn expect(&mut self, index: usize) {
         self.fragments[index] = State::Awaited;
     }
@@ -93,7 +93,7 @@ impl Assembly {
         }
     }
 
-    /// All that is lacking is asked of another replica from now on.
+    /// From now on, all missing fragments are requested from another replica.
     pub(super) fn turn_to(&mut self, holder: ReplicaId) {
         self.holder = holder;
         (0..self.fragments.len()).for_each(|index| self.give_up(index));

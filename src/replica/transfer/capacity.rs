@@ -1,5 +1,4 @@
-//! What replicas tell each other that they can take, and what follows for the length of messages
-//! (docs/internals/protocol.md, T5).
+//! Replicas tell each other how much they can receive. That limits the length of messages (docs/internals/protocol.md, T5).
 
 use super::window;
 use crate::planted::planted;
@@ -7,7 +6,7 @@ use crate::replica::Replica;
 use crate::types::{Instant, Level, MAX_SLOTS, Member, ReplicaId};
 use crate::wire::{Capacity, Chunk, MAX_ASKED, fragment_size, max_payload};
 
-/// What each replica told last.
+/// What each replica reported last.
 #[derive(Debug, Default)]
 pub(crate) struct Capacities([Told; MAX_SLOTS]);
 

@@ -9,10 +9,10 @@ use crate::replica::round_trip::RoundTrip;
 use crate::types::Instant;
 use crate::wire::{Cause, Subject};
 
-/// After so many probes without an answer, other holders are tried too.
+/// After this many probes without an answer, other holders are tried too.
 const PROBES: u32 = 3;
 
-/// A fragment on its way.
+/// A fragment in flight.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Awaited {
     pub(super) subject: Subject,
@@ -72,7 +72,8 @@ impl Flow {
         self.last_request
     }
 
-    /// Awaits a fragment: one that is asked for after all others, an unasked one before them, since its first has just come.
+    /// Awaits a fragment. A requested one comes after all others. An unasked one comes before them, since the first fragment
+    /// of its transfer has just arrived.
     pub(super) fn expect(&mut self, fragment: Awaited) {
         match fragment.cause {
             Cause::Request(_) => self.awaited.push_back(fragment),
@@ -81,7 +82,7 @@ impl Flow {
         self.probe.start(fragment.since + self.round_trip.bound());
     }
 
-    /// A fragment has come from this peer that was not held.
+    /// A new fragment has arrived from this peer.
     pub(super) fn came(&mut self, now: Instant, subject: Subject, index: usize, cause: Cause) {
         let is_it = |other: &Awaited| other.index == index && other.subject == subject;
         let awaited = if let Some(place) = self.awaited.iter().position(is_it) {

@@ -1,5 +1,5 @@
-//! All transfers to this replica, and what to ask of whom next. This knows nothing of views, and treats all subjects alike
-//! (docs/internals/protocol.md, T2 and T3).
+//! All transfers to this replica, and which replica to ask for what next. This knows nothing of views, and treats all
+//! subjects alike (docs/internals/protocol.md, T2 and T3).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,22 +19,22 @@ use crate::wire::{Cause, Fragment, FragmentNack, Subject, Transfer};
 /// How many transfers can be in progress: 32 MiB at most.
 const MAX_TRANSFERS: usize = 128;
 
-/// A request waits until there is room for so many fragments, or for a quarter of the window.
+/// A request waits until it can ask for this many fragments, or for a quarter of the window.
 const WORTH_A_REQUEST: usize = 16;
 
 /// For how many transfers of a silent holder another one is tried at a time.
 const TRIED_ELSEWHERE: usize = 4;
 
-/// What came of a fragment.
+/// What happened to a fragment.
 pub(super) enum Taken {
     /// It was held already, or does not fit its transfer.
     Useless,
     New,
-    /// It was the last one of these bytes.
+    /// It completed the transfer of these bytes.
     Whole(Bytes),
 }
 
-/// Requests, and to whom they go.
+/// Requests, each with its receiver.
 pub(super) type Requests = Vec<(ReplicaId, FragmentNack)>;
 
 /// The transfers to this replica.
@@ -79,7 +79,7 @@ impl Incoming {
         self.assemblies.contains_key(&subject)
     }
 
-    /// What is in progress, and from whom.
+    /// The transfers in progress, each with its holder.
     pub(super) fn each(&self) -> impl Iterator<Item = (Subject, ReplicaId)> {
         self.assemblies.iter().map(|(subject, assembly)| (*subject, assembly.holder))
     }
@@ -89,12 +89,12 @@ impl Incoming {
         self.flows.iter().map(|flow| flow.window.size())
     }
 
-    /// The part of the budget that each of so many peers has if all send.
+    /// Each peer's share of the budget if all `peers` send.
     pub(super) fn share(&self, peers: usize) -> usize {
         self.budget / peers.max(1)
     }
 
-    /// Takes in what heartbeats have measured.
+    /// Notes the round trip that heartbeats have measured.
     pub(super) fn note_round_trip(&mut self, peer: ReplicaId, round_trip: RoundTrip) {
         let flow = &mut self.flows[peer.index()];
         flow.round_trip = round_trip;
@@ -103,7 +103,7 @@ impl Incoming {
         }
     }
 
-    /// Begins a transfer whose first `unasked` fragments are on their way, unless it is in progress.
+    /// Begins a transfer whose first `unasked` fragments are in flight, unless it is in progress.
     pub(crate) fn begin(
         &mut self,
         now: Instant,
@@ -128,7 +128,7 @@ impl Incoming {
         self.assemblies.insert(subject, assembly);
     }
 
-    /// Ends a transfer; gives what has come of it.
+    /// Ends a transfer. Returns the bytes that have arrived.
     pub(super) fn end(&mut self, subject: Subject) -> Option<Bytes> {
         let assembly = self.assemblies.remove(&subject)?;
         self.flows[assembly.holder.index()].forget(subject);
@@ -238,7 +238,7 @@ impl Incoming {
         }
     }
 
-    /// Asks a peer, one of so many `busy` ones, for as much as its window and its part of the budget allow.
+    /// Asks a peer for as much as its window and its share of the budget allow. `busy` peers share the budget.
     fn fill_window(&mut self, now: Instant, peer: ReplicaId, busy: usize, requests: &mut Requests) {
         let of_all: usize = self.flows.iter().map(Flow::in_flight).sum();
         let flow = &mut self.flows[peer.index()];

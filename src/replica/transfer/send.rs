@@ -16,7 +16,7 @@ impl Replica {
         let Some(transfer) = self.transfer_of(Subject::Message(name), &payload) else {
             return self.outbox.for_all(Chunk::Data { name, payload });
         };
-        // While an earlier long message is on its way, the receivers' windows are in use.
+        // While an earlier long message is in flight, the receivers' windows are in use.
         let is_long = |local| {
             self.messages
                 .get(name.origin, LocalSeq(local))
@@ -57,7 +57,8 @@ impl Replica {
         })
     }
 
-    /// The release before knows no fragments. It gets a message of a replica with larger datagrams in such a datagram.
+    /// The previous release knows no fragments. So a message from a replica with larger datagrams is sent to it whole, in a
+    /// datagram of that size.
     fn travels_whole(&self, payload: &Bytes) -> bool {
         payload.len() <= max_payload(self.config.max_datagram)
             || payload.len() <= MAX_PAYLOAD && self.hears_release_before()

@@ -1,5 +1,5 @@
-//! How many fragments can be awaited from one peer (docs/internals/protocol.md, T4). The window is judged once a round: after a
-//! window's worth has come or is lost.
+//! How many fragments can be awaited from one peer (docs/internals/protocol.md, T4). The window is adjusted once a round,
+//! which ends when a window's worth of fragments has arrived or is lost.
 
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ impl Window {
         self.size
     }
 
-    /// A round trip took so long.
+    /// A round trip took this long.
     pub(super) fn note_distance(&mut self, took: Duration) {
         self.distance = self.distance.min(took);
     }
@@ -68,7 +68,7 @@ impl Window {
         self.round.filled = true;
     }
 
-    /// A fragment came that was awaited `since` then. One that was not `asked` for tells no round trip.
+    /// A fragment arrived that was awaited from `since` on. It gives a round trip only if it was `asked` for.
     pub(super) fn came(&mut self, now: Instant, since: Instant, asked: bool) {
         if asked && since >= self.round.began {
             let took = now.since(since);
@@ -82,7 +82,7 @@ impl Window {
         }
     }
 
-    /// A fragment is lost that was awaited `since` then.
+    /// A fragment is lost that was awaited from `since` on.
     pub(super) fn lost(&mut self, since: Instant) {
         self.round.lost += usize::from(self.judges(since));
     }

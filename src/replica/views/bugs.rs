@@ -41,7 +41,7 @@ impl Replica {
         }
     }
 
-    /// Takes too few replicas for enough.
+    /// Accepts too few replicas as a quorum.
     pub(super) fn plant_in_count(
         &self,
         set: ReplicaSet,
@@ -54,7 +54,7 @@ impl Replica {
             || planted!(self, PromisesOfOldOnly) && before.has_majority_in(set)
     }
 
-    /// Treats a change as over that is not.
+    /// Treats a change as over before it is.
     pub(super) fn plant_in_voters(&self, quorum: Quorum, log: &LogEnd) -> Quorum {
         let is_inherited = log.quorum == Some(quorum) && !quorum.before.is_empty();
         if is_inherited && planted!(self, ForgetBefore) {

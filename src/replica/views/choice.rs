@@ -28,7 +28,7 @@ impl Replica {
         promises: &[(ReplicaId, &Promised)],
     ) -> Candidates {
         let boundaries = Boundaries::of(&log.boundaries);
-        // How much of the chosen log a replica has, where the boundaries tell.
+        // How much of the chosen log a replica has, if the boundaries tell.
         let has = |Promised { log: its, .. }: &Promised| {
             let own = Boundaries::of(&its.boundaries);
             own.common_with(&boundaries, its.delivered, its.last.min(log.last))
@@ -42,10 +42,10 @@ impl Replica {
                     && self.log.weights().between(has, log.last) <= heaviest
             })
         };
-        // What it lacks somebody must be able to send: the source at least.
+        // Some replica must be able to send what it lacks: at least the source.
         let served =
             |promise: &Promised| has(promise).is_some_and(|has| has.next() >= log.held_from);
-        // A promise binds the incarnations that follow; a member is the one that lives.
+        // A promise binds later incarnations too, but only the running one can be a member.
         let incarnations = |id: ReplicaId, promise: &Promised| {
             let present = self.peers.incarnation_of(id).filter(|_| id != self.me.id);
             present.is_none_or(|present| present <= promise.incarnation)
@@ -73,7 +73,7 @@ impl Replica {
             Some(candidates.near.filter(welcome)),
             // Too few: try with the suspected ones, unless several views have failed, perhaps because of them.
             Some(candidates.able).filter(|_| !self.pending_change.keeps_failing()),
-            // Some must copy what the source holds, and all wait for that: else there is no view at all.
+            // Some must copy from the source while all others wait. Otherwise there is no view at all.
             Some(candidates.living),
         ];
         choices.into_iter().flatten().find(|members| self.suffices(*members, quorum))
@@ -88,7 +88,7 @@ impl Replica {
         fences
     }
 
-    /// The log's end as a promise tells it.
+    /// The log's end, as a promise reports it.
     pub(super) fn log_end(&self) -> LogEnd {
         let (last, delivered) = (self.log.ordered_through(), self.log.delivered_through());
         let last_view = self.log.last_view();
@@ -104,7 +104,7 @@ impl Replica {
 pub(super) fn valid_promises(proposal: &Proposal) -> Vec<(ReplicaId, &Promised)> {
     let all =
         || by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
-    // A replica that lost its disk since it promised does not hold what it promised with.
+    // A replica that lost its disk since it promised no longer holds the log that it reported.
     let fenced = |id: ReplicaId, promise: &Promised| {
         let fences = all().flat_map(|(_, other)| &other.log.fences);
         let mut its = fences.filter(|fence| fence.id == id);
@@ -125,7 +125,7 @@ mod tests {
     use crate::types::{Incarnation, MAX_REPLICAS, Seq, ViewNumber};
     use crate::wire::{ClusterId, ClusterKey};
 
-    /// Else a view could be made without what the next incarnation acked. No simulated run has come to where that shows.
+    /// Otherwise, a view could be formed without what the next incarnation acked. No simulated run has reached that case.
     #[test]
     fn a_promise_of_before_the_disk_was_lost_does_not_count() {
         let (me, lost) = (ReplicaId(0), ReplicaId(1));

@@ -15,7 +15,7 @@ pub(super) enum Shared {
     Through(Seq),
     /// Unknown: the boundaries in NEWVIEW begin later.
     TooFarBehind,
-    /// Not all that is delivered. No replica that keeps the rules chooses such a log.
+    /// It lacks delivered entries. No correct replica chooses such a log.
     Impossible,
 }
 

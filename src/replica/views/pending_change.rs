@@ -8,24 +8,24 @@ use crate::replica::detector::health::PeerHealth;
 use crate::replica::view::View;
 use crate::types::{Instant, ReplicaId, ReplicaSet, Seq, ViewNumber};
 
-/// The longest wait between two own proposals that fail.
+/// The longest wait between two failing proposals of this replica.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
-/// The wish for another view.
+/// The state of a change of view that this replica wants.
 #[derive(Debug, Default)]
 pub(crate) struct PendingViewChange {
     /// Since when another view is wanted.
     since: Option<Instant>,
     /// When this replica proposes it, if nobody else does.
     due: Option<Instant>,
-    /// Own proposals since the last view whose beginning was delivered.
+    /// This replica's proposals since the last view whose first entry was delivered.
     failures: u32,
-    /// Before this time there is no further own proposal, unless more replicas are connected than these.
+    /// This replica proposes nothing before `not_before`, unless it connects to a replica that is not in `connected`.
     not_before: Instant,
     connected: ReplicaSet,
-    /// Whose log was chosen for the last own proposal, where nobody else had it, with the view's number and where it was to begin.
+    /// The source, view number and start of this replica's last proposal, if only that source had the chosen log.
     chosen: Option<(ReplicaId, ViewNumber, Seq)>,
-    /// No majority's promises came for an own proposal, for longer than disks that work may take: others are to propose.
+    /// No majority answered this replica's proposal, for longer than working disks can take. Others should propose instead.
     unanswered: bool,
 }
 
@@ -61,7 +61,7 @@ impl PendingViewChange {
         self.forget();
     }
 
-    /// An own proposal is a view now. It begins at a number after the log of a replica that may have that alone.
+    /// This replica's proposal became a view. `chosen` is set if only the source had the chosen log.
     pub(super) fn concluded(&mut self, chosen: Option<(ReplicaId, ViewNumber, Seq)>) {
         self.chosen = chosen;
     }
@@ -71,17 +71,17 @@ impl PendingViewChange {
         self.chosen.take().filter(|_| self.failures > 1)
     }
 
-    /// Whether several own proposals failed since a view worked, the present one counted.
+    /// Whether this replica made several proposals since a view last worked, counting the present one.
     pub(super) fn keeps_failing(&self) -> bool {
         self.failures > 3
     }
 
-    /// Whether promises came for an own proposal.
+    /// Notes whether a majority answered this replica's proposal.
     pub(crate) fn answered(&mut self, answered: bool) {
         self.unanswered = !answered;
     }
 
-    /// A view has come to work: the next one that is wanted is another matter, and need not wait for its sake.
+    /// A view works now. Earlier failures no longer delay the next proposal.
     pub(crate) fn fulfilled(&mut self) {
         (self.failures, self.chosen) = (0, None);
         self.not_before = Instant::default();
@@ -116,8 +116,8 @@ impl Replica {
         (self.peers.round_trip() * 2).min(self.config.view_timeout / 2)
     }
 
-    /// Whether others are agreeing on a view, for no longer than that may take. Their disks may be slow, and a proposal from
-    /// outside would begin it again.
+    /// Whether others are agreeing on a view, and are not overdue. Their disks may be slow, and a proposal from outside
+    /// would make them start again.
     pub(super) fn others_agree(&self, now: Instant) -> bool {
         let timeout = self.config.view_timeout * 2 + self.promise_time.last() * 2;
         let among = (ReplicaSet::ANY - self.withholding(now), self.quorum());

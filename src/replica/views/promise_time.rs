@@ -1,4 +1,4 @@
-//! How long promises take to become durable here: others' do most likely, too.
+//! How long promises take to become durable here. Those of the other replicas most likely take as long.
 
 use std::time::Duration;
 
@@ -7,17 +7,17 @@ use crate::types::Instant;
 /// How long the last promise took, whatever became of its view.
 #[derive(Debug)]
 pub(crate) struct PromiseTime {
-    /// The write of the first promise that is not durable, and when it was given.
+    /// The write of the first promise that is not durable, and when it was issued.
     waiting: Option<(u64, Instant)>,
     last: Duration,
-    /// How long it took to agree on the view that was installed last: a majority's disks, and the ways.
+    /// How long it took to agree on the last installed view: a majority's syncs, plus the network.
     of_all: Duration,
-    /// A disk that takes longer is taken for one that hangs.
+    /// A disk that takes longer counts as hanging.
     most: Duration,
 }
 
 impl PromiseTime {
-    /// Before any promise: no time, and never more than `most`.
+    /// Starts at zero. No measurement will exceed `most`.
     pub(crate) fn new(most: Duration) -> Self {
         Self { waiting: None, last: Duration::ZERO, of_all: Duration::ZERO, most }
     }
@@ -34,12 +34,12 @@ impl PromiseTime {
         }
     }
 
-    /// What waits now is not measured: nobody watched all the while.
+    /// Discards the running measurement, because it was interrupted.
     pub(crate) fn reset(&mut self) {
         self.waiting = None;
     }
 
-    /// A view is installed, so long after it was promised here.
+    /// A view is installed, this long after it was promised here.
     pub(super) fn agreed(&mut self, after: Duration) {
         self.of_all = after;
     }
@@ -49,7 +49,7 @@ impl PromiseTime {
         self.of_all
     }
 
-    /// How long the last one took.
+    /// How long the last promise took.
     pub(crate) fn last(&self) -> Duration {
         self.last
     }

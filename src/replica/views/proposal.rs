@@ -6,7 +6,7 @@ use crate::replica::backoff::Backoff;
 use crate::types::{Incarnation, Instant, MAX_SLOTS, Member, ReplicaSet};
 use crate::wire::LogEnd;
 
-/// No time.
+/// Stands for a time that is not set.
 pub(super) const NEVER: Instant = Instant(u64::MAX);
 
 /// A view that this replica proposes.
@@ -14,14 +14,13 @@ pub(super) const NEVER: Instant = Instant(u64::MAX);
 pub(crate) struct Proposal {
     /// The promises so far, by replica.
     pub(crate) promises: Vec<Option<Promised>>,
-    /// Who is not to be a member, whatever it promises.
+    /// The replicas that should not be members, whatever they promise.
     pub(crate) excluded: ReplicaSet,
-    /// Who may promise, and cannot do a member's part all the same: a view with it may fail.
+    /// The replicas that can promise, but cannot do a member's work. A view with them may fail.
     pub(crate) unable: ReplicaSet,
     /// When PREPARE was sent first; `NEVER` before.
     pub(super) prepared: Instant,
-    /// When a majority's promises are enough, though others may follow; `NEVER` before a majority promised, and when it has
-    /// passed.
+    /// When the wait for promises beyond a majority's ends. `NEVER` before a majority has promised, and after that time.
     pub(super) grace: Instant,
     /// Whether it has passed.
     pub(crate) waited: bool,
@@ -29,7 +28,7 @@ pub(crate) struct Proposal {
     pub(super) repeat: Backoff,
 }
 
-/// What a replica promised with.
+/// The incarnation and log with which a replica promised.
 #[derive(Clone, Debug)]
 pub(crate) struct Promised {
     pub(crate) incarnation: Incarnation,
@@ -37,7 +36,7 @@ pub(crate) struct Promised {
 }
 
 impl Proposal {
-    /// Of a view that nobody has promised yet.
+    /// A proposal without promises.
     pub(crate) fn new(excluded: ReplicaSet, unable: ReplicaSet) -> Self {
         Self {
             promises: vec![None; MAX_SLOTS],
@@ -70,7 +69,7 @@ impl Proposal {
         ReplicaSet::ANY.filter(|id| self.promises[id.index()].is_some())
     }
 
-    /// Whether promises beyond a majority's are waited for, for a while.
+    /// Whether the proposer is waiting for promises beyond a majority's.
     pub(super) fn is_in_grace(&self) -> bool {
         self.grace != NEVER
     }

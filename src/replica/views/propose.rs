@@ -1,4 +1,5 @@
-//! The proposer's checks and timers: which promises it takes, and how long it waits for more (docs/internals/protocol.md, V3 and V4).
+//! The proposer's checks and timers: which promises it takes, and how long it waits for more (docs/internals/protocol.md, V3
+//! and V4).
 
 use std::time::Duration;
 
@@ -141,11 +142,11 @@ impl Replica {
             }
         }
         if !is_answered && now.since(proposal.prepared) > self.config.ack_timeout / 2 {
-            // As is known of no disk that works: promises do not get here.
+            // No working disk takes this long, so the promises do not reach this replica.
             self.pending_change.answered(false);
         }
         if proposal.grace <= now {
-            // What is waited for from here on is a majority, by what arrives.
+            // From now on a majority suffices, and only arriving promises end the wait.
             (proposal.grace, proposal.waited) = (NEVER, true);
         }
         self.try_to_announce(now, effects);

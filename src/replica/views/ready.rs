@@ -8,20 +8,20 @@ use crate::replica::view::NewView;
 use crate::types::{Boundary, Instant, Member};
 use crate::wire::{Chunk, Header, LogEnd, MAX_BOUNDARIES};
 
-/// After so many views whose entries were not delivered, a view's entry waits for a majority.
+/// After this many views whose entries were not delivered, a view's entry waits for a majority.
 const FAILED_VIEWS: usize = MAX_BOUNDARIES / 4;
 
 impl Replica {
-    /// Whether a view's entry is appended only once a majority is ready to: so many views failed that their
-    /// entries would else pile up, one for each attempt, until promises can tell of no older boundary. Or the
-    /// voters change: once that entry is in the logs, no view can be formed without the new ones.
+    /// Whether a view's entry is appended only once a majority is ready. One reason is that many views failed: their entries
+    /// would pile up, one for each attempt, until a promise could list no older boundary. The other is that the voters
+    /// change: once that entry is in the logs, no view can be formed without the new ones.
     pub(super) fn waits_for_majority(&self, new_view: &NewView) -> bool {
         let undelivered = |boundary: &&Boundary| boundary.first > self.log.delivered_through();
         new_view.boundaries.iter().filter(undelivered).count() >= FAILED_VIEWS
             || !new_view.view.quorum.before.is_empty()
     }
 
-    /// Says that this replica has all of the chosen log: by its promise again, which now tells of that log.
+    /// Announces that this replica has the whole chosen log. It repeats its promise, which now reports that log.
     pub(in crate::replica) fn tell_ready(&mut self) {
         let Status::Installing(Install { new_view, ready: Some(ready), .. }) = &self.status else {
             return;
@@ -58,8 +58,8 @@ impl Replica {
         }
     }
 
-    /// A replica is a member of the view that is being installed here: it heard a majority that was ready, and the view's
-    /// entry is there. Not all need hear as many.
+    /// Another replica is already a member of the view that is being installed here. So it heard a majority that was ready,
+    /// and the view's entry exists. This replica need not hear that majority itself.
     pub(in crate::replica) fn note_member(
         &mut self,
         now: Instant,

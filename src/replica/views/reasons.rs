@@ -60,7 +60,7 @@ impl Replica {
         let Status::Changing(change) = &self.status else {
             return None;
         };
-        // What others said first in that view may be here before NEWVIEW is.
+        // The first datagrams of that view can arrive before NEWVIEW does.
         let is_told = change.formed_at.is_some_and(|at| now.since(at) <= self.config.view_timeout);
         let timeout = change.timeout(&self.config, self.promise_time.last());
         if is_told || now.since(self.status_since) <= timeout {
@@ -111,13 +111,13 @@ impl Replica {
         if !health.hears_working_view {
             return (!self.others_agree(now)).then(|| "it hears no view that works".to_owned());
         }
-        // A promise that is in progress for an own view delays that for a view which would take this replica in.
+        // A pending promise for this replica's own proposal delays its promise for a view that would add it.
         let timeout = self.config.view_timeout * 5 + self.promise_time.last() * 8;
         (learns_nothing_for > timeout && self.copies.in_progress().is_none())
             .then(|| "it was not added to the view for too long".to_owned())
     }
 
-    /// Whether what is lacking of a view's log has not come for too long.
+    /// Whether the missing entries of a view's log are overdue.
     fn cannot_install(&self, now: Instant) -> bool {
         let Status::Installing(install) = &self.status else {
             return false;

@@ -193,7 +193,7 @@ impl Replica {
     }
 
     /// Step 8, now and after each fetched entry: with the whole chosen log, a replica appends the view's first entry, as a
-    /// new leader does in Raft. A majority's acks of this entry commit all before it: steps 5 to 8 of `ring/steps.rs`.
+    /// new leader does in Raft. A majority's acks of this entry commit all before it: steps 5 to 7 of `ring/steps.rs`.
     pub(in crate::replica) fn try_to_begin_view(
         &mut self,
         now: Instant,

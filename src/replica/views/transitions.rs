@@ -72,7 +72,7 @@ impl Replica {
         self.detector.hurry_heartbeat(now);
     }
 
-    /// Takes no part in the ring any more.
+    /// Stops taking part in the ring.
     fn leave_ring(&mut self, now: Instant, status: Status, reason: &str) {
         self.outbox.clear();
         self.resend.begin_view();

@@ -1,4 +1,4 @@
-//! Which promises suffice, and who votes in the next view (docs/internals/members.md, A3 and A4).
+//! Which promises suffice, and which replicas vote in the next view (docs/internals/members.md, A3 and A4).
 
 use super::choice::tie_break;
 use super::proposal::{Promised, Proposal};
@@ -15,13 +15,13 @@ pub(super) type Promises<'a> = [(ReplicaId, &'a Promised)];
 pub(super) struct Chosen<'a> {
     pub(super) source: ReplicaId,
     pub(super) log: &'a LogEnd,
-    /// That of the log's last view.
+    /// The quorum of the log's last view.
     pub(super) quorum: Quorum,
 }
 
 impl Replica {
-    /// The log to go on with: normally the greatest of all. Any promises that suffice will do, so those of replicas that withhold
-    /// are left out as long as the rest does, the worst first.
+    /// The log to continue: normally the greatest of all. Any sufficient set of promises will do. So promises of replicas
+    /// that withhold data are left out, the worst first, as long as the rest suffice.
     pub(super) fn greatest_log<'a>(
         &self,
         now: Instant,
@@ -43,8 +43,8 @@ impl Replica {
         }
     }
 
-    /// The greatest of these logs, if the promises have a majority of its voters, and of those before (A3). Neither the
-    /// proposer's own log nor its command line can say who those are.
+    /// The greatest of these logs, if the promises include a majority of its voters, and of its former voters (A3). Neither
+    /// the proposer's own log nor its command line can say who those are.
     fn if_enough<'a>(&self, promises: &Promises<'a>) -> Option<Chosen<'a>> {
         let logs = || promises.iter().map(|&(id, promise)| (id, &promise.log));
         let (source, log) =
@@ -60,15 +60,15 @@ impl Replica {
         (!is_outdated && self.suffices(promised, quorum)).then_some(Chosen { source, log, quorum })
     }
 
-    /// Whether so many have promised that a view could be formed, unless some turn out to be fenced.
+    /// Whether enough replicas have promised to form a view, unless some turn out to be fenced.
     pub(super) fn has_enough_promises(&self, now: Instant, proposal: &Proposal) -> bool {
         let promises =
             by_id(&proposal.promises).filter_map(|(id, promise)| Some((id, promise.as_ref()?)));
         self.greatest_log(now, &promises.collect::<Vec<_>>()).is_some()
     }
 
-    /// Who votes in the next view, and its members. They are those of the chosen log, unless other voters are wanted and ready,
-    /// and the last change is known to be over (A4).
+    /// The voters and the members of the next view. The voters are those of the chosen log, unless others are wanted and
+    /// ready, and the last change is known to be over (A4).
     pub(super) fn voters_and_members(
         &self,
         now: Instant,
@@ -94,7 +94,7 @@ impl Replica {
         Some((self.plant_in_voters(quorum, log), members.collect()))
     }
 
-    /// A replica that no longer votes is a member only if the voters before have no majority without it (A7).
+    /// A replica that no longer votes is a member only if the former voters have no majority without it (A7).
     fn without_needless(
         &self,
         mut members: ReplicaSet,

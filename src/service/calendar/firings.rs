@@ -50,7 +50,7 @@ impl Service {
         if now < at {
             return Some(at);
         }
-        // Many schedules could use up the room that acks and purges need. They stay due, as through an outage.
+        // Many schedules could use up the space that acks and purges need. They stay due, as they do during an outage.
         let has_capacity = self.refusal_for_disks(cluster, now, true).is_none();
         let fires = if has_capacity { self.due_firings(now, time) } else { Vec::new() };
         let firings = &mut self.calendar.firings;

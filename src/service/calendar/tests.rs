@@ -22,7 +22,7 @@ fn at(milliseconds: u64) -> Instant {
 /// A replica without others, whose disk takes a millisecond.
 struct Alone {
     replica: Replica,
-    /// In milliseconds; the wall clock shows so much more.
+    /// In milliseconds. The wall clock shows `offset` more.
     now: u64,
     offset: u64,
     writes: u64,

@@ -13,7 +13,7 @@ use crate::types::{Instant, LocalSeq};
 
 /// The least time between two `Due`s, in milliseconds, unless the first one left work or a receive waits.
 const PACE: u64 = 100;
-/// How many `Due`s leave together while there is more work than one does. Other calls wait for them, a millisecond each.
+/// How many `Due`s leave together while one cannot do all the work. Other calls wait for them, a millisecond each.
 const BURST: usize = 4;
 /// How often held receives are looked at without a `Due`: their expired items can also be removed.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -26,7 +26,7 @@ pub(super) struct Timers {
     left_some: bool,
     /// When the held receives are looked at next.
     next_look: Instant,
-    /// The own message with the last `Due`.
+    /// This replica's message with the last `Due`.
     sent_in: LocalSeq,
 }
 
@@ -93,7 +93,7 @@ impl Service {
         self.calls.unsent.add(call, operation);
     }
 
-    /// Lets receives go once all is dead that had expired when they came. So a stream of expiries starves none.
+    /// Releases a receive once all items that had expired when it arrived are dead. So a stream of expiries starves none.
     pub(super) fn release_receives(&mut self, now: Instant, time: Option<u64>) {
         let Some(time) = time.filter(|_| now >= self.calendar.timers.next_look) else { return };
         self.calendar.timers.next_look = now + LOOK_EVERY;

@@ -38,7 +38,7 @@ impl Alone {
         self.replica.handle(self.now, call, &mut Vec::new());
     }
 
-    /// Lets time pass; gives how long ago the operations were sent whose answers tell of leases.
+    /// Lets time pass. For each answer with leases, returns how long ago its operation was sent.
     fn pass(&mut self, time: Duration, syncs: bool) -> Vec<Duration> {
         let (end, mut ages) = (self.now + time, Vec::new());
         loop {

@@ -1,4 +1,4 @@
-//! The calls that wait for an answer: first to be multicast, then to be delivered; none past its deadline.
+//! The calls that wait for an answer: first to be multicast, then to be delivered. None waits past its deadline.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -48,7 +48,7 @@ impl Service {
         effects.push(Effect::Answer { call, result: Ok(executed), sent });
     }
 
-    /// Refuses the calls of own messages through `local`, which a copy has executed. A copy has no answers.
+    /// Refuses the calls of this replica's messages through `local`. A copy includes their effects, but not their answers.
     pub(in crate::service) fn refuse_copied_calls(
         &mut self,
         local: LocalSeq,
@@ -93,8 +93,8 @@ impl Service {
         }
     }
 
-    /// Refuses the calls that were not multicast, where this replica cannot answer: nothing of them is lost by that. What
-    /// was multicast may be delivered still, and waits for its deadline.
+    /// If this replica cannot answer, refuses the calls that were not multicast, which loses nothing. A call that was
+    /// multicast may still be delivered, and waits for its deadline.
     pub(in crate::service) fn refuse_unsent_calls(
         &mut self,
         cluster: &impl Cluster,
@@ -118,8 +118,8 @@ impl Service {
         }
     }
 
-    /// A removed replica is never a member again. So what it has multicast, and has not learnt to be delivered soon after its last
-    /// view, would only wait for its deadline.
+    /// A removed replica is never a member again. Soon after its last view it learns of no more deliveries, so its open
+    /// calls would only wait for their deadlines.
     pub(in crate::service) fn refuse_calls_if_removed(
         &mut self,
         cluster: &impl Cluster,
@@ -146,11 +146,11 @@ struct Open {
     push_bytes: Option<usize>,
     since: Instant,
     deadline: Instant,
-    /// When its operation was multicast, the last one if there were several.
+    /// When its operation was last multicast.
     sent: Option<Instant>,
 }
 
-/// A call that waits no longer, without an answer.
+/// A call that has ended without an answer.
 struct Overdue {
     pub(super) call: CallId,
     pub(super) since: Instant,
@@ -163,8 +163,8 @@ struct Overdue {
 pub(crate) struct Calls {
     pub(crate) unsent: Unsent,
     pub(super) drain: Drain,
-    /// The calls of this replica's messages that are not delivered yet, in the order of the messages: one for each operation
-    /// that is a call's. A call may be refused already; its operation is executed all the same.
+    /// This replica's undelivered messages in order, with the call of each operation that has one. A call may already be
+    /// refused; its operation is executed anyway.
     sent: VecDeque<(LocalSeq, Vec<Option<CallId>>)>,
     open: BTreeMap<CallId, Open>,
     deadlines: BTreeSet<(Instant, CallId)>,
@@ -234,8 +234,8 @@ impl Calls {
         payload
     }
 
-    /// The calls of an own message that is delivered, in the order of its operations: the next one's, where nobody
-    /// lies.
+    /// The calls of a delivered message of this replica, in the order of its operations. It is the oldest undelivered
+    /// message, unless a member lies.
     pub(crate) fn delivered(&mut self, local: LocalSeq) -> Vec<Option<CallId>> {
         while self.sent.front().is_some_and(|(first, _)| *first < local) {
             self.sent.pop_front();
@@ -248,7 +248,7 @@ impl Calls {
         }
     }
 
-    /// The calls of own messages through `local`, which were delivered elsewhere; they are forgotten.
+    /// Removes and returns the calls of this replica's messages through `local`, which were delivered elsewhere.
     pub(crate) fn forget_through(&mut self, local: LocalSeq) -> Vec<CallId> {
         let mut calls = Vec::new();
         while self.sent.front().is_some_and(|(first, _)| *first <= local) {
@@ -257,18 +257,18 @@ impl Calls {
         calls.into_iter().flatten().collect()
     }
 
-    /// How many own messages are not delivered yet.
+    /// How many messages of this replica are not delivered yet.
     pub(crate) fn sent_messages(&self) -> usize {
         self.sent.len()
     }
 
-    /// The calls of an own message that is not delivered yet.
+    /// The calls of an undelivered message of this replica.
     pub(crate) fn of_message(&self, local: LocalSeq) -> Vec<CallId> {
         let sent = self.sent.iter().find(|(sent, _)| *sent == local);
         sent.into_iter().flat_map(|(_, calls)| calls.iter().flatten().copied()).collect()
     }
 
-    /// Ends a call; false where it was refused before. An operation that was not multicast never will be.
+    /// Ends a call; false if it was refused before. An operation that was not multicast never will be.
     pub(crate) fn end(&mut self, call: CallId) -> bool {
         self.remove(call).is_some()
     }

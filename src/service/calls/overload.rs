@@ -16,7 +16,7 @@ pub(super) struct Drain {
     /// How many bytes have left since then.
     bytes: usize,
     since: Instant,
-    /// Of the last two periods in which anything left, in bytes a second; 0 while it is not known.
+    /// The rates of the last two periods in which anything left, in bytes a second; 0 while unknown.
     rates: (u128, u128),
 }
 

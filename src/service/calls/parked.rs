@@ -1,5 +1,5 @@
-//! Workers that wait for items. A receive goes through the order like any other call; where it got nothing its replica parks
-//! it, and sends it again once there may be something for it.
+//! Workers that wait for items. A receive is ordered like any other call. If it finds nothing, its replica parks it, and
+//! sends it again once there may be items.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use crate::types::Instant;
 #[derive(Debug, Default)]
 pub(crate) struct Parked {
     receives: BTreeMap<CallId, Receive>,
-    /// Those that wait now, by each queue that they wait for; who came first has the lowest id.
+    /// The parked receives, by each queue that they wait for. The oldest has the lowest id.
     waiting: BTreeMap<Name, BTreeSet<CallId>>,
-    /// When each may wait no longer.
+    /// When each wait ends.
     ends: BTreeSet<(Instant, CallId)>,
-    /// For how many items of a queue receives are under way that were parked.
+    /// For each queue, how many items the woken receives in flight ask for.
     asked: BTreeMap<Name, u64>,
-    /// Queues of which there may be more than their woken receives took.
+    /// Queues that may have more items than their woken receives took.
     looked_at_again: BTreeSet<Name>,
 }
 
@@ -36,16 +36,16 @@ struct Receive {
     /// Whether its first operation has done its acks. No later one has any.
     has_acked: bool,
     until: Instant,
-    /// While it waits: the empty answer that it got last. None while it is under way.
+    /// While it is parked: its last empty answer. None while it is in flight.
     empty: Option<Executed>,
-    /// Whether it is to wait no more once it comes back.
+    /// Whether its wait ended while it was in flight, so that it must not be parked again.
     is_over: bool,
-    /// Why it is under way once more: for so many items of this queue.
+    /// If it was woken and is in flight: for which queue, and for how many items.
     woken: Option<(Name, u64)>,
 }
 
 impl Parked {
-    /// When the first of those that wait may wait no longer.
+    /// When the first wait ends.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.ends.first().map(|(until, _)| *until)
     }
@@ -93,7 +93,7 @@ impl Parked {
         }
     }
 
-    /// A woken receive is under way no more: what it asked for is there for others, if it did not get it.
+    /// A woken receive is no longer in flight. Items that it asked for and did not get are available to others.
     fn returned(&mut self, call: CallId) {
         let receive = self.receives.get_mut(&call);
         let Some((name, asked)) = receive.and_then(|receive| receive.woken.take()) else {
@@ -183,14 +183,14 @@ impl Service {
         }
     }
 
-    /// Nobody heard that these items were handed out: others may have them at once.
+    /// No caller learnt that these items were handed out, so others can have them at once.
     pub(in crate::service) fn give_back(&mut self, leases: Vec<u64>) {
         for leases in leases.chunks(MAX_IDS) {
             self.calls.unsent.add_internal(InternalOp::GiveBack { leases: leases.to_vec() });
         }
     }
 
-    /// The queues are others than before: of any there may be items.
+    /// The state was replaced, so any queue may have items.
     pub(in crate::service) fn look_again(&mut self) {
         if !self.parked.waiting.is_empty() {
             self.state.queues.watch();
@@ -198,7 +198,8 @@ impl Service {
         }
     }
 
-    /// Sends parked receives again for which there may be items: of each queue as many as it lacks, who waits longest first.
+    /// Sends parked receives again if there may be items for them. Each queue wakes as many as its unclaimed items need, the
+    /// oldest first.
     pub(in crate::service) fn wake_parked(&mut self, cluster: &impl Cluster, now: Instant) {
         let mut woken = self.state.queues.take_woken();
         woken.extend(std::mem::take(&mut self.parked.looked_at_again));
@@ -254,7 +255,7 @@ impl Service {
         most.into()
     }
 
-    /// Answers those that have waited long enough.
+    /// Answers the receives whose wait is over.
     pub(in crate::service) fn end_waits(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         while let Some((until, call)) = self.parked.ends.first().copied()
             && until <= now
@@ -279,7 +280,7 @@ impl Service {
         }
     }
 
-    /// Nobody may wait here any more: the replica stops, or cannot serve.
+    /// Ends all waits, because the replica is stopping or cannot serve.
     pub(in crate::service) fn refuse_parked(
         &mut self,
         (reason, detail): (Unavailable, String),
@@ -289,7 +290,7 @@ impl Service {
         for call in calls {
             let parked = self.parked.receives.get_mut(&call);
             if parked.is_some_and(|receive| receive.empty.is_none() || receive.has_acked) {
-                // It is under way, and has its answer soon. Or its answer has to tell that the acks are done.
+                // It is in flight, and gets its answer soon. Or its answer must report that the acks are done.
                 self.end_wait(call, effects);
                 continue;
             }
@@ -305,7 +306,7 @@ impl Service {
     /// The callers of these receives are gone.
     pub(in crate::service) fn on_gone(&mut self, calls: &[CallId]) {
         for call in calls {
-            // What it is handed all the same is given back then.
+            // Any items that it still gets are then given back.
             self.calls.end(*call);
             self.parked.remove(*call);
         }

@@ -11,19 +11,19 @@ use crate::queue::Taken;
 use crate::service::{Cluster, Service};
 use crate::types::Instant;
 
-/// A slot is held so much longer, because some jobs take longer than others to reach their workers.
+/// A slot is held this much longer, because some jobs take longer than others to reach their workers.
 const MARGIN: Duration = Duration::from_millis(20);
 /// Times are rounded up to this, in nanoseconds, so that a high rate needs few operations.
 const STEP: u64 = 10_000_000;
 /// Ticks are exact enough for a slot that is held longer.
 const LONGEST: Duration = Duration::from_secs(60);
 
-/// The slots that this replica's calls hold.
+/// The rate slots that this replica's calls hold.
 #[derive(Debug, Default)]
 pub(crate) struct Refills {
     /// Those whose time is not counted yet.
     new: Vec<Taken>,
-    /// How many to free when.
+    /// How many slots to free at each time.
     due: BTreeMap<(Instant, SlotBatch), u64>,
 }
 

@@ -91,7 +91,7 @@ fn push() -> Operation {
     Operation::new(JobOp::Push { queue: "mail".into(), items }, None)
 }
 
-/// What waits to be multicast and is no caller's, as the others will read it.
+/// The internal operations that wait to be multicast, as the others will read them.
 fn internal(service: &mut Service) -> Vec<InternalOp> {
     let mut payload = Vec::new();
     if service.calls.unsent.has_internal() {

@@ -1,5 +1,5 @@
-//! The replicated clock goes on while leases or delays run: the first member of the view sends a tick once a second, and the
-//! others step in where it does not.
+//! The replicated clock advances while leases or delays run. The first member of the view sends a tick once a second, and
+//! the others step in if it does not.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::planted::planted;
 use crate::service::{Cluster, Service};
 use crate::types::{Instant, LocalSeq};
 
-/// What a tick is.
+/// The length of a tick.
 const SECOND: Duration = Duration::from_secs(1);
 /// How much later each next member sends it.
 const RANK: Duration = Duration::from_millis(100);
@@ -17,19 +17,19 @@ const RANK: Duration = Duration::from_millis(100);
 /// What this replica knows of the clock.
 #[derive(Debug, Default)]
 pub(crate) struct Ticks {
-    /// What it shows here, since when.
+    /// What the clock shows here, and since when.
     shows: u64,
     since: Instant,
     /// When the next tick is sent at the earliest.
     not_before: Instant,
-    /// Whether some of what is overdue was ended since.
+    /// Whether a sweep has ended some overdue leases or delays since.
     swept: bool,
-    /// The own message with the last tick or sweep.
+    /// This replica's message with the last tick or sweep.
     sent_in: LocalSeq,
 }
 
 impl Service {
-    /// Notes whether the clock has gone on, or ended some of what is overdue.
+    /// Notes whether the clock has advanced, or a sweep was executed.
     fn watch_clock(&mut self, now: Instant) {
         let shows = self.state.queues.clock();
         if shows != self.ticks.shows || self.ticks.swept {
@@ -37,13 +37,13 @@ impl Service {
         }
     }
 
-    /// This replica stood still, or its clock jumped: nothing tells how much of a second has passed.
+    /// This replica was paused, or its clock jumped. So it does not know how much of a second has passed.
     pub(in crate::service) fn count_second_again(&mut self, now: Instant) {
         self.ticks.since = now;
         self.refills = Refills::default();
     }
 
-    /// Some of what is overdue was ended: the next sweep need not wait.
+    /// A sweep was executed, so the next one need not wait.
     pub(in crate::service) fn swept(&mut self) {
         self.ticks.swept = true;
     }
@@ -64,14 +64,14 @@ impl Service {
 
     /// Sends a tick if it is due. It may get lost with a view, so it is sent again until the clock goes on.
     pub(in crate::service) fn tick(&mut self, cluster: &impl Cluster, now: Instant) {
-        // What it shows may have been learnt just now, after a start or by a copy.
+        // The clock's value may have been learnt just now, after a start or from a copy.
         self.watch_clock(now);
         if self.tick_due(cluster).is_none_or(|due| now < due) {
             return;
         }
         let shows = self.state.queues.clock();
         let is_overdue = self.state.queues.is_overdue();
-        // While nothing can be multicast one waits, not one for each second.
+        // While nothing can be multicast, only one tick waits, not one for each second.
         if !self.calls.unsent.has_internal() && !cluster.waits_for_slice(self.ticks.sent_in) {
             self.ticks.sent_in = cluster.next_message();
             self.calls.unsent.add_internal(match is_overdue {

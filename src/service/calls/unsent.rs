@@ -10,7 +10,7 @@ use crate::event::CallId;
 use crate::operation::{Command, InternalOp, Operation, decode_operations};
 use crate::types::Level;
 
-/// Lengths are compared in steps of so many bytes. An operation below one step is short.
+/// Lengths are compared in steps of this many bytes. An operation below one step is short.
 const STEP: usize = 1 << 10;
 
 /// An operation that waits. If its length is known, it is encoded straight into its message.
@@ -67,9 +67,9 @@ pub(super) struct Packed {
 /// All that waits to be multicast.
 #[derive(Debug, Default)]
 pub(crate) struct Unsent {
-    /// What is no caller's. It goes first: there is little of it.
+    /// Operations without a caller. They go first, since there are few.
     internal: VecDeque<Waiting>,
-    /// What the calendar and rates call for. There can be much of it, so it takes at most half of a message.
+    /// Operations for the calendar and for rates. There can be many, so they take at most half of a message.
     timed: VecDeque<(Discriminant<InternalOp>, Waiting)>,
     /// Receives that must not leave yet, each with the time of the calendar when it came, once that is known.
     held: BTreeMap<CallId, (Operation, Option<u64>)>,
@@ -111,7 +111,7 @@ impl Unsent {
         Some(waiting)
     }
 
-    /// Sends what is no caller's.
+    /// Sends an operation that has no caller.
     pub(crate) fn add_internal(&mut self, internal: InternalOp) {
         self.add_own(internal.into());
     }
@@ -159,12 +159,13 @@ impl Unsent {
         }
     }
 
-    /// Whether anything waits that is no caller's, and not the calendar's.
+    /// Whether an operation without a caller waits, other than a timed one.
     pub(super) fn has_internal(&self) -> bool {
         !self.internal.is_empty()
     }
 
-    /// The least room in which [`Self::pack`] takes something while long operations must wait, in bytes. None if only those wait.
+    /// The lowest limit at which [`Self::pack`] takes something while long operations must wait, in bytes. None if only
+    /// those wait.
     pub(crate) fn least_message(&self) -> Option<usize> {
         if self.has_internal() || !self.timed.is_empty() {
             return Some(0);
@@ -188,12 +189,12 @@ impl Unsent {
         self.bytes + self.rest_of_upload()
     }
 
-    /// How many of them are of an operation that has begun to.
+    /// How many of them belong to the operation that is being cut.
     pub(super) fn rest_of_upload(&self) -> usize {
         self.upload.as_ref().map_or(0, Upload::rest)
     }
 
-    /// How many operations have left in pieces and can come back.
+    /// How many operations have left in pieces and may have to be sent again.
     pub(crate) fn uploads(&self) -> usize {
         self.uploaded.len()
     }
@@ -262,7 +263,7 @@ impl Unsent {
         }
     }
 
-    /// Says whether the operation had room.
+    /// Returns whether the operation fitted.
     fn pack_whole(&mut self, call: CallId, limit: usize, message: &mut Packed) -> bool {
         let fits = message.payload.len() + self.by_age[&call].len() <= limit;
         if fits && let Some(waiting) = self.remove(call) {
@@ -272,7 +273,7 @@ impl Unsent {
         fits
     }
 
-    /// Goes on with the operation that is being cut. Says whether none is any more.
+    /// Continues the operation that is being cut. Returns true if no upload remains.
     fn pack_upload(&mut self, limit: usize, message: &mut Packed) -> bool {
         let Some(upload) = &mut self.upload else { return true };
         if upload.pack_piece(limit, &mut message.payload) {

@@ -1,5 +1,5 @@
-//! An operation that is longer than a message leaves in pieces, each in the room that a message has left. So other operations
-//! wait for one message at most, never for a whole upload.
+//! An operation that is longer than a message leaves in pieces, each in the space that a message has left. So other
+//! operations wait for one message at most, never for a whole upload.
 
 use bytes::Bytes;
 
@@ -8,14 +8,14 @@ use crate::operation::{InternalOp, Operation};
 use crate::queue::check_of;
 use crate::types::Level;
 
-/// Not worth a piece.
+/// A shorter piece is not worth sending, unless it is the last.
 const LEAST_PIECE: usize = 64;
 
 /// An operation that is being cut into pieces.
 #[derive(Debug)]
 pub(super) struct Upload {
     pub(super) call: CallId,
-    /// It rises: of too many unfinished uploads the state machine drops the one with the lowest number.
+    /// Rises with each upload. If too many are unfinished, the state machine drops the one with the lowest number.
     number: u64,
     pub(super) operation: Bytes,
     /// How many bytes have left.
@@ -32,7 +32,7 @@ impl Upload {
         self.operation.len() - self.sent + InternalOp::PIECE_OVERHEAD + InternalOp::WHOLE_LEN
     }
 
-    /// Appends the next piece, as far as there is room. Says whether it did.
+    /// Appends as long a piece as fits. Returns whether it did.
     pub(super) fn pack_piece(&mut self, limit: usize, payload: &mut Vec<u8>) -> bool {
         let rest = self.operation.len() - self.sent;
         let room = limit.saturating_sub(payload.len() + InternalOp::PIECE_OVERHEAD);
@@ -45,7 +45,7 @@ impl Upload {
         true
     }
 
-    /// Appends the end, if all pieces have left and there is room. Says whether it did.
+    /// Appends the end, if all pieces have left and it fits. Returns whether it did.
     pub(super) fn pack_end(&self, limit: usize, level: Level, payload: &mut Vec<u8>) -> bool {
         if self.sent < self.operation.len() || payload.len() + InternalOp::WHOLE_LEN > limit {
             return false;

@@ -25,7 +25,7 @@ use crate::replica::Replica;
 use crate::types::{Instant, MAX_SLOTS, Member, ReplicaId};
 use crate::wire::{self, MIN_MAX_DATAGRAM, MIN_PATH, Notice, PathNotice};
 
-/// The paths to and from all other replicas, by place.
+/// The paths to and from all other replicas, by slot.
 pub(super) struct Paths(Vec<Peer>);
 
 struct Peer {
@@ -70,8 +70,8 @@ impl Replica {
             }
             Some(size) => {
                 self.counters.datagrams_split += 1;
-                // Without offload: if that cuts runs short, this datagram would be lost every time, and checks would miss it among
-                // the others that pass.
+                // Without offload: if that cuts runs short, this datagram would be lost every time, and checks would miss it
+                // among the others that pass.
                 for part in wire::split(datagram, size) {
                     self.send_on_path(to, PathNotice::Part(part), false, effects);
                 }
@@ -124,7 +124,7 @@ impl Replica {
         }
     }
 
-    /// Takes in an authentic notice about a path. `number` is its counter.
+    /// Handles an authentic notice about a path. `number` is its counter.
     pub(super) fn on_path_notice(
         &mut self,
         now: Instant,

@@ -15,7 +15,7 @@ const CHECK: u8 = u8::MAX;
 const CHECK_EACH: Duration = Duration::from_millis(20);
 /// A check needs this many long datagrams to say anything.
 const SAMPLE: u64 = 2;
-/// So many checks in a row must fail before a search begins. A full queue on the way often fails a single one.
+/// This many checks in a row must fail before a search begins. A full queue on the way often fails a single one.
 const FAILED_CHECKS: u32 = 3;
 /// A peer of 0.3.0 never replies. The time between checks doubles within these bounds.
 const FIRST_UNANSWERED: Duration = Duration::from_millis(50);
@@ -107,7 +107,7 @@ impl Path {
         is_new
     }
 
-    /// The peer sent a notice about paths. Returns whether that counts: it is from the incarnation that was met.
+    /// The peer sent a notice about paths. Returns whether that counts: it must be from the peer's known incarnation.
     pub(super) fn note_understood(&mut self, incarnation: Incarnation) -> bool {
         let session = self.session.as_mut().filter(|session| session.incarnation == incarnation);
         let Some(session) = session else {
@@ -189,7 +189,7 @@ impl Session {
         Some(Probes { id, mode: Mode { size: 0, offload: false }, count: 1 })
     }
 
-    /// Of the first `sent` long datagrams, so many have `arrived`.
+    /// Of the first `sent` long datagrams, `arrived` have arrived.
     fn judge(&mut self, sent: u64, arrived: u64) {
         if let Some((sent_before, arrived_before)) = self.counted {
             if sent < sent_before + SAMPLE {

@@ -112,8 +112,8 @@ impl Search {
         (self.rounds < SIZE_ROUNDS).then(|| probes.collect())
     }
 
-    /// Each round sends the longest run there is, and then as many datagrams one by one. Some devices lose only long runs, or only
-    /// their ends. The run goes first, so a short queue on the way is not held against it.
+    /// Each round sends the longest run there is, and then as many datagrams one by one. Some devices lose only long runs,
+    /// or only their ends. The run goes first, so a short queue on the way is not held against it.
     fn test_offload(&self, mode: &mut Mode) -> Option<Vec<Probes>> {
         let run = MAX_RUN.min(MAX_DATAGRAM / mode.size);
         let [with, without] =

@@ -1,5 +1,5 @@
 //! Two replicas with the same id: a copied command line, or two clusters of one name on one network. The first one, the
-//! **holder** of the id, keeps its place. The second one, its **rival**, takes no part until the holder is gone.
+//! **holder** of the id, keeps its slot. The second one, its **rival**, takes no part until the holder is gone.
 //!
 //! The other replicas refuse the rival's datagrams, which come from another address than the holder's, and tell the
 //! rival who holds its id. From then on the rival sends nothing but KNOCK every few seconds. Each KNOCK is answered as
@@ -20,8 +20,8 @@ const MOST_RIVALS: usize = 8;
 const TELL_EACH: Duration = Duration::from_secs(1);
 /// How often a rival asks whether its id is still in use.
 const KNOCK_EACH: Duration = Duration::from_secs(2);
-/// How long a rival waits after the last answer before it takes the id. A holder that is restarted meanwhile finds its
-/// place free.
+/// How long a rival waits after the last answer before it takes the id. A holder that restarts meanwhile finds its slot
+/// free.
 const FREE_AFTER: Duration = Duration::from_secs(10);
 
 /// The rivals of others, and the holder of this replica's id.
@@ -63,7 +63,7 @@ impl Rivals {
         self.holder.is_some()
     }
 
-    /// Notes a rival's datagram of so many bytes.
+    /// Notes a rival's datagram of this many bytes.
     fn refuse(&mut self, now: Instant, rival: &Rival, bytes: usize) -> &mut Refused {
         let known =
             |refused: &Refused| (refused.id, refused.incarnation) == (rival.id, rival.incarnation);
@@ -177,7 +177,7 @@ impl Replica {
         }
     }
 
-    /// Who holds this replica's id, and what to do, for people.
+    /// Which replica holds this one's id, and what to do, for people.
     pub(in crate::replica) fn describe_id_in_use(&self) -> Option<String> {
         let Holder { address, .. } = self.datagrams.rivals.holder.as_ref()?;
         let id = self.me.id.0;

@@ -14,7 +14,7 @@ struct Node {
     replica: Replica,
     address: IpAddr,
     inbox: Vec<Event>,
-    /// What it wrote, and how much of that before this incarnation.
+    /// What it wrote, and how many of those records are from before this incarnation.
     disk: Vec<Record>,
     before: usize,
 }
@@ -73,7 +73,7 @@ impl Town {
         node.inbox.clear();
     }
 
-    /// A node's process ends, and `successor` is found in its place.
+    /// A node's process ends, and `successor` replaces it.
     fn end(&mut self, node: usize, successor: usize) {
         let id = self.nodes[node].replica.me.id;
         self.nodes[node].address = IpAddr::from([0, 0, 0, 0]);
@@ -146,7 +146,7 @@ impl Node {
         !self.address.is_unspecified()
     }
 
-    /// Takes in what waits; gives what is sent, with its sender's address. All that is written is durable at once.
+    /// Handles the waiting events. Returns what is sent, with its sender's address. All writes are durable at once.
     fn turn(&mut self, now: Instant) -> Vec<(IpAddr, Effect)> {
         let (replica, mut effects, mut sent) = (&mut self.replica, Vec::new(), Vec::new());
         for event in std::mem::take(&mut self.inbox) {
@@ -185,21 +185,21 @@ fn the_second_one_waits_until_the_first_is_gone() {
     town.until(Duration::from_millis(100), |town| !town.told.is_empty());
     town.pass(Duration::from_secs(5));
 
-    // It says who has its id. Nobody heeds it, nor does it go on asking often.
+    // It says which replica has its id. The others ignore it, and it asks only seldom.
     assert!(town.why_not(second).starts_with("the replica at 192.0.2.0 has the same id, 0: give"));
     assert_eq!(town.nodes[second].replica.counters().datagrams_accepted, 0);
     let told = town.told.len() as u64;
     assert!(told <= 2 * (1 + town.now.since(started).as_secs()), "told {told} times");
     assert!((0..3).all(|node| town.is_member(node) && town.view(node) == view));
 
-    // One that has just started does not know who was there first.
+    // A replica that has just started does not know which of the two came first.
     town.restart(2, 2);
     town.pass(Duration::from_secs(12));
     assert!((0..3).all(|node| town.is_member(node)), "{}", town.why_not(2));
     assert_eq!(town.nodes[0].replica.outlived_by(), None);
     assert!(town.why_not(second).starts_with("the replica at 192.0.2.0"));
 
-    // Nor does it take the place of one that is merely restarted.
+    // The rival does not replace a holder that merely restarts.
     town.restart(0, 10);
     town.pass(Duration::from_secs(3));
     assert!((0..3).all(|node| town.is_member(node)), "{}", town.why_not(0));
@@ -209,12 +209,12 @@ fn the_second_one_waits_until_the_first_is_gone() {
     let outlived = |town: &Town| town.nodes[second].replica.outlived_by();
     town.until(Duration::from_secs(20), |town| outlived(town).is_some());
     assert!(town.now.since(gone) > FREE_AFTER - KNOCK_EACH);
-    // The first one began another incarnation meanwhile, so the second one's process ends, and begins one after that.
+    // The holder began another incarnation meanwhile. So the rival's process ends, and starts with a higher one.
     assert_eq!(outlived(&town), Some(Incarnation(10)));
     town.restart(second, 11);
     town.until(Duration::from_secs(1), |town| town.incarnations() == [Some(11); 2]);
     town.pass(Duration::from_secs(1));
-    // It had a disk of its own, which is none of this cluster's.
+    // It had a disk of its own, which does not belong to this cluster.
     assert!(town.why_not(second).starts_with("its disk was lost"), "{}", town.why_not(second));
 }
 
@@ -234,7 +234,7 @@ fn one_that_comes_back_elsewhere_waits_for_the_silence_limit_at_most() {
     assert_eq!(town.told, []);
 }
 
-/// Who can record what the replicas say could keep one out for good.
+/// Otherwise, anybody who can record the replicas' traffic could keep one out for good.
 #[test]
 fn an_answer_counts_once_and_for_one_life() {
     let mut town = Town::new();
