@@ -253,7 +253,7 @@ impl Replica {
                 self.note_replayed_state();
                 self.trim();
             }
-            Record::Fence(incarnation) => drop(self.log.raise_fence(incarnation)),
+            Record::Fence(member) => drop(self.log.raise_fence(member)),
             Record::New(_)
             | Record::Formatted(_)
             | Record::Lost

@@ -171,7 +171,7 @@ impl Replica {
             suspected: self.describe_absence(id, now),
             acked: self.latest_ring().map_or(Seq(0), |ring| ring.acks.of(id)),
             delivered: self.peers.delivered_by(id),
-            disk_is_short: self.space_report_of(id).is_some_and(|fill| fill.is_short),
+            disk_is_short: self.space_report_of(id).is_some_and(|space| space.is_short),
             copy_percent: self.attained_by(id).and_then(|attained| attained.percent),
             round_trip: self.peers.round_trip_to(id).smoothed(),
             clock_offset: self.clock_offset_of(id, now),

@@ -39,9 +39,9 @@ impl Replica {
         &mut self,
         now: Instant,
         from: ReplicaId,
-        fill: Option<SpaceReport>,
+        report: Option<SpaceReport>,
     ) {
-        self.judge_space(|service, cluster| service.note_space_report(cluster, now, from, fill));
+        self.judge_space(|service, cluster| service.note_space_report(cluster, now, from, report));
     }
 
     /// With each heartbeat.

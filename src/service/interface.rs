@@ -240,10 +240,10 @@ impl Service {
         cluster: &impl Cluster,
         now: Instant,
         from: ReplicaId,
-        fill: Option<SpaceReport>,
+        report: Option<SpaceReport>,
     ) {
-        self.space_usage.note(from, fill);
-        if fill.is_some() {
+        self.space_usage.note(from, report);
+        if report.is_some() {
             // Decide now, before this replica asks for a copy that it cannot hold.
             self.consider_stepping_aside(cluster, now);
         }

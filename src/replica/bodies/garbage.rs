@@ -35,7 +35,7 @@ impl Replica {
         let members = self.peers.members_heard(now, self.config.silence);
         let mut emptier = members.into_iter().filter(|id| {
             self.peers.delivered_by(*id) >= self.log.delivered_through()
-                && self.space_report_of(*id).is_some_and(|fill| fill.bodies < stored)
+                && self.space_report_of(*id).is_some_and(|report| report.bodies < stored)
         });
         // In a rolling upgrade, the member that did not answer may not know the request.
         let silent = self.body_store.collector.asked;

@@ -93,10 +93,10 @@ impl Copying {
     /// About how far it is, from 0 to 100. Each file counts the same, since the lengths of later ones are not known.
     pub(crate) fn percent(&self) -> u8 {
         let Some((last, _)) = self.end else { return 0 };
-        let place = |segment: u64| (segment + 1).saturating_sub(self.next.snapshot.max(1));
+        let position = |segment: u64| (segment + 1).saturating_sub(self.next.snapshot.max(1));
         let of_file = u128::from(self.next.offset) * 100 / u128::from(self.length().max(1));
-        let done = u128::from(place(self.next.segment)) * 100 + of_file;
-        (done / u128::from(place(last) + 1)).min(100) as u8
+        let done = u128::from(position(self.next.segment)) * 100 + of_file;
+        (done / u128::from(position(last) + 1)).min(100) as u8
     }
 
     /// When the last piece came.

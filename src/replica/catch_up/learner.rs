@@ -92,19 +92,19 @@ impl Fetch {
 
     /// Whether this is one of the next entries of this log past `ordered`, and has not come.
     pub(super) fn lacks(&self, ordered: Seq, seq: Seq, view: ViewNumber) -> bool {
-        let place = seq.0.checked_sub(ordered.0 + 1).filter(|place| *place < WINDOW);
-        place.is_some_and(|place| self.ahead.get(place as usize).is_none_or(Option::is_none))
+        let index = seq.0.checked_sub(ordered.0 + 1).filter(|index| *index < WINDOW);
+        index.is_some_and(|index| self.ahead.get(index as usize).is_none_or(Option::is_none))
             && seq <= self.last
             && self.log.view_at(seq) == Some(view)
     }
 
     /// Accepts an entry that it [lacks](Self::lacks). Returns those that follow `ordered` without a gap.
     pub(super) fn take(&mut self, ordered: Seq, entry: Entry) -> Vec<Entry> {
-        let place = usize::try_from(entry.seq.0 - ordered.0 - 1).expect("within the window");
-        if self.ahead.len() <= place {
-            self.ahead.resize(place + 1, None);
+        let index = usize::try_from(entry.seq.0 - ordered.0 - 1).expect("within the window");
+        if self.ahead.len() <= index {
+            self.ahead.resize(index + 1, None);
         }
-        self.ahead[place] = Some(entry);
+        self.ahead[index] = Some(entry);
         let ready = self.ahead.iter().take_while(|entry| entry.is_some()).count();
         self.ahead.drain(..ready).flatten().collect()
     }

@@ -29,8 +29,8 @@ impl Sources {
     /// The members in the order in which to ask them. Those whose copies failed come last, the oldest failure first. None is
     /// left out, because the others may not answer.
     pub(super) fn in_order(&self, mut members: Vec<ReplicaId>) -> Vec<ReplicaId> {
-        let place = |id: &ReplicaId| self.gave_nothing.iter().position(|other| other == id);
-        members.sort_by_key(place);
+        let position = |id: &ReplicaId| self.gave_nothing.iter().position(|other| other == id);
+        members.sort_by_key(position);
         members
     }
 }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_gave_nothing_is_asked_last() {
+    fn a_source_whose_copy_failed_is_asked_last() {
         let [one, two, three] = [1, 2, 3].map(ReplicaId);
         let all = || vec![one, two, three];
         let mut sources = Sources::default();

@@ -82,7 +82,7 @@ impl fmt::Display for Progress {
 impl Replica {
     pub(in crate::replica) fn configuration_report(&self, now: Instant) -> ConfigurationReport {
         let it = self.configuration();
-        let place = |(id, address)| SlotReport {
+        let slot = |(id, address)| SlotReport {
             id,
             address,
             generation: it.generation_of(id),
@@ -91,7 +91,7 @@ impl Replica {
             wanted: it.is_first() || it.wanted.contains(id),
             progress: self.progress_of(id, now),
         };
-        let slots = self.addresses().into_iter().map(place).collect();
+        let slots = self.addresses().into_iter().map(slot).collect();
         ConfigurationReport { number: it.number, in_force: it.in_force, slots }
     }
 

@@ -47,7 +47,7 @@ fn told(round: u64, first_disk: u64) -> Configuration {
 }
 
 #[test]
-fn a_tenure_begins_only_once_the_disk_says_that_it_is_lost() {
+fn a_generation_begins_only_once_the_disk_says_that_it_is_lost() {
     let mut replica = started(&[0, 1, 2], Record::Formatted(vec![DiskId(9); 3]));
     replica.on_configuration(NOW, told(5, 9));
     replica.settle(NOW, &mut Vec::new());

@@ -183,25 +183,25 @@ impl Peers {
     pub(crate) fn on_datagram(&mut self, now: Instant, header: &Header) -> bool {
         self.highest_view = self.highest_view.max(header.promised).max(header.view);
         let peer = &mut self.all[header.sender.index()];
-        let anew = peer.incarnation != Some(header.incarnation);
-        if anew {
+        let restarted = peer.incarnation != Some(header.incarnation);
+        if restarted {
             peer.incarnation = Some(header.incarnation);
             (peer.hears, peer.delivered, peer.leaving) = (ReplicaSet::EMPTY, Seq(0), None);
             peer.last_heartbeat = None;
         }
         // Promises only rise, so a datagram with a lower one was overtaken and is outdated.
-        let moved = peer.view != header.view && (anew || peer.promised <= header.promised);
-        if anew || moved {
+        let moved = peer.view != header.view && (restarted || peer.promised <= header.promised);
+        if restarted || moved {
             peer.view_changed = now;
             peer.view = header.view;
         }
-        if anew {
+        if restarted {
             (peer.promised, peer.promised_more) = (header.promised, None);
         } else if peer.promised < header.promised {
             (peer.promised, peer.promised_more) = (header.promised, Some(now));
         }
         (peer.last_heard, peer.refusals) = (now, 0);
-        anew || moved
+        restarted || moved
     }
 
     /// Records what a heartbeat says. Returns whether that may call for another view.
@@ -491,7 +491,7 @@ mod tests {
     #[test]
     fn heartbeats_after_a_long_pause_count() {
         let (me, other, incarnation) = (ReplicaId(0), ReplicaId(1), Incarnation(7));
-        let heard = [Heard { replica: me, incarnation: incarnation, echo: 0, held_for: 0 }];
+        let heard = [Heard { replica: me, incarnation, echo: 0, held_for: 0 }];
         let hears_me = |sent_at: u64, heard, now| {
             let sent_at = u32::try_from(sent_at & u64::from(u32::MAX)).unwrap();
             let (delivered, promised) = (Seq(0), ViewNumber::NONE);

@@ -248,14 +248,14 @@ mod tests {
 
     /// Otherwise, an earlier incarnation could still take part in something. No simulated run has reached that case.
     #[test]
-    fn who_lost_its_disk_is_answered_from_a_view_that_works_without_any_life_of_it() {
+    fn a_lost_disk_is_answered_only_from_a_working_view_without_its_replica() {
         let (me, lost) = (ReplicaId(0), ReplicaId(1));
         let asker = Member { id: lost, incarnation: Incarnation(9) };
-        let answers = |earlier_life: Option<u64>, disk: DiskState, delivered: u64| {
+        let answers = |earlier_incarnation: Option<u64>, disk: DiskState, delivered: u64| {
             let config = Config::new(me, 3).unwrap();
             let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
             let mut replica = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-            let earlier = earlier_life
+            let earlier = earlier_incarnation
                 .map(|incarnation| Member { incarnation: Incarnation(incarnation), ..asker });
             let members = [replica.me].into_iter().chain(earlier).collect();
             let number = ViewNumber { round: 1, proposer: me };

@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_said_to_an_earlier_life_is_no_say_for_this_one() {
+    fn a_report_to_an_earlier_incarnation_does_not_check_this_disk() {
         let (me, other) = (ReplicaId(0), ReplicaId(1));
         let config = Config::new(me, 3).unwrap();
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));

@@ -57,7 +57,7 @@ impl Replica {
         let state = self.service.state().memory();
         let most = self.space_report_of(taker).map(|it| ServiceState::largest_in(it.memory));
         if most.is_some_and(|most| state <= most && most < self.snapshots.peak) {
-            if self.space_report_of(self.me.id).is_some_and(|fill| fill.is_tight) {
+            if self.space_report_of(self.me.id).is_some_and(|report| report.is_tight) {
                 // The new files would take the space that acks need.
                 return false;
             }
@@ -127,9 +127,9 @@ mod tests {
         let (config, key) =
             (Config::new(ReplicaId(0), 3).unwrap(), ClusterKey::new(0, &[1; 32], ClusterId(1)));
         let mut source = Replica::new(config, Incarnation(7), &key, 1, Instant(1));
-        let fill =
+        let report =
             source.space_report_of(ReplicaId(0)).map(|own| SpaceReport { memory: MEMORY, ..own });
-        source.note_space_report(Instant(1), TAKER, fill);
+        source.note_space_report(Instant(1), TAKER, report);
         source.snapshots.peak = ServiceState::largest_in(MEMORY) + excess;
         source
     }
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_with_a_tight_disk_lends_nothing_until_it_has_room_for_one_rewrite() {
+    fn a_source_with_a_tight_disk_serves_nothing_until_it_has_space_for_one_rewrite() {
         let mut source = source(MEMORY);
         source
             .service

@@ -68,13 +68,13 @@ impl Configuration {
         if next.first_disk == DiskId(0) {
             next.first_disk = asked.first_disk;
         }
-        next.give_places(&asked.list)?;
+        next.assign_slots(&asked.list)?;
         if next.is_too_long() { Err(Objection::TooLong) } else { Ok(next) }
     }
 
     /// Each slot that gets a new address begins a generation (A10). Replicas that leave keep their slots while they are
     /// needed.
-    fn give_places(&mut self, list: &List) -> Result<(), Objection> {
+    fn assign_slots(&mut self, list: &List) -> Result<(), Objection> {
         let leaving = (self.voters | self.former) - self.wanted;
         for (id, address) in list {
             if address_in(&self.slots, *id) == Some(address) {
@@ -109,8 +109,8 @@ mod tests {
 
     /// "0a 1b" has replica 0 at the address "a".
     fn list(text: &str) -> List {
-        let place = |word: &str| (ReplicaId(word.as_bytes()[0] - b'0'), word[1..].to_owned());
-        text.split(' ').map(place).collect()
+        let slot = |word: &str| (ReplicaId(word.as_bytes()[0] - b'0'), word[1..].to_owned());
+        text.split(' ').map(slot).collect()
     }
 
     fn set(configuration: &mut Configuration, number: u64, text: &str) -> Result<u64, Objection> {
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_replica_keeps_its_place_until_the_change_is_in_force() {
+    fn a_removed_replica_keeps_its_slot_until_the_change_is_in_force() {
         let mut it = Configuration::default();
         let mut versions = vec![it.version()];
         assert_eq!(set(&mut it, 2, "0a 1b 3d"), Ok(2));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn each_address_of_a_place_has_a_tenure() {
+    fn each_address_of_a_slot_has_a_generation() {
         let mut it = Configuration::default();
         set(&mut it, 2, "0a 1x 2c 3d 4e").unwrap();
         assert_eq!(

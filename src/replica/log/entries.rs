@@ -209,8 +209,8 @@ impl Log {
 
     /// An entry that is held.
     pub(crate) fn get(&self, seq: Seq) -> Option<&Entry> {
-        let place = seq.0.checked_sub(self.trimmed_through.0 + 1)?;
-        self.entries.get(usize::try_from(place).ok()?)
+        let index = seq.0.checked_sub(self.trimmed_through.0 + 1)?;
+        self.entries.get(usize::try_from(index).ok()?)
     }
 
     /// Notes that the entries through `through` are durable here.

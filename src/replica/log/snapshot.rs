@@ -374,7 +374,7 @@ impl Replay for Snapshot {
             Record::Delivered(through) => {
                 while self.delivered_through < through && self.deliver() {}
             }
-            Record::Fence(incarnation) => drop(self.incarnations.raise_fence(incarnation)),
+            Record::Fence(member) => drop(self.incarnations.raise_fence(member)),
             Record::Formatted(disks) => self.first_disks = disks,
             Record::New(_) | Record::Lost | Record::Recovered | Record::Accepted => {}
         }

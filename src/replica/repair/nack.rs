@@ -76,12 +76,12 @@ impl Replica {
                 missing.push(Want::Numbering(seq));
             }
         }
-        for (place, member) in view.members.iter().enumerate() {
+        for (index, member) in view.members.iter().enumerate() {
             // What is left is shared, so that one origin's many losses do not keep another's from being asked for.
-            let room = (MOST_WANTED - missing.len()) / (view.members.len() - place);
+            let share = (MOST_WANTED - missing.len()) / (view.members.len() - index);
             missing.extend(
                 self.messages
-                    .missing(member.id, room)
+                    .missing(member.id, share)
                     .map(|local| view.name(member.id, local))
                     .filter(|name| !self.incoming.has(Subject::Message(*name)))
                     .map(Want::Message),
@@ -165,8 +165,8 @@ fn nacks(wants: &[Want]) -> Vec<Chunk> {
     let (mut sequences, mut messages) = (sequences.as_slice(), messages.as_slice());
     while !sequences.is_empty() || !messages.is_empty() {
         let (some, others) = sequences.split_at(sequences.len().min(MAX_RANGES));
-        let room = MAX_RANGES - some.len();
-        let (named, unnamed) = messages.split_at(messages.len().min(room));
+        let left = MAX_RANGES - some.len();
+        let (named, unnamed) = messages.split_at(messages.len().min(left));
         nacks.push(Chunk::Nack { sequences: some.to_vec(), messages: named.to_vec() });
         (sequences, messages) = (others, unnamed);
     }
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn many_gaps_are_split_over_chunks() {
-        let wants: Vec<Want> = (0..100).map(|place| Want::Numbering(Seq(1 + 2 * place))).collect();
+        let wants: Vec<Want> = (0..100).map(|index| Want::Numbering(Seq(1 + 2 * index))).collect();
         let asked: usize = nacks(&wants)
             .iter()
             .map(|nack| match nack {

@@ -113,7 +113,7 @@ impl Acks {
     /// The highest number that `count` of these replicas have acked. `count` must be at least 1.
     pub(super) fn held_by(&self, count: usize, among: ReplicaSet) -> Seq {
         let mut sorted = [Seq(0); MAX_SLOTS];
-        sorted.iter_mut().zip(among.iter()).for_each(|(place, id)| *place = self.of(id));
+        sorted.iter_mut().zip(among.iter()).for_each(|(acked, id)| *acked = self.of(id));
         sorted[..among.len()].sort_unstable_by(|one, other| other.cmp(one));
         sorted[count - 1]
     }

@@ -114,7 +114,7 @@ mod tests {
 
     /// Trimming all at once would stall callers.
     #[test]
-    fn a_long_log_is_let_go_of_bit_by_bit() {
+    fn a_long_log_is_trimmed_bit_by_bit() {
         let mut config = Config::new(ReplicaId(0), 3).unwrap();
         config.log_memory = 0;
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));

@@ -93,15 +93,15 @@ impl Messages {
         if local.0 >= next.0 + window {
             return Arrival::BeyondWindow;
         }
-        let place = usize::try_from(local.0 - messages.trimmed_through.0 - 1)
+        let index = usize::try_from(local.0 - messages.trimmed_through.0 - 1)
             .expect("the window bounds the place");
-        if messages.held.len() <= place {
-            messages.held.resize(place + 1, None);
+        if messages.held.len() <= index {
+            messages.held.resize(index + 1, None);
         }
-        if messages.held[place].is_some() {
+        if messages.held[index].is_some() {
             return Arrival::Duplicate;
         }
-        messages.held[place] = Some(payload);
+        messages.held[index] = Some(payload);
         messages.highest = messages.highest.max(local);
         messages.receive();
         Arrival::New
@@ -170,8 +170,8 @@ impl Origin {
     }
 
     fn get(&self, local: LocalSeq) -> Option<&Bytes> {
-        let place = local.0.checked_sub(self.trimmed_through.0 + 1)?;
-        self.held.get(usize::try_from(place).ok()?)?.as_ref()
+        let index = local.0.checked_sub(self.trimmed_through.0 + 1)?;
+        self.held.get(usize::try_from(index).ok()?)?.as_ref()
     }
 }
 

@@ -201,20 +201,20 @@ impl Order {
 
     /// Which message has `seq`, if `seq` is past the log's end and its numbering is known.
     fn numbered(&self, seq: Seq) -> Option<MessageName> {
-        *self.beyond.get(self.place(seq)?)?
+        *self.beyond.get(self.index_of(seq)?)?
     }
 
-    fn place(&self, seq: Seq) -> Option<usize> {
+    fn index_of(&self, seq: Seq) -> Option<usize> {
         usize::try_from(seq.0.checked_sub(self.ordered_through.0 + 1)?).ok()
     }
 
     /// Records a numbering. `seq` is past the log's end, within the window.
     fn note_numbering(&mut self, seq: Seq, name: MessageName) {
-        let place = self.place(seq).expect("past the log's end");
-        if self.beyond.len() <= place {
-            self.beyond.resize(place + 1, None);
+        let index = self.index_of(seq).expect("past the log's end");
+        if self.beyond.len() <= index {
+            self.beyond.resize(index + 1, None);
         }
-        self.beyond[place] = Some(name);
+        self.beyond[index] = Some(name);
         self.highest_seq = self.highest_seq.max(seq);
         if name.origin == self.me {
             self.own_numbered_through = self.own_numbered_through.max(name.local);
@@ -223,7 +223,7 @@ impl Order {
 
     /// Forgets a numbering past the log's end.
     fn forget(&mut self, seq: Seq) {
-        if let Some(name) = self.place(seq).and_then(|place| self.beyond.get_mut(place)) {
+        if let Some(name) = self.index_of(seq).and_then(|index| self.beyond.get_mut(index)) {
             *name = None;
         }
         let own = self.beyond.iter().flatten().filter(|name| name.origin == self.me);

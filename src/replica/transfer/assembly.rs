@@ -11,7 +11,7 @@ enum State {
     Missing,
     /// It is in flight, as far as is known.
     Awaited,
-    HeldUp,
+    Held,
 }
 
 /// A transfer in progress.
@@ -41,7 +41,7 @@ impl Assembly {
 
     /// Keeps a fragment. Says whether it is new.
     pub(super) fn insert(&mut self, index: usize, bytes: &[u8]) -> bool {
-        if std::mem::replace(&mut self.fragments[index], State::HeldUp) == State::HeldUp {
+        if std::mem::replace(&mut self.fragments[index], State::Held) == State::Held {
             return false;
         }
         self.lacking = self.lacking.saturating_sub(1);
@@ -78,7 +78,7 @@ impl Assembly {
 
     /// The first fragment that is not held.
     pub(super) fn first_lacking(&self) -> usize {
-        self.fragments.iter().take_while(|state| **state == State::HeldUp).count()
+        self.fragments.iter().take_while(|state| **state == State::Held).count()
     }
 
     /// A fragment is in flight.

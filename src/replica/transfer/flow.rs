@@ -85,17 +85,19 @@ impl Flow {
     /// A new fragment has arrived from this peer.
     pub(super) fn came(&mut self, now: Instant, subject: Subject, index: usize, cause: Cause) {
         let is_it = |other: &Awaited| other.index == index && other.subject == subject;
-        let awaited = if let Some(place) = self.awaited.iter().position(is_it) {
-            let awaited = self.awaited.remove(place);
+        let awaited = if let Some(position) = self.awaited.iter().position(is_it) {
+            let awaited = self.awaited.remove(position);
             // The answer to an earlier request for it overtakes nothing.
-            if place > 0 && awaited.is_some_and(|awaited| awaited.cause == cause) {
+            if position > 0 && awaited.is_some_and(|awaited| awaited.cause == cause) {
                 let lost_at = now + self.round_trip.smoothed() / 4;
-                self.overtaken.extend(self.awaited.drain(..place).map(|other| (lost_at, other)));
+                self.overtaken.extend(self.awaited.drain(..position).map(|other| (lost_at, other)));
             }
             awaited
         } else {
-            let place = self.overtaken.iter().position(|(_, other)| is_it(other));
-            place.and_then(|place| self.overtaken.remove(place)).map(|(_, awaited)| awaited)
+            let position = self.overtaken.iter().position(|(_, other)| is_it(other));
+            position
+                .and_then(|position| self.overtaken.remove(position))
+                .map(|(_, awaited)| awaited)
         };
         match awaited.filter(|awaited| awaited.cause == cause) {
             Some(Awaited { since, .. }) => {

@@ -251,15 +251,15 @@ impl Incoming {
                 if missing.is_empty() {
                     break;
                 }
-                let room = allowed.saturating_sub(flow.in_flight());
+                let free = allowed.saturating_sub(flow.in_flight());
                 // What came unasked can be here already, and has used the window too.
-                if room < missing.len() || assembly.transfer.fragments() > allowed {
+                if free < missing.len() || assembly.transfer.fragments() > allowed {
                     flow.window.filled();
                 }
-                if room < missing.len().min(allowed / 4).min(WORTH_A_REQUEST) {
+                if free < missing.len().min(allowed / 4).min(WORTH_A_REQUEST) {
                     return;
                 }
-                missing.truncate(room);
+                missing.truncate(free);
                 requests.push((peer, request(now, flow, assembly, &missing)));
             }
         }

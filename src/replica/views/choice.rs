@@ -46,14 +46,14 @@ impl Replica {
         let served =
             |promise: &Promised| has(promise).is_some_and(|has| has.next() >= log.held_from);
         // A promise binds later incarnations too, but only the running one can be a member.
-        let incarnations = |id: ReplicaId, promise: &Promised| {
+        let is_living = |id: ReplicaId, promise: &Promised| {
             let present = self.peers.incarnation_of(id).filter(|_| id != self.me.id);
             present.is_none_or(|present| present <= promise.incarnation)
         };
         let those = |test: &dyn Fn(ReplicaId, &Promised) -> bool| -> ReplicaSet {
             promises.iter().filter(|(id, promise)| test(*id, promise)).map(|(id, _)| *id).collect()
         };
-        let living = those(&incarnations);
+        let living = those(&is_living);
         let able = living & those(&|_, promise| served(promise));
         Candidates { near: able & those(&|_, promise| near(promise)), able, living }
     }

@@ -129,8 +129,8 @@ impl Replica {
     fn rank(&self, health: &PeerHealth) -> u32 {
         let among = self.status.view().map_or(ReplicaSet::ANY, View::set);
         let order = (health.links.best_set(among) & self.quorum().all()) - health.leaving;
-        let place = order.iter().position(|id| id == self.me.id);
-        let rank = place.unwrap_or_else(|| order.len() + self.me.id.index());
+        let position = order.iter().position(|id| id == self.me.id);
+        let rank = position.unwrap_or_else(|| order.len() + self.me.id.index());
         let last = self.pending_change.failures > 0 || self.pending_change.unanswered;
         let behind = if last { order.len() } else { 0 };
         u32::try_from(rank + behind).expect("few replicas")

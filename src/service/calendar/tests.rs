@@ -273,13 +273,13 @@ fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
     let mut alone = Alone::start();
     let set = alone.schedule("nightly", "UTC");
     alone.end(set);
-    let room = |free: u64| Event::Space(Space { size: 1 << 40, free: free << 20, stored: 0 });
-    alone.tell(room(49));
+    let space = |free: u64| Event::Space(Space { size: 1 << 40, free: free << 20, stored: 0 });
+    alone.tell(space(49));
     alone.offset += HOUR;
     alone.pass(3_000);
     assert_eq!(alone.count(State::Ready), 0);
     // The disk is still short.
-    alone.tell(room(99));
+    alone.tell(space(99));
     alone.pass(1_100);
     assert_eq!(alone.count(State::Ready), 1);
 }

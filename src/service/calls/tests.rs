@@ -163,7 +163,7 @@ fn long_pushes_that_wait_refuse_only_pushes() {
 }
 
 #[test]
-fn during_an_upgrade_a_receive_goes_without_riders() {
+fn during_an_upgrade_a_receive_goes_without_extras() {
     for (acks, waits) in [(&[][..], true), (&[1], false)] {
         let extras = ReceiveExtras { acks: acks.to_vec(), worker: Some("w".into()) };
         let receive = JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras };

@@ -120,10 +120,10 @@ impl Unsent {
     pub(crate) fn add_own(&mut self, command: Command) {
         let raises =
             matches!(&command, Command::Internal(it) if matches!(**it, InternalOp::Raise { .. }));
-        let place = if raises { 0 } else { self.internal.len() };
+        let index = if raises { 0 } else { self.internal.len() };
         let waiting = Waiting::new(Operation::new(command, None));
         self.bytes += waiting.len();
-        self.internal.insert(place, waiting);
+        self.internal.insert(index, waiting);
     }
 
     /// Sends `Due`, `Fire` or `Refill`.
@@ -207,8 +207,9 @@ impl Unsent {
     /// Takes the operations of a message of at most `limit` bytes. Half of it goes to the shortest, so that they never wait
     /// behind megabytes. The rest goes to the oldest, so that none waits for ever.
     pub(super) fn pack(&mut self, limit: usize, level: Level, only_short: bool) -> Packed {
-        let room = if only_short { 0 } else { limit.min(self.bytes()) };
-        let mut message = Packed { level, payload: Vec::with_capacity(room), calls: Vec::new() };
+        let capacity = if only_short { 0 } else { limit.min(self.bytes()) };
+        let mut message =
+            Packed { level, payload: Vec::with_capacity(capacity), calls: Vec::new() };
         while let Some(next) = self.internal.front()
             && (message.payload.len() + next.len() <= limit || message.calls.is_empty())
         {
@@ -339,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn under_a_brake_only_short_operations_leave() {
+    fn under_a_throttle_only_short_operations_leave() {
         let mut unsent = Unsent::default();
         add(&mut unsent, 0, 2_000);
         add(&mut unsent, 1, 900);

@@ -35,11 +35,11 @@ impl Upload {
     /// Appends as long a piece as fits. Returns whether it did.
     pub(super) fn pack_piece(&mut self, limit: usize, payload: &mut Vec<u8>) -> bool {
         let rest = self.operation.len() - self.sent;
-        let room = limit.saturating_sub(payload.len() + InternalOp::PIECE_OVERHEAD);
-        if rest == 0 || room < LEAST_PIECE.min(rest) {
+        let space = limit.saturating_sub(payload.len() + InternalOp::PIECE_OVERHEAD);
+        if rest == 0 || space < LEAST_PIECE.min(rest) {
             return false;
         }
-        let bytes = self.operation.slice(self.sent..self.sent + rest.min(room));
+        let bytes = self.operation.slice(self.sent..self.sent + rest.min(space));
         self.sent += bytes.len();
         Operation::new(InternalOp::Piece { upload: self.number, bytes }, None).encode(payload);
         true

@@ -236,7 +236,7 @@ fn one_that_comes_back_elsewhere_waits_for_the_silence_limit_at_most() {
 
 /// Otherwise, anybody who can record the replicas' traffic could keep one out for good.
 #[test]
-fn an_answer_counts_once_and_for_one_life() {
+fn an_answer_counts_once_and_for_one_incarnation() {
     let mut town = Town::new();
     let second = town.start(0, 9);
     town.pass(Duration::from_millis(1));
