@@ -9,9 +9,9 @@ use crate::wire::{MAX_ASKED, Transfer};
 enum State {
     /// It must be asked for.
     Missing,
-    /// It is on its way, as far as is known.
+    /// It is in flight, as far as is known.
     Awaited,
-    HeldUp,
+    Held,
 }
 
 /// A transfer in progress.
@@ -41,7 +41,7 @@ impl Assembly {
 
     /// Keeps a fragment. Says whether it is new.
     pub(super) fn insert(&mut self, index: usize, bytes: &[u8]) -> bool {
-        if std::mem::replace(&mut self.fragments[index], State::HeldUp) == State::HeldUp {
+        if std::mem::replace(&mut self.fragments[index], State::Held) == State::Held {
             return false;
         }
         self.lacking = self.lacking.saturating_sub(1);
@@ -56,7 +56,7 @@ impl Assembly {
         true
     }
 
-    /// Counts a fragment that is not new, which is a bug to plant.
+    /// For a planted bug: counts a fragment that is not new.
     pub(super) fn count_again(&mut self) {
         self.lacking = self.lacking.saturating_sub(1);
     }
@@ -78,10 +78,10 @@ impl Assembly {
 
     /// The first fragment that is not held.
     pub(super) fn first_lacking(&self) -> usize {
-        self.fragments.iter().take_while(|state| **state == State::HeldUp).count()
+        self.fragments.iter().take_while(|state| **state == State::Held).count()
     }
 
-    /// A fragment is on its way.
+    /// A fragment is in flight.
     pub(super) fn expect(&mut self, index: usize) {
         self.fragments[index] = State::Awaited;
     }
@@ -93,7 +93,7 @@ impl Assembly {
         }
     }
 
-    /// All that is lacking is asked of another replica from now on.
+    /// From now on, all missing fragments are requested from another replica.
     pub(super) fn turn_to(&mut self, holder: ReplicaId) {
         self.holder = holder;
         (0..self.fragments.len()).for_each(|index| self.give_up(index));

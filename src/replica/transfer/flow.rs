@@ -9,10 +9,10 @@ use crate::replica::round_trip::RoundTrip;
 use crate::types::Instant;
 use crate::wire::{Cause, Subject};
 
-/// After so many probes without an answer, other holders are tried too.
+/// After this many probes without an answer, other holders are tried too.
 const PROBES: u32 = 3;
 
-/// A fragment on its way.
+/// A fragment in flight.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Awaited {
     pub(super) subject: Subject,
@@ -72,7 +72,8 @@ impl Flow {
         self.last_request
     }
 
-    /// Awaits a fragment: one that is asked for after all others, an unasked one before them, since its first has just come.
+    /// Awaits a fragment. A requested one comes after all others. An unasked one comes before them, since the first fragment
+    /// of its transfer has just arrived.
     pub(super) fn expect(&mut self, fragment: Awaited) {
         match fragment.cause {
             Cause::Request(_) => self.awaited.push_back(fragment),
@@ -81,20 +82,22 @@ impl Flow {
         self.probe.start(fragment.since + self.round_trip.bound());
     }
 
-    /// A fragment has come from this peer that was not held.
+    /// A new fragment has arrived from this peer.
     pub(super) fn came(&mut self, now: Instant, subject: Subject, index: usize, cause: Cause) {
         let is_it = |other: &Awaited| other.index == index && other.subject == subject;
-        let awaited = if let Some(place) = self.awaited.iter().position(is_it) {
-            let awaited = self.awaited.remove(place);
+        let awaited = if let Some(position) = self.awaited.iter().position(is_it) {
+            let awaited = self.awaited.remove(position);
             // The answer to an earlier request for it overtakes nothing.
-            if place > 0 && awaited.is_some_and(|awaited| awaited.cause == cause) {
+            if position > 0 && awaited.is_some_and(|awaited| awaited.cause == cause) {
                 let lost_at = now + self.round_trip.smoothed() / 4;
-                self.overtaken.extend(self.awaited.drain(..place).map(|other| (lost_at, other)));
+                self.overtaken.extend(self.awaited.drain(..position).map(|other| (lost_at, other)));
             }
             awaited
         } else {
-            let place = self.overtaken.iter().position(|(_, other)| is_it(other));
-            place.and_then(|place| self.overtaken.remove(place)).map(|(_, awaited)| awaited)
+            let position = self.overtaken.iter().position(|(_, other)| is_it(other));
+            position
+                .and_then(|position| self.overtaken.remove(position))
+                .map(|(_, awaited)| awaited)
         };
         match awaited.filter(|awaited| awaited.cause == cause) {
             Some(Awaited { since, .. }) => {

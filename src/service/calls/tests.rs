@@ -91,7 +91,7 @@ fn push() -> Operation {
     Operation::new(JobOp::Push { queue: "mail".into(), items }, None)
 }
 
-/// What waits to be multicast and is no caller's, as the others will read it.
+/// The internal operations that wait to be multicast, as the others will read them.
 fn internal(service: &mut Service) -> Vec<InternalOp> {
     let mut payload = Vec::new();
     if service.calls.unsent.has_internal() {
@@ -163,7 +163,7 @@ fn long_pushes_that_wait_refuse_only_pushes() {
 }
 
 #[test]
-fn during_an_upgrade_a_receive_goes_without_riders() {
+fn during_an_upgrade_a_receive_goes_without_extras() {
     for (acks, waits) in [(&[][..], true), (&[1], false)] {
         let extras = ReceiveExtras { acks: acks.to_vec(), worker: Some("w".into()) };
         let receive = JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras };
