@@ -2,14 +2,14 @@
 
 use std::collections::VecDeque;
 
-/// Elements in the order in which they were appended. It takes the memory of at most 4 times as many, and some 200 bytes.
+/// Elements in the order in which they were appended. It takes at most 4 times their size in memory, plus about 200 bytes.
 ///
-/// One long `VecDeque` would do but for two things: it gives no memory back by itself, and where it grows or shrinks
-/// it moves all elements at once (measured: 20 to 100 ms for 20 million numbers), which would stall the whole replica. So
-/// this is a list of blocks, and each shrinks when it has become mostly empty.
+/// One long `VecDeque` has two problems: it never releases memory by itself, and it moves all elements at once when it grows
+/// or shrinks (measured: 20 to 100 ms for 20 million numbers), which would stall the whole replica. So this is a list of
+/// blocks, and each shrinks when it has become mostly empty.
 #[derive(Debug)]
 pub(crate) struct Blocks<T> {
-    /// The first elements; none only where there are no others either.
+    /// The first elements. It is empty only if the whole list is.
     head: VecDeque<T>,
     /// The blocks that follow, each of `BLOCK` elements, the last of 1 to `BLOCK`.
     rest: VecDeque<VecDeque<T>>,
@@ -33,7 +33,7 @@ impl<T> Blocks<T> {
         self.head.len() + rest
     }
 
-    /// The element that so many are before.
+    /// The element at this index.
     pub(crate) fn get(&self, place: usize) -> Option<&T> {
         match place.checked_sub(self.head.len()) {
             None => self.head.get(place),
@@ -46,7 +46,7 @@ impl<T> Blocks<T> {
         self.head.iter().chain(self.rest.iter().flatten())
     }
 
-    /// Takes off the elements from this place on, which is at most the length.
+    /// Splits off the elements from this index on. The index is at most the length.
     pub(crate) fn split_off(&mut self, place: usize) -> Self {
         let Some(place) = place.checked_sub(self.head.len()) else {
             let (head, rest) = (self.head.split_off(place), std::mem::take(&mut self.rest));
@@ -56,7 +56,7 @@ impl<T> Blocks<T> {
         let mut rest = self.rest.split_off(place / Self::BLOCK);
         let mut before = rest.pop_front().unwrap_or_default();
         let head = before.split_off(place % Self::BLOCK);
-        // What is split off gets buffers of its own; what stays would keep those for all.
+        // The part that is split off gets new buffers. The part that stays would keep the capacity of the whole.
         shrink(&mut self.rest);
         shrink(&mut before);
         if !before.is_empty() {
@@ -107,11 +107,11 @@ impl<T> Blocks<T> {
     }
 }
 
-/// The capacity that may stay where there is little: what a `VecDeque` starts with.
+/// The capacity that a nearly empty buffer can keep: the initial capacity of a `VecDeque`.
 const LEAST_CAPACITY: usize = 4;
 
-/// Shrinks to half full what is less than a quarter full. The elements moved are no more than those that must be
-/// removed or appended before the next move, so a removal costs O(1) amortised.
+/// Shrinks a buffer that is less than a quarter full to half full. It moves no more elements than must be removed or
+/// appended before the next move, so a removal costs O(1) amortised.
 fn shrink<T>(elements: &mut VecDeque<T>) {
     let length = elements.len();
     if elements.capacity() > LEAST_CAPACITY.max(4 * length) {
@@ -133,7 +133,7 @@ mod tests {
         (blocks.head.capacity() + slots) * size_of::<i64>() + list
     }
 
-    /// 4 times what each element takes, and nothing so large that moving it takes long. (Looks at every block.)
+    /// Asserts that the heap is at most 4 times the elements' size, and that no block is slow to move. Visits every block.
     fn assert_bounds(blocks: &Blocks<i64>) {
         let most = 4 * size_of::<i64>() * blocks.len() + 160;
         assert!(heap(blocks) <= most, "{} bytes for {}", heap(blocks), blocks.len());

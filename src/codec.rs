@@ -18,7 +18,7 @@ use crate::types::{List, MAX_ADDRESS, Quorum, ReplicaSet, Stub, ids_of};
 /// The longest varint, in bytes: 64 bits, 7 to a byte.
 pub(crate) const MAX_VARINT_LEN: usize = 10;
 
-/// Bytes that are not an encoding of what they should be, and what was wrong: lower case, no full stop.
+/// A decoding error, with what was wrong: lower case, no full stop.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Malformed(pub &'static str);
 
@@ -30,7 +30,7 @@ impl fmt::Display for Malformed {
 
 impl std::error::Error for Malformed {}
 
-/// Reads values off the front of a slice. After an error the position is unspecified: give the bytes up.
+/// Reads values off the front of a slice. After an error the position is unspecified: stop reading.
 #[derive(Clone, Debug)]
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],

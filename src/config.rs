@@ -7,7 +7,7 @@ use crate::planted::PlantedBug;
 use crate::queue::Limits;
 use crate::types::{Level, List, ReplicaId, ReplicaSet, address_in, check_count, check_list};
 
-/// What a replica takes at most of any memory, in bytes.
+/// The upper bounds of a replica's shares of memory, in bytes.
 const LOG_MEMORY: usize = 128 << 20;
 const LOOSE_BYTES: u64 = 256 << 20;
 pub(crate) const UNSENT_BYTES: usize = 64 << 20;
@@ -21,12 +21,12 @@ pub struct Config {
     pub id: ReplicaId,
     /// How many replicas the list has: odd, 1 to 9.
     pub replicas: usize,
-    /// The replicas of the command line. They make a first start; later they only say where to look for others. Addresses
-    /// are empty if they were not given.
+    /// The replicas on the command line. They form the cluster at its first start; later they only say where to look for the
+    /// others. Addresses are empty if they were not given.
     pub list: List,
     /// Whether it joins a cluster that exists: an empty disk then counts as lost, never as new.
     pub joins: bool,
-    /// Where it serves clients, as the others are told: 1 to 255 bytes.
+    /// The address at which it serves clients, as advertised to the others: 1 to 255 bytes.
     pub endpoint: Option<String>,
     /// The largest datagram, in bytes. 1,400 fits an Ethernet frame with room for tunnels' headers.
     pub max_datagram: usize,
@@ -38,39 +38,39 @@ pub struct Config {
     pub max_message: usize,
     /// The size of the socket's receive buffer as the system counts it, in bytes. It bounds the windows.
     pub receive_buffer: usize,
-    /// How many of its own messages a replica lets be unnumbered. A small window makes batches grow with load
-    /// instead of queues of small messages.
+    /// How many of its own messages can wait for a number. With a small window, load makes batches grow instead of queues of
+    /// small messages.
     pub unnumbered_window: u64,
-    /// How far numbers may run ahead of the delivered one, by weight: an entry counts once for each 4 KiB begun.
+    /// How far numbering can run ahead of delivery, by weight: an entry counts once for each 4 KiB, rounded up.
     pub undelivered_window: u64,
-    /// How far numbers may run ahead of the one that all members hold durably, by weight: what is kept for
-    /// repair. 8,192 are 32 MiB at most.
+    /// How far numbering can run ahead of the last entry that all members hold durably, by weight. This bounds what is kept
+    /// for repair: 8,192 is at most 32 MiB.
     pub unstable_window: u64,
     /// How many operations may wait to be multicast.
     pub max_waiting: usize,
     /// After how many steps of work on the queues a replica pauses, to send and to serve callers; from 1. A step is an
     /// operation, or an item that it touches. 1,000 take about a millisecond.
     pub slice: u64,
-    /// How often a replica tells every other that it is there; half as often once all has been quiet for a while.
+    /// How often a replica sends a heartbeat to every other one; half as often once the cluster has been idle for a while.
     pub heartbeat_interval: Duration,
     /// A replica that was not heard for this long is silent, and so suspected. Many heartbeats, since a loaded machine
     /// may let a process wait for tens of milliseconds.
     pub silence: Duration,
     /// How long a proposer waits for the replica before it in rank to propose: a few times what a proposal takes.
     pub proposal_delay: Duration,
-    /// How long a proposer waits for promises beyond a majority's, besides the time that disks take to sync them; doubled
-    /// each time for who came too late before.
+    /// How long a proposer waits for further promises once it has a majority, on top of the time that disks take to sync
+    /// them. It doubles each time for a replica whose promise was late before.
     pub promise_grace: Duration,
-    /// How long a change of view, an install or a member's absence from a view may last before it is given up.
+    /// The timeout for a view change, an install, or a member's absence from a view.
     pub view_timeout: Duration,
     /// How long a member may hold up its turn or its acks, with all others waiting for it.
     pub slot_timeout: Duration,
-    /// How long a member may keep an entry from a majority by not acking it: longer than a sync takes on a disk that still
-    /// works.
+    /// How long a member can keep an entry from reaching a majority by not acking it. It is longer than a sync takes on a
+    /// working disk.
     pub ack_timeout: Duration,
-    /// How far a replica may be behind, by weight, and be taken into a view: it fetches that while the others wait.
+    /// How far a replica can be behind, by weight, and still join a view. It fetches the rest while the others wait.
     pub join_bound: u64,
-    /// How much memory past entries may take, roughly, in bytes: what replicas that were away can fetch.
+    /// Roughly how much memory past entries can take, in bytes. Replicas that were away fetch these entries.
     pub log_memory: usize,
     /// The memory that the replica can use, in bytes. [`Self::set_memory`] derives the other amounts from it.
     pub memory: u64,
@@ -78,10 +78,10 @@ pub struct Config {
     pub loose_bytes: u64,
     /// How many bytes can wait to be multicast before pushes are refused.
     pub unsent_bytes: usize,
-    /// How many bytes of the disk the log takes between snapshots. So much garbage is tolerated, and so much is kept free.
+    /// How much disk space the log takes between snapshots, in bytes. The same amount of garbage is tolerated, and the same
+    /// amount is kept free.
     pub log_bytes: u64,
-    /// The longest wait between two tries at the same repair; the shortest is a round trip, before which the last try
-    /// cannot have worked.
+    /// The longest wait between two attempts at the same repair. The shortest is a round trip: no reply can come sooner.
     pub longest_repair_wait: Duration,
     /// How many messages and numberings may be resent on request in each millisecond.
     pub resends_per_ms: u32,
@@ -91,7 +91,7 @@ pub struct Config {
     pub level: Level,
     /// Whether it raises the cluster's level once all replicas know a higher one. Stories are easier to read without that.
     pub raises_level: bool,
-    /// A bug to see caught; of no effect without the feature `planted-bugs`.
+    /// A bug that tests must catch. It has no effect without the feature `planted-bugs`.
     pub planted: Option<PlantedBug>,
 }
 
@@ -116,7 +116,7 @@ impl Config {
             offload: true,
             probes_paths: true,
             max_message: MAX_MESSAGE,
-            // What Linux long granted at most by default.
+            // Linux's long-standing default maximum.
             receive_buffer: 2 * 212_992,
             unnumbered_window: 2,
             undelivered_window: 1_024,
@@ -167,7 +167,7 @@ impl Config {
         self.loose_bytes = (memory / 32).min(LOOSE_BYTES);
     }
 
-    /// How many bytes of bodies go into one file, about.
+    /// The approximate size of the bodies in one file, in bytes.
     pub fn body_file_bytes(&self) -> u64 {
         self.loose_bytes.clamp(1, BODY_FILE)
     }

@@ -15,7 +15,7 @@ macro_rules! counters {
                 [$((stringify!($name), self.$name),)*].into_iter()
             }
 
-            /// What each of them counts, in the same order: their documentation, which users see.
+            /// The meaning of each count, in the same order. This is their documentation, which users see.
             $visible fn meanings() -> impl Iterator<Item = &'static str> {
                 [$(concat!($($doc),*),)*].into_iter().map(|doc| doc.trim().trim_end_matches('.'))
             }

@@ -13,8 +13,8 @@
 //! storage   what survives a restart
 //! ```
 //!
-//! `cli` has the commands, `client` calls a cluster from outside, `history` checks what a cluster answered. Who may
-//! import whom is the table in `tests/architecture.rs`.
+//! `cli` has the commands, `client` calls a cluster from outside, `history` checks what a cluster answered. The table in
+//! `tests/architecture.rs` says which module can import which.
 //!
 //! Programs that use the service have [`Client`] and [`Worker`]; the rest is the service itself. With
 //! `default-features = false`, which turns the feature `server` off, only the client is built.

@@ -1,21 +1,22 @@
 //! Bugs that are planted on purpose, to see that the simulator's checks catch them. They exist only in builds with the
 //! feature `planted-bugs`, which nothing but the test suite turns on.
 //!
-//! For some rules of docs/internals/protocol.md there is none: hundreds of seeds did not catch them when they were planted. Unit tests hold them:
-//! that a promise below a fence does not count (`replica/views/choice.rs`), and that a lost disk is answered only from a view that
-//! names no earlier life of it, and whose beginning is delivered (`replica/disk/lost.rs`). That a view names its members'
-//! present lives has neither: who starts anew is in no view, and cannot get to where that would matter.
+//! Some rules of docs/internals/protocol.md have no planted bug, because hundreds of seeds did not catch one. Unit tests
+//! cover two of them: a promise below a fence does not count (`replica/views/choice.rs`); and a replica with a lost disk is
+//! answered only from a view whose first entry is delivered and that names none of its earlier incarnations
+//! (`replica/disk/lost.rs`). The rule that a view names its members' current incarnations has neither a bug nor a unit test:
+//! a restarted replica is in no view, so it cannot reach a state in which the rule matters.
 
 /// One planted bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedBug {
-    /// A number is given out by another member than the one whose turn it is.
+    /// A member assigns a number out of turn.
     NumberOutOfTurn,
-    /// Numbers run as far ahead of the delivered one as they like.
+    /// Numbering runs ahead of delivery without a bound.
     NoUndeliveredWindow,
-    /// Numbers run as far ahead of the one that all hold as they like.
+    /// Numbering runs ahead of what all members hold without a bound.
     NoUnstableWindow,
-    /// Messages are multicast however many before them have no number.
+    /// Messages are multicast no matter how many earlier ones still lack a number.
     NoUnnumberedWindow,
     /// All that is asked for is resent at once.
     NoResendBudget,
@@ -41,27 +42,27 @@ pub enum PlantedBug {
     CountNotWeigh,
     /// The members do not slow down for a replica that catches up.
     NoThrottle,
-    /// A replica that is stuck goes on slowing the members down.
+    /// A replica that is stuck throttles the members forever.
     ThrottleForEver,
     /// The fragments of an entry are taken from another view's entry with its number.
     MixEntriesOfViews,
-    /// What is durable here is delivered, majority or not.
+    /// A locally durable entry is delivered without a majority.
     DeliverAtMinority,
-    /// Nothing that is missing is asked for.
+    /// Missing data is never requested.
     NoNacks,
-    /// Nothing is repeated when nobody goes on.
+    /// Nothing is resent when the ring stalls.
     NoHandoverTimer,
     /// A member that acks nothing is not suspected.
     NoAckTimeout,
     /// Promises are waited for as if all disks were fast.
     HastyProposer,
-    /// A member that stands still again and again is a member for good.
+    /// A member that stalls repeatedly is never removed.
     PatientWithStutter,
-    /// Who is left out though it is there is tried as a member again at once, each time.
+    /// A live replica that was removed from the view is always readmitted at once.
     EagerReadmission,
-    /// A replica that is to stop waits for others, though they are too few for a view.
+    /// A stopping replica waits for the others, though they are too few for a view.
     LeaveInVain,
-    /// What is resent is the message before the one asked for.
+    /// The message before the requested one is resent.
     ResendWrongMessage,
     /// An entry is executed only at its origin.
     DeliverGap,
@@ -73,83 +74,83 @@ pub enum PlantedBug {
     AnswerBeforeDelivery,
     /// A read is answered from this replica's queues at once.
     ReadLocally,
-    /// What is known to be numbered is acked, held or not.
+    /// Every entry that is known to be numbered is acked, whether or not it is held.
     AckUnheld,
-    /// A datagram that came before is taken in again.
+    /// A replayed datagram is accepted.
     AcceptReplays,
     /// What is appended is acked before it is durable.
     AckBeforeSync,
     /// A view is acked before its beginning is durable here.
     AckBeforeStart,
-    /// A promise is told before it is durable.
+    /// A promise is sent before it is durable.
     PromiseBeforeSync,
     /// A view is proposed before the promise of its number is durable.
     PrepareBeforeSync,
-    /// Promises are not written down.
+    /// Promises are not written to disk.
     ForgetPromise,
     /// A proposal takes the next number after the present view, used or not.
     ViewNumberTwice,
-    /// A view is formed of the first promise.
+    /// A view is formed as soon as the first promise arrives.
     MinorityPromises,
-    /// At install all that is not delivered is dropped, though the chosen log has it.
+    /// An install drops all undelivered entries, even those in the chosen log.
     DropTooMuch,
-    /// At install entries stay that the chosen log does not have.
+    /// An install keeps entries that the chosen log does not have.
     KeepOwnTail,
-    /// A view that is told again is installed again.
+    /// A view that is announced again is installed again.
     InstallAgain,
-    /// Who catches up is told that more was delivered than was.
+    /// A replica that catches up is told that undelivered entries were delivered.
     TeachUndelivered,
-    /// Who catches up does not promise the view it learns of.
+    /// A replica that catches up does not promise the view that it learns of.
     LearnWithoutPromise,
     /// A majority of the view's members commits.
     MajorityOfMembers,
     /// Acks of an earlier view count in the next.
     CountEarlierAcks,
-    /// Who promised goes on in the view that it is in.
+    /// A replica keeps working in its current view after it has promised a later one.
     GoOnAfterPromise,
-    /// The longest log is chosen, of whatever view its end is.
+    /// The longest log is chosen, whatever the view of its last entry.
     LongestLog,
     /// When entries are dropped their messages still count as numbered.
     KeepNumbered,
     /// A promise that comes late makes a second NEWVIEW of one number.
     SecondNewView,
-    /// What was copied of a member counts as delivered, all of it.
+    /// Everything copied from a member counts as delivered.
     CopyUndelivered,
-    /// A snapshot counts as delivered what was not.
+    /// A snapshot counts undelivered entries as delivered.
     SnapshotPastDelivered,
-    /// A snapshot gets its name, and what it stands for goes, before it is durable.
+    /// A snapshot is renamed, and the files that it covers are removed, before it is durable.
     SnapshotNotSynced,
-    /// What a snapshot stands for goes before the snapshot's name is durable.
+    /// The files that a snapshot covers are removed before its name is durable.
     SnapshotNameNotSynced,
     /// A named request is executed each time that it comes.
     ExecuteAgain,
-    /// A name gets the answer that is kept for it, whatever else is asked by it now.
+    /// A request name gets its cached answer even if it now comes with another action.
     AnswerAnotherAction,
-    /// A number of a client that is not known is executed, whatever it is.
+    /// A request of an unknown client is executed, whatever its number.
     BeginAnywhere,
     /// A client's first request is executed however late it comes.
     BeginLate,
     /// A number that is forgotten is executed.
     ExecuteForgotten,
-    /// What is known of clients is not in a snapshot.
+    /// Snapshots lack the table of clients.
     TableNotInSnapshot,
-    /// The replica that was asked notes the name, and no other does.
+    /// Only the replica that was called records the request name.
     NoteOwnNames,
     /// A replica that lost its disk promises and acks before it has recovered.
     LostDiskTakesPart,
-    /// A replica answers one that lost its disk before it holds durably that its earlier lives do not count.
+    /// A replica answers a peer with a lost disk before the fence against that peer's earlier incarnations is durable.
     FenceNotSynced,
-    /// One whose disk is an old copy takes no heed of what others know of it.
+    /// A replica whose disk is an old copy ignores what the others know about it.
     TrustOldCopy,
-    /// A new disk takes part at once, though the cluster may have been started with another, whatever others know of that.
+    /// A replica with a new disk takes part at once, even if others know that the cluster was started with another disk.
     TrustEmptyDisk,
     /// A log that is rewritten lacks what was not delivered.
     RewriteDeliveredOnly,
-    /// What is set aside of a disk that is not trusted goes piece by piece, and nothing says so meanwhile.
+    /// The files of an untrusted disk are set aside one by one, with no marker that says so meanwhile.
     DistrustNotMarked,
     /// A tick that comes late or twice moves the clock of leases.
     LateTickCounts,
-    /// Nobody steps in where the first member sends no tick.
+    /// No other member takes over if the first member sends no tick.
     FirstMemberTicksAlone,
     /// A lease ends one tick early.
     LeaseEndsEarly,
@@ -159,21 +160,21 @@ pub enum PlantedBug {
     EndedLeaseIsLost,
     /// An item that comes between a worker's empty answer and its wait wakes nobody.
     WaitUnwatched,
-    /// Of those who wait for items one is woken at a time.
+    /// Only one waiting receive is woken at a time.
     WakeOne,
-    /// What was handed to a caller that is gone stays leased.
+    /// Items handed to a caller that has gone stay leased.
     KeepForGone,
     /// The slots of a rate are freed after half of their time.
     RefillEarly,
-    /// The level is raised while a replica of the release before is heard.
+    /// The level is raised while a replica of the previous release is heard.
     WidenEarly,
-    /// A replica that was put back to the release before still counts as upgraded.
+    /// A replica that was downgraded to the previous release still counts as upgraded.
     OverlookDowngrade,
-    /// A cluster that goes on after a loss, or from a backup, gives out leases of before again.
+    /// A cluster that continues after a loss, or from a backup, reuses earlier lease numbers.
     ReuseLeases,
     /// A view that changes the voters begins with the acks of the new ones alone.
     CommitWithoutBefore,
-    /// The voters before go on committing until the next view.
+    /// The previous voters keep committing until the next view.
     CommitByBefore,
     /// The acks of members that do not vote count.
     CountAnyAck,
@@ -185,9 +186,9 @@ pub enum PlantedBug {
     PromisesByCommandLine,
     /// While a change is not over, only the new voters must promise.
     PromisesOfNewOnly,
-    /// While a change is not over, only the voters before must promise.
+    /// While a change is not over, only the previous voters must promise.
     PromisesOfOldOnly,
-    /// The next view drops the voters before, though the change is not over.
+    /// The next view drops the previous voters, though the change is not over.
     ForgetBefore,
     /// A view takes up the wanted voters, though the last change is not over.
     SecondChangeEarly,
@@ -195,15 +196,15 @@ pub enum PlantedBug {
     JoinAsNew,
     /// A replica with a lost disk counts answers by its command line.
     AnswersByCommandLine,
-    /// It needs no more answers once one does not list it as a voter.
+    /// A replica with a lost disk needs no more answers once one of them does not list it as a voter.
     RecoverUnlessVoter,
     /// A view's entry does not fence the earlier incarnations of its members.
     NoFenceByView,
-    /// A place goes to another machine without a tenure.
+    /// A slot goes to another machine without a new generation.
     NoGeneration,
     /// A configuration is in force though its voters miss bodies.
     InForceWithoutBodies,
-    /// Bodies leave the memory although their file found no room.
+    /// Bodies leave the memory although their file found no space.
     DropUnstoredBodies,
     /// Acks do not wait while bodies come faster than files are written.
     NoPushWait,
@@ -219,7 +220,7 @@ pub enum PlantedBug {
     KeepGarbageWhenFull,
     /// Pushes go on until the disk is full.
     NoReserve,
-    /// A replica without room stays a member, though the others have room.
+    /// A replica with a full disk stays a member, though the others have space.
     NeverStepAside,
     /// Only a growing log brings a snapshot, so a drained backlog keeps its files.
     NoSnapshotOnDrain,
@@ -229,7 +230,7 @@ pub enum PlantedBug {
     BodyNameNotSynced,
     /// A snapshot leaves out the bodies that are still being written to a file.
     SnapshotBeforeBodies,
-    /// A sweep takes the numbers that its state has yet to give out for garbage.
+    /// A sweep treats numbers that its state has not assigned yet as garbage.
     SweepUnknownNumbers,
     /// The inputs of a merge are deleted before its output is durable.
     DeleteBeforeMerged,
@@ -239,7 +240,7 @@ pub enum PlantedBug {
     OwnClockAlone,
     /// A delay counts from the calendar, however far a wrong clock holds that back.
     StampWithoutAgreement,
-    /// Nobody steps in where the first member sends no `Due` and no `Fire`.
+    /// No other member takes over if the first member sends no `Due` and no `Fire`.
     FirstMemberKeepsCalendarAlone,
     /// A receive does not wait for overdue expiries.
     HandOutExpired,
@@ -250,7 +251,8 @@ pub enum PlantedBug {
 }
 
 impl PlantedBug {
-    /// Those that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests do.
+    /// The bugs that the simulator finds: all but [`Self::ReuseLeases`] and [`Self::MixEntriesOfViews`], which unit tests
+    /// find.
     pub const ALL: [Self; 117] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
@@ -372,7 +374,7 @@ impl PlantedBug {
     ];
 }
 
-/// Whether a bug is planted in this replica, or is the one that was handed down: always false without the feature.
+/// Whether a bug is planted in this replica, or matches the given option. Always false without the feature.
 macro_rules! planted {
     (any in $replica:expr) => {
         cfg!(feature = "planted-bugs") && $replica.config.planted.is_some()

@@ -30,7 +30,7 @@ impl Level {
     pub const HIGHEST: Self = Self::RATES;
 }
 
-/// A replica's place in the cluster: below [`MAX_SLOTS`], and 0 to N-1 at the first start.
+/// A replica's slot in the cluster: below [`MAX_SLOTS`], and 0 to N-1 at the first start.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ReplicaId(pub u8);
 
@@ -183,12 +183,12 @@ impl Sub for ReplicaSet {
 pub struct Quorum {
     /// The replicas that vote; at least one.
     pub voters: ReplicaSet,
-    /// The replicas that voted before them, until that change is known to be over; then empty.
+    /// The previous voters, until the change is known to be over; then empty.
     pub before: ReplicaSet,
 }
 
 impl Quorum {
-    /// Of these voters, with no change in progress.
+    /// A quorum of these voters, with no change in progress.
     pub fn of(voters: ReplicaSet) -> Self {
         Self { voters, before: ReplicaSet::EMPTY }
     }
@@ -198,7 +198,7 @@ impl Quorum {
         self.voters | self.before
     }
 
-    /// Whether `set` has a majority of the voters, and one of those before.
+    /// Whether `set` has a majority of the voters, and also a majority of the previous voters.
     pub fn is_met_by(self, set: ReplicaSet) -> bool {
         self.voters.has_majority_in(set)
             && (self.before.is_empty() || self.before.has_majority_in(set))
@@ -218,7 +218,7 @@ pub fn address_in(list: &List, id: ReplicaId) -> Option<&str> {
     list.iter().find(|(other, _)| *other == id).map(|(_, address)| address.as_str())
 }
 
-/// Checks how many replicas are to vote.
+/// Checks the number of voters.
 ///
 /// # Errors
 /// Says, for users, that the number is even, too large or zero.
@@ -235,7 +235,7 @@ pub fn check_count(replicas: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks a list of replicas that are to vote, and sorts it by id.
+/// Checks a list of voters, and sorts it by id.
 ///
 /// # Errors
 /// Says, for users, what is wrong with its length, an id or an address.
@@ -277,28 +277,28 @@ pub fn in_words(ids: &[ReplicaId]) -> String {
     }
 }
 
-/// One life of a replica: it rises with every start, so messages of an earlier life can be told apart.
+/// Identifies one run of a replica. It rises with every start, so messages of an earlier run can be told apart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Incarnation(pub u64);
 
 impl Incarnation {
-    /// The highest tenure. Incarnations stay below half of what datagrams can carry.
+    /// The highest generation. Incarnations stay below half of what datagrams can carry.
     pub const MAX_GENERATION: u16 = 2_047;
-    /// Milliseconds since 1970 fit so many bits until the year 2527.
+    /// Milliseconds since 1970 fit this many bits until the year 2527.
     const CLOCK_BITS: u32 = 44;
 
-    /// The lowest incarnation of a tenure. It is above all those of the machines that had the place before
+    /// The lowest incarnation of a generation. It is above all incarnations of the machines that had the slot before
     /// (docs/internals/members.md, A10).
     pub fn first_of(generation: u16) -> Self {
         Self(u64::from(generation) << Self::CLOCK_BITS)
     }
 
-    /// How often its place had been given an address when it began; 0 for the machines of the first start.
+    /// How often its slot had been given an address when it began; 0 for the machines of the first start.
     pub fn generation(self) -> u16 {
         u16::try_from(self.0 >> Self::CLOCK_BITS).unwrap_or(u16::MAX)
     }
 
-    /// The rest of it: normally the time of its start, in milliseconds since 1970.
+    /// The bits below the generation: normally the time of its start, in milliseconds since 1970.
     pub fn within_generation(self) -> u64 {
         self.0 & ((1 << Self::CLOCK_BITS) - 1)
     }
@@ -377,9 +377,9 @@ impl ViewNumber {
     pub const NONE: Self = Self { round: 0, proposer: ReplicaId(0) };
 }
 
-/// After a loss that an operator accepted, views go on with numbers that are at least so many rounds above those that are
-/// known: more than can have come since, for there are few in a second. Views that follow each other otherwise never are as
-/// far apart.
+/// After an operator has accepted a loss, view numbers continue at least this many rounds above the known ones. The lost
+/// views cannot have used that many, since there are only a few a second. Consecutive views are never this far apart
+/// otherwise.
 pub const LOST_ROUNDS: u64 = 1 << 20;
 
 impl fmt::Display for ViewNumber {
@@ -388,7 +388,7 @@ impl fmt::Display for ViewNumber {
     }
 }
 
-/// One replica of a view, in the life in which it takes part.
+/// A replica of a view, with the incarnation in which it takes part.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Member {
     /// The replica.
@@ -397,7 +397,7 @@ pub struct Member {
     pub incarnation: Incarnation,
 }
 
-/// What tells a new disk from all others: drawn at random when a replica first uses it; never 0.
+/// A disk's unique id. It is drawn at random when a replica first uses the disk, and is never 0.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct DiskId(pub u64);
 
@@ -434,7 +434,7 @@ impl Stub {
         Self { number, length, check: twox_hash::XxHash3_64::oneshot(bytes) }
     }
 
-    /// Whether it stands for these bytes.
+    /// Whether these bytes have the stub's length and checksum.
     pub fn matches(self, bytes: &[u8]) -> bool {
         Self::of(self.number, bytes) == self
     }
@@ -445,7 +445,7 @@ impl Stub {
 pub struct Instant(pub u64);
 
 impl Instant {
-    /// The time from `earlier` to this point; zero where `earlier` is later.
+    /// The time from `earlier` to this point; zero if `earlier` is later.
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }

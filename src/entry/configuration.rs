@@ -19,9 +19,9 @@ pub struct Configuration {
     pub wanted: ReplicaSet,
     /// The voters of the last delivered view.
     pub voters: ReplicaSet,
-    /// The voters before them, until this is in force: they may have bodies that the new ones lack.
+    /// The previous voters, until this is in force: they may have bodies that the new ones lack.
     pub former: ReplicaSet,
-    /// The voters whose places have new machines that are still awaited.
+    /// The voters whose slots have new machines that are still awaited.
     pub moved: ReplicaSet,
     /// The voters of the first start, and of every view that names none.
     pub first: ReplicaSet,
@@ -29,7 +29,7 @@ pub struct Configuration {
     pub first_disk: DiskId,
     /// The wanted replicas, the voters and the former ones: at most [`MAX_ADDRESSES`] bytes of addresses.
     pub slots: List,
-    /// How often each place was given an address since the first start.
+    /// How often each slot was given an address since the first start.
     pub generations: [u16; MAX_SLOTS],
 }
 
@@ -66,7 +66,7 @@ impl Configuration {
         self.number * 3 + u64::from(self.voters == self.wanted) + u64::from(self.in_force)
     }
 
-    /// The tenure of a place.
+    /// The generation of a slot.
     pub fn generation_of(&self, id: ReplicaId) -> u16 {
         self.generations.get(id.index()).copied().unwrap_or_default()
     }

@@ -1,9 +1,9 @@
-//! What a disk is good for, by the records on it.
+//! Whether a disk can be trusted, according to its records.
 
 use super::Record;
 use crate::codec::{Malformed, Reader, Writer};
 
-/// What a replica's disk is good for, by the records on it.
+/// Whether a replica's disk can be trusted, according to its records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum DiskState {
     /// Nothing is on it.
@@ -11,12 +11,12 @@ pub enum DiskState {
     Empty,
     /// It was empty, and whether it should have been is not known yet.
     New,
-    /// It has all that its replica ever said that it has.
+    /// It holds everything that its replica ever claimed to hold.
     Sound,
-    /// It may lack some of it.
+    /// It may lack something that its replica claimed to hold.
     Lost,
-    /// It counts as sound on an operator's word, until its replica has promised a view: what others know that it held
-    /// before does not count.
+    /// An operator has accepted its loss, so it counts as sound. Until its replica promises a view, what the others know
+    /// about its earlier contents is ignored.
     Accepted,
 }
 

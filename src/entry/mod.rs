@@ -1,8 +1,8 @@
 //! Entries of the log, and the records that a replica's storage keeps of it; and the bytes of both.
 //!
-//! An entry is a numbered message, or the beginning of a view. A record is what one write to storage says: an entry
-//! more, entries fewer, a promise, how far was delivered. The records of a replica, in their order, are all that it
-//! knows after a restart.
+//! An entry is a numbered message, or the beginning of a view. A record is one write to storage: an appended entry, a
+//! truncation, a promise, or how far entries were delivered. A replica's records, in order, are all that it knows after a
+//! restart.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 

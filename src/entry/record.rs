@@ -1,4 +1,4 @@
-//! What one write to a replica's storage says.
+//! The records that a replica writes to storage.
 
 use super::Entry;
 use crate::types::{DiskId, Member, Seq, ViewNumber};
@@ -6,9 +6,9 @@ use crate::types::{DiskId, Member, Seq, ViewNumber};
 /// One write to a replica's storage.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Record {
-    /// The log has this entry after its last one.
+    /// Appends this entry to the log.
     Append(Entry),
-    /// The log has no entries past this number any more.
+    /// Drops all entries after this number.
     Drop {
         /// The last number that stays; 0 for an empty log.
         after: Seq,
@@ -17,8 +17,7 @@ pub enum Record {
     Promise(ViewNumber),
     /// Entries through this number were delivered: they never change.
     Delivered(Seq),
-    /// Promises of another replica's lives before this one do not count any more: it lost its disk, and asked what was on
-    /// it.
+    /// Promises of another replica's incarnations before this one no longer count: it lost its disk, and asked to recover.
     Fence(Member),
     /// The disk is new: the first record of its log.
     New(DiskId),
@@ -27,14 +26,14 @@ pub enum Record {
     Formatted(Vec<DiskId>),
     /// The disk may lack what it held: until [`Record::Recovered`] its replica takes no part.
     Lost,
-    /// All that the lost disk can have held that counts is here again.
+    /// The disk again holds everything that counts of what it may have lost.
     Recovered,
-    /// What the lost disk held and is not here does not count any more, on an operator's word.
+    /// An operator has accepted the loss: whatever is still missing from the lost disk no longer counts.
     Accepted,
 }
 
 impl Record {
-    /// Roughly how many bytes it takes.
+    /// Its approximate size, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Append(entry) => entry.memory(),

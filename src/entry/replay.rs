@@ -1,4 +1,4 @@
-//! Records given back: to whoever takes them in, and as what they come to.
+//! Replaying records: the traits of the states that consume them, and the replacement of a whole log.
 
 use bytes::Bytes;
 
@@ -6,25 +6,25 @@ use super::{DiskState, Record};
 use crate::codec::Malformed;
 use crate::types::{Boundary, Incarnation, Level, Seq, Stub, ViewNumber};
 
-/// Who takes in what storage holds: first a snapshot's parts, where there is one, then every record after it, in order.
+/// Consumes what storage holds: first the parts of the snapshot, if there is one, then every record after it, in order.
 pub trait Replay {
     /// The next part of the snapshot, as [`Fold::encode`] gave it.
     ///
     /// # Errors
-    /// When it is no part, or does not follow the one before.
+    /// If the part is malformed, or does not follow the previous one.
     fn part(&mut self, part: &[u8]) -> Result<(), Malformed>;
 
     /// The snapshot has no more parts.
     ///
     /// # Errors
-    /// When it lacks some.
+    /// If parts are missing.
     fn parts_end(&mut self) -> Result<(), Malformed>;
 
     /// The next record.
     fn record(&mut self, record: Record);
 }
 
-/// Who only wants the records.
+/// A closure receives the records and ignores the snapshot.
 impl<F: FnMut(Record)> Replay for F {
     fn part(&mut self, _: &[u8]) -> Result<(), Malformed> {
         Ok(())
@@ -39,7 +39,7 @@ impl<F: FnMut(Record)> Replay for F {
     }
 }
 
-/// What the records of a log come to, to be put in the place of a log.
+/// The state that results from a log's records, ready to replace a log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Replacement {
     /// The highest promise.
@@ -48,7 +48,7 @@ pub struct Replacement {
     pub delivered: Seq,
     /// The last entry's number; those that are not delivered are among the parts.
     pub last: Seq,
-    /// What the disk is good for.
+    /// The disk's state.
     pub disk: DiskState,
     /// Where the views of the entries begin, numbers and views rising: the last ones.
     pub boundaries: Vec<Boundary>,
@@ -58,9 +58,9 @@ pub struct Replacement {
     pub level: Level,
 }
 
-/// What records come to, and can be written down in their place.
+/// A state that results from records, and that can be written as a snapshot to replace them.
 pub trait Fold: Replay {
-    /// Gives all of it to `each`, in parts of 1 byte to 1 MiB.
+    /// Gives all of it to `each`, in parts of 1 to `MAX_PART` bytes.
     ///
     /// # Errors
     /// Those of `each`.
@@ -72,26 +72,26 @@ pub trait LooseBodies {
     /// The bytes of the bodies in memory.
     fn loose_bytes(&self) -> u64;
 
-    /// The oldest of them, until they have so many bytes.
+    /// The oldest of them, until they add up to `bytes`.
     fn oldest_loose(&self, bytes: u64) -> Vec<(Stub, Bytes)>;
 
     /// Frees the memory of one.
     fn drop_loose(&mut self, stub: Stub);
 }
 
-/// What is made of the records of a disk, as far as they can be read.
+/// A state built from as many of a disk's records as can be read.
 pub trait Salvage: Replay {
     /// The last entry's view and number.
     fn end(&self) -> (ViewNumber, Seq);
 
-    /// Promises what another one promised, if that is more, and keeps its fences and the bodies that this one lacks.
+    /// Takes over the other state's promise if it is higher, its fences, and the bodies that this state lacks.
     fn add_from(&mut self, other: Self);
 
-    /// Promises more than any view that there may have been before this life: what told of the last ones may be lost, and
-    /// another of the same number would be taken for it.
+    /// Promises a view above any that can have existed before this incarnation. The records of the last views may be lost,
+    /// and a new view with the same number would be mistaken for one of them.
     fn promise_beyond_lost(&mut self, incarnation: Incarnation);
 
-    /// All of it, to be put in the place of a log on a disk that is good for so much.
+    /// The whole state as the replacement of a log, with this disk state.
     fn to_replacement(&mut self, disk: DiskState) -> Replacement;
 }
 

@@ -5,7 +5,8 @@ use std::fmt;
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{DiskId, List, MAX_ADDRESSES, ReplicaId, check_list};
 
-/// Says which replicas the cluster should have. It takes no sequence, and needs no request name: its number makes it count once.
+/// Says which replicas the cluster should have. It takes no sequence, and needs no request name: its number keeps it from
+/// being applied twice.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Configure {
     /// The number that the configuration gets: one more than the present one.
@@ -63,23 +64,23 @@ pub enum Objection {
         /// The configuration that changed them.
         number: u64,
     },
-    /// A place would get another address while its replica is connected.
+    /// A slot would get another address while its replica is connected.
     InUse {
-        /// The place.
+        /// The slot.
         id: ReplicaId,
     },
-    /// An address would go to one place while another still has it.
+    /// An address would go to one slot while another still has it.
     AddressTaken {
-        /// The place that has it.
+        /// The slot that has it.
         id: ReplicaId,
     },
-    /// The replicas that keep their addresses would be no working majority.
+    /// The replicas that keep their addresses would not be a working majority.
     TooFewStay,
     /// The old and the new addresses together do not fit a datagram.
     TooLong,
-    /// A place has had as many machines as it can.
+    /// A slot has reached its last generation.
     WornOut {
-        /// The place.
+        /// The slot.
         id: ReplicaId,
     },
 }

@@ -1,5 +1,5 @@
-//! What replicas ask of the state machine by themselves: the replicated clock, the calendar, items of callers that are gone,
-//! operations that are longer than a message, the level, the limit of memory, and the slots of rates.
+//! The operations that replicas submit themselves: for the replicated clock, the calendar, items of callers that are gone,
+//! operations that are longer than a message, the level, the memory limit, and rate slots.
 
 use bytes::Bytes;
 
@@ -8,17 +8,17 @@ use super::work::{Occurrence, limits::MAX_IDS, list_of_numbers, number_list, tim
 use crate::codec::{Malformed, Reader, Writer};
 use crate::types::Level;
 
-/// One of them.
+/// An internal operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum InternalOp {
-    /// A second has passed since the clock showed this: it goes on, unless it has done so already.
+    /// A second has passed since the clock showed `from`. Advances the clock, unless it has already advanced.
     Tick {
         /// What it showed, in seconds.
         from: u64,
     },
-    /// More leases and delays have ended than one operation ends: the next ones. The clock stays.
+    /// More leases and delays have run out than one operation can end. Ends the next ones, without advancing the clock.
     Sweep {
-        /// What the clock shows, in seconds; nothing happens where it has gone on.
+        /// What the clock shows, in seconds. Nothing happens if it has advanced since.
         at: u64,
     },
     /// These items were handed out to callers that are gone: they count as untried.
@@ -28,7 +28,7 @@ pub enum InternalOp {
     },
     /// The next bytes of a longer operation.
     Piece {
-        /// Which of those that its replica sends: the numbers rise.
+        /// Which of its replica's long operations this is. The numbers rise.
         upload: u64,
         /// At least one.
         bytes: Bytes,
@@ -39,7 +39,7 @@ pub enum InternalOp {
         upload: u64,
         /// How many bytes it has.
         length: u64,
-        /// Their hash.
+        /// Their checksum.
         check: u64,
     },
     /// All replicas know this level, so what it brings can be used from here on. Always the first of its message.
@@ -47,19 +47,19 @@ pub enum InternalOp {
         /// [`Level::WIDE`] to [`Level::HIGHEST`].
         level: Level,
     },
-    /// The queues' limits follow from this memory from here on, and long bodies get stubs.
+    /// From here on the queues' limits are derived from this amount of memory, and long bodies get stubs.
     Limit {
         /// What a majority of the replicas has, in bytes; at least 1.
         memory: u64,
     },
-    /// The calendar shows this: the first items that are due get ready, and those that have expired are dead.
+    /// Advances the calendar: the first items that are due become ready, and those that have expired become dead.
     Due {
         /// In milliseconds since 1970.
         now: u64,
     },
     /// A schedule's time has come. All times are milliseconds since 1970, with `at` ≤ `now` < `next.time`.
     Fire {
-        /// The schedule, as it was when these times were found. No two schedules ever have the same version.
+        /// The schedule's version when these times were computed. No two schedules ever have the same version.
         version: u64,
         /// What the calendar shows.
         now: u64,
@@ -68,7 +68,7 @@ pub enum InternalOp {
         /// The first occurrence after now.
         next: Occurrence,
     },
-    /// Hand-outs have held these slots of a queue's rate for long enough, so they are free before their tick.
+    /// Hand-outs have held these rate slots of a queue for long enough, so they are freed before their tick.
     Refill {
         /// Which slots.
         batch: SlotBatch,
@@ -77,7 +77,7 @@ pub enum InternalOp {
     },
 }
 
-/// The slots of one kind that a queue's hand-outs took during one tick.
+/// The rate slots of one kind that a queue's hand-outs took during one tick.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct SlotBatch {
     /// Their queue.

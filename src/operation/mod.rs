@@ -1,8 +1,8 @@
 //! The operations of the state machine and their bytes.
 //!
-//! An operation is a tag byte, what it asks for, and then, where the tag has the bit [`NAMED`], the request's name: number as
-//! a varint, length of the client in one byte, client; and as a varint at which sequence the client was unknown. A replica
-//! that does not know a tag says so instead of guessing.
+//! An operation is a tag byte and its fields. If the tag has the bit [`NAMED`], the request's name follows: the number as a
+//! varint, the client's length in one byte, the client, and as a varint the sequence at which the client was unknown. A
+//! replica that does not know a tag reports that instead of guessing.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 
@@ -25,8 +25,8 @@ use self::work::{JobOp, JobReply};
 use crate::codec::{Malformed, Reader, Writer, varint_len, zigzag_len};
 use crate::types::Level;
 
-/// A caller's name for a request, so that a retry can be told from a new one: it is executed once (`requests` has the
-/// rules that callers keep to).
+/// A caller's name for a request, so that a retry can be told from a new request and is executed only once. The rules for
+/// callers are in `queue/requests`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct RequestName {
     /// The caller: 1 to [`Self::MAX_CLIENT_BYTES`] bytes.
@@ -94,7 +94,7 @@ pub enum Command {
     Integer(IntegerOp),
     /// A call of `Queues`.
     Job(Arc<JobOp>),
-    /// What replicas do by themselves. It takes no sequence and is answered to nobody.
+    /// An operation that replicas submit themselves. It takes no sequence and gets no answer.
     Internal(Arc<InternalOp>),
     /// Changes the list of replicas. The queues know nothing of it.
     Configure(Arc<Configure>),
@@ -133,12 +133,12 @@ pub struct Operation {
     pub command: Command,
     /// The request's name.
     pub request: Option<RequestName>,
-    /// Of a client's first request: when it was asked, its replica had executed all up to this sequence and knew nothing of
-    /// the client; 0 where it knew it, and for all others. The replica sets it.
+    /// For a client's first request: the sequence through which the called replica had executed when it found the client
+    /// unknown. 0 if it knew the client, and for all other requests. The replica sets it.
     pub unknown_at: u64,
 }
 
-/// What a call is answered that could be done.
+/// The reply to a call that succeeded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reply {
     /// A call of `FTQueue`.
@@ -149,7 +149,7 @@ pub enum Reply {
     Configured(Result<u64, Objection>),
 }
 
-/// What a call of `FTQueue` is answered that could be done.
+/// The reply to a call of `FTQueue` that succeeded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Answer {
     /// Create: the label's queue.
@@ -160,14 +160,13 @@ pub enum Answer {
     Label(Option<QueueId>),
     /// Push.
     Pushed,
-    /// Pop and top: the item, none where the queue was empty.
+    /// Pop and top: the item, none if the queue was empty.
     Item(Option<i64>),
     /// Size.
     Size(u64),
 }
 
-/// Why the state machine could not do an operation. It has its place in the order all the same, and changed nothing
-/// there.
+/// Why the state machine rejected an operation. The operation still has its position in the order, but changed nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Rejection {
     /// No queue has this id.
@@ -175,24 +174,24 @@ pub enum Rejection {
         /// The id.
         queue: QueueId,
     },
-    /// There are as many queues as there may be.
+    /// The limit of queues is reached.
     QueuesFull {
-        /// How many that is.
+        /// The limit.
         limit: u64,
     },
-    /// There are as many items, in all queues together, as there may be.
+    /// The limit of items, in all queues together, is reached.
     ItemsFull {
-        /// How many that is.
+        /// The limit.
         limit: u64,
     },
     /// No queue has the name.
     NameNotFound,
-    /// The queues would take more memory than they may.
+    /// The queues would exceed their memory limit.
     BytesFull {
-        /// How much that is, in bytes.
+        /// The limit, in bytes.
         limit: u64,
     },
-    /// The first item of the line is no integer, so the seven calls cannot answer it.
+    /// The queue's first item is not an integer, so the seven calls cannot return it.
     NotInteger {
         /// The queue.
         queue: QueueId,
@@ -208,19 +207,19 @@ pub enum Rejection {
     },
     /// A lease of a commit no longer counts.
     LeaseLost {
-        /// The place of the first such lease in the commit, from 0.
+        /// The index of the first such lease in the commit, from 0.
         place: u8,
     },
     /// The queue has no such item.
     ItemNotFound,
     /// The limit of schedules is reached.
     SchedulesFull,
-    /// The request's name was executed, with another action.
+    /// The request name was already used for another action.
     RequestReused,
-    /// Whether the request's name was executed is not known any more; it will not be, or not again.
+    /// It is no longer known whether a request with this name was executed. It is not executed now.
     RequestForgotten {
-        /// The client's numbers up to this one are forgotten; none where nothing is known of the client: it never
-        /// began, or was forgotten as a whole.
+        /// The client's numbers up to this one are forgotten. None if the client is unknown: it never began, or was
+        /// forgotten as a whole.
         through: Option<u64>,
     },
 }
@@ -228,11 +227,11 @@ pub enum Rejection {
 /// The result of a call that was executed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Executed {
-    /// Its position in the order of all operations, from 1; of a duplicate, that of the first execution.
+    /// Its position in the order of all operations, from 1. For a duplicate, that of the first execution.
     pub sequence: u64,
     /// Whether the answer is that of an earlier execution under the same request name: nothing was executed now.
     pub duplicate: bool,
-    /// What came of it.
+    /// The reply, or why it was rejected.
     pub result: Result<Reply, Rejection>,
 }
 
@@ -242,7 +241,7 @@ impl Executed {
         Self { sequence, duplicate: false, result: Ok(Reply::Configured(outcome)) }
     }
 
-    /// Whether it tells how long leases or delays last.
+    /// Whether it reports the time left on leases or delays.
     pub(crate) fn tells_times(&self) -> bool {
         matches!(&self.result, Ok(Reply::Job(JobReply::Received(items) | JobReply::Exchanged(_, items) | JobReply::Items(items, _))) if !items.is_empty())
     }
@@ -259,7 +258,8 @@ impl Executed {
         }
     }
 
-    /// The operation was sent so long ago: the leases and delays that it tells of are shorter by that at most.
+    /// Shortens the reported leases and delays by the time since the operation was sent: at most that much of them has
+    /// passed.
     pub(crate) fn shorten_times(&mut self, by: Duration) {
         for item in self.items_mut() {
             item.time_left = item.time_left.saturating_sub(by);
@@ -332,7 +332,8 @@ impl Operation {
         }
     }
 
-    /// The length of its bytes, where that is known without making them: of the seven calls, and of a push or a commit within its limits.
+    /// Its encoded length, if that is known without encoding it: for the seven calls, and for a push or a commit within its
+    /// limits.
     pub fn known_len(&self) -> Option<usize> {
         let fields = match &self.command {
             Command::Integer(action) => {

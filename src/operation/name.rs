@@ -6,12 +6,12 @@ use std::sync::Arc;
 /// A queue's id: positive, unique, never used again.
 pub type QueueId = i64;
 
-/// A queue's name. Names that are no labels come first, by their bytes; then labels, by their values.
+/// A queue's name. Names that are not labels sort first, by their bytes; then labels, by their values.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Name {
     /// Any other text.
     Text(Arc<str>),
-    /// An integer as it is written by default: `007` and `-0` are none.
+    /// An integer in its canonical form: `007` and `-0` are not labels.
     Label(i64),
 }
 
@@ -30,7 +30,7 @@ impl fmt::Display for Name {
     }
 }
 
-/// The integer that is written so by default, if there is one.
+/// The integer whose canonical form is this text, if there is one.
 pub(crate) fn integer(text: &[u8]) -> Option<i64> {
     let text = str::from_utf8(text).ok()?;
     let canonical = match text.strip_prefix('-').unwrap_or(text).as_bytes() {

@@ -42,12 +42,12 @@ impl Address {
         self.port
     }
 
-    /// The same host with a port that is so many higher, if there is one.
+    /// The same host with a port that is higher by `ports`, if there is one.
     pub(crate) fn with_port_after(&self, ports: u8) -> Option<Self> {
         Some(Self { host: self.host.clone(), port: self.port.checked_add(ports.into())? })
     }
 
-    /// The socket address, where the host is an IP address and nothing is to be resolved.
+    /// The socket address, if the host is an IP address and so needs no resolving.
     pub(crate) fn literal(&self) -> Option<SocketAddr> {
         let ip: IpAddr = self.host.parse().ok()?;
         Some(SocketAddr::new(ip, self.port))

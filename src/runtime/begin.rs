@@ -1,4 +1,4 @@
-//! What a replica begins its life with: what its storage holds, or that what it held was lost.
+//! How an incarnation starts: from what its storage holds, or with a lost disk.
 
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,15 +13,14 @@ use crate::replica::{Recovery, Replica};
 use crate::storage::{Disk as _, Error, Folder, Storage, remove_set_aside};
 use crate::types::Instant;
 
-/// From this size on, in bytes, it can take so long to read what storage holds that people wonder.
+/// From this size on, in bytes, reading the log can take long enough to deserve a log message.
 const LARGE: u64 = 256 << 20;
 
-/// Opens storage and lets a replica take in what it holds. Where that is not to be trusted, as `distrusted` or what is
-/// read says, it is set aside, and the replica begins with a lost disk.
-/// A replica that is alone has nobody to ask.
+/// Opens storage and replays it into a replica. If `distrusted` is set or the log is damaged, the log is set aside, and the
+/// replica starts with a lost disk. A single replica fails instead, since it has no peer to recover from.
 ///
 /// # Errors
-/// [`NotStarted::Other`] where `--cluster` lacks replicas of the first start; [`Error::Damaged`] of one that is alone,
+/// [`NotStarted::Other`] if `--cluster` lacks replicas of the first start; [`Error::Damaged`] for a single replica;
 /// [`Error::Foreign`], [`Error::Failed`].
 pub(super) fn begin(
     shared: &Shared,

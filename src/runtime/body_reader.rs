@@ -18,7 +18,7 @@ static READERS: Semaphore = Semaphore::const_new(4);
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const LONGEST_PAUSE: Duration = Duration::from_millis(50);
 
-/// Counts as an answer that waits for room, until it is dropped.
+/// Counts as an answer that waits for space, until it is dropped.
 pub(crate) struct WaitingAnswer<'a>(&'a AtomicUsize);
 
 impl Drop for WaitingAnswer<'_> {
@@ -28,7 +28,7 @@ impl Drop for WaitingAnswer<'_> {
 }
 
 impl Handle {
-    /// Tells the replica that an answer may have to wait for room.
+    /// Tells the replica that an answer may have to wait for space.
     pub(crate) fn waiting_answer(&self) -> WaitingAnswer<'_> {
         self.shared.waiting_answers.fetch_add(1, Relaxed);
         WaitingAnswer(&self.shared.waiting_answers)
@@ -78,7 +78,7 @@ fn open(stubs: &[Stub], found: &[BodyStatus]) -> Vec<Stub> {
     both.filter(|(_, found)| **found == BodyStatus::Coming).map(|(stub, _)| *stub).collect()
 }
 
-/// Notes what was learnt about those, in their order.
+/// Records the statuses of those stubs, in the same order.
 fn settle(found: &mut [BodyStatus], learnt: Vec<BodyStatus>) {
     let open = found.iter_mut().filter(|found| **found == BodyStatus::Coming);
     open.zip(learnt).for_each(|(found, learnt)| *found = learnt);

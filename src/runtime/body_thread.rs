@@ -23,7 +23,7 @@ impl BodyThread {
     /// Starts the thread.
     ///
     /// # Errors
-    /// When the system has no thread left.
+    /// If the thread cannot be spawned.
     pub(super) fn start(shared: Shared) -> io::Result<Self> {
         let (jobs, given) = std_mpsc::channel();
         let (tell, done) = mpsc::channel(1);
@@ -35,11 +35,11 @@ impl BodyThread {
 
     /// Has a file written. The replica asks for one at a time.
     pub(super) fn store(&self, bodies: Bodies) {
-        // If the thread has ended, `stored` tells.
+        // If the thread has ended, `stored` panics.
         self.jobs.send(bodies).ok();
     }
 
-    /// What came of that. May be dropped while it waits.
+    /// The result of that write. Cancel safe.
     pub(super) async fn stored(&mut self) -> Result<Append, Error> {
         // A broken invariant ends the process, wherever it was found.
         self.done.recv().await.expect("the thread for bodies has ended")

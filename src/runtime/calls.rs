@@ -18,7 +18,7 @@ type Answered = oneshot::Sender<Result<Executed, Stopped>>;
 pub(super) struct Calls {
     last: u64,
     pub(super) waiting: HashMap<CallId, Answered>,
-    /// Those among them that may wait for items, and when it is looked next whether their callers are there.
+    /// The calls that can wait for items, and when to check next whether their callers have gone.
     pub(super) may_wait: BTreeMap<CallId, WaitsSince>,
     next_look: Instant,
     departures: Departures,
@@ -32,7 +32,7 @@ impl Calls {
         Self { departures, ..Self::default() }
     }
 
-    /// Gives a call its name, never used again.
+    /// Registers a call, and returns a new unique id for it.
     pub(super) fn enter(&mut self, answer: Answered) -> CallId {
         self.last += 1;
         let call = CallId(self.last);
@@ -40,7 +40,7 @@ impl Calls {
         call
     }
 
-    /// Answers a call; gives the answer back where its caller is gone.
+    /// Answers a call. Returns the answer if its caller has gone.
     pub(super) fn answer(
         &mut self,
         call: CallId,
@@ -60,7 +60,7 @@ impl Calls {
         self.may_wait.clear();
     }
 
-    /// Takes out those who waited for items and are gone.
+    /// Removes and returns the calls that wait for items and whose callers have gone.
     pub(super) fn take_gone(&mut self, now: Instant) -> Vec<CallId> {
         if now < self.next_look || !self.departures.take() {
             return Vec::new();

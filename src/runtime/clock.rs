@@ -1,4 +1,4 @@
-//! The clocks that a replica is told.
+//! The clocks that the runtime reads for the replica.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -10,7 +10,7 @@ pub(crate) fn wall_clock() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The monotonic clock. It counts from its making.
+/// The monotonic clock. It counts from its creation.
 #[derive(Clone, Copy)]
 pub(crate) struct Clock(std::time::Instant);
 

@@ -17,14 +17,14 @@ use crate::storage::{self, COPY, Folder, Piece, keep_piece, read_piece};
 use crate::types::{ReplicaId, Stub};
 use crate::wire::{Chunk, CopyPosition, FragmentNack};
 
-/// How many loans may wait: the requests of several full windows. A replica that is not served asks again.
+/// How many read requests can wait: several full windows. A replica that is not served asks again.
 const WAITING: usize = 256;
 /// How many results may wait. Each can hold a whole body.
 const DONE: usize = 16;
-/// The pause after a copy found no room, so that it is not tried at the speed of the network.
+/// The pause after a copy found no space, so that it is not tried at the speed of the network.
 const PAUSE_IF_FAILED: Duration = Duration::from_secs(1);
 
-/// What is to be done.
+/// A job for the thread.
 pub(super) enum Job {
     /// Read pieces for another replica.
     ServeCopy { to: ReplicaId, request: ReadRequest },
@@ -40,10 +40,10 @@ pub(super) enum Job {
     Free(Box<dyn Send>),
 }
 
-/// What came of it.
+/// The result of a job.
 pub(super) enum CopyResult {
     Event(Event),
-    /// A copy comes to this.
+    /// The state that results from a copy.
     Read(Box<Snapshot>),
 }
 
@@ -60,7 +60,7 @@ impl CopyThread {
     /// Starts the thread. Of a copy's bodies it keeps at most `most_loose` bytes.
     ///
     /// # Errors
-    /// When the system has no thread left.
+    /// If the thread cannot be spawned.
     pub(super) fn start(shared: Shared, most_loose: u64) -> io::Result<Self> {
         let (jobs, given) = std_mpsc::channel();
         let (tell, done) = mpsc::channel(DONE);
@@ -73,12 +73,12 @@ impl CopyThread {
         Ok(Self { jobs, loans: Arc::new(Semaphore::new(WAITING)), done, has_files: true })
     }
 
-    /// Has a job done. A loan is dropped if too many wait; the replica bounds the other jobs itself.
+    /// Submits a job. A read request is dropped if too many wait; the replica bounds the other jobs itself.
     pub(super) fn give(&mut self, job: Job) {
         self.has_files |= matches!(job, Job::Keep { .. });
         let permit = Arc::clone(&self.loans).try_acquire_owned().ok();
         if permit.is_some() || !matches!(job, Job::ServeCopy { .. } | Job::ServeBody { .. }) {
-            // If the thread has ended, `done` tells.
+            // If the thread has ended, `done` panics.
             self.jobs.send((job, permit)).ok();
         }
     }
@@ -90,7 +90,7 @@ impl CopyThread {
         }
     }
 
-    /// What was done next. May be dropped while it waits.
+    /// The next result. Cancel safe.
     pub(super) async fn done(&mut self) -> CopyResult {
         // A broken invariant ends the process, wherever it was found.
         self.done.recv().await.expect("the thread for copies has ended")
@@ -110,7 +110,7 @@ struct Worker {
     tell: mpsc::Sender<CopyResult>,
     /// Whether the copy in progress could not be written.
     has_failed: bool,
-    /// A long body is asked for in many requests.
+    /// The last body that was read. It is cached because a long body is fetched in many requests.
     last_body: Option<(Stub, Bytes)>,
 }
 
@@ -182,7 +182,7 @@ impl Worker {
         let _folding = shared.begin_fold();
         let mut state = Box::new(shared.empty_state().keeping(self.most_loose));
         let read = storage::read_copy(&mut self.copy, *snapshot, segments, state.as_mut());
-        // The replacement needs the room.
+        // The replacement needs the space.
         self.discard();
         match read {
             Ok(()) if !self.has_failed => {

@@ -6,7 +6,7 @@ use super::shared::Shared;
 use crate::storage::{BODIES, COPY, Disk as _, Folder};
 
 impl Shared {
-    /// The size of the disk and what is free on it for this replica, in bytes. Both are `u64::MAX` if nothing tells them.
+    /// The size of the disk and its free space for this replica, in bytes. Both are `u64::MAX` if they are unknown.
     pub(super) fn disk_space(&self) -> (u64, u64) {
         let (size, free) = of_file_system(&self.directory);
         let within_quota = self.quota.map(|quota| (quota, quota.saturating_sub(self.used())));

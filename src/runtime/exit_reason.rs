@@ -14,11 +14,11 @@ use crate::types::Incarnation;
 const LINGER: Duration = Duration::from_secs(12);
 
 impl EventLoop {
-    /// The fate that ends this incarnation now, if there is one.
+    /// The exit reason that ends this incarnation now, if there is one.
     pub(super) fn due_exit(&mut self) -> Option<ExitReason> {
         let exit_reason = self.replica.exit_reason();
         let Some(ExitReason::Removed { configuration }) = exit_reason else {
-            // A later list can have it again.
+            // A later list can include this replica again.
             self.removed_until = None;
             return exit_reason.filter(|_| self.stopped_by.is_none());
         };
@@ -30,7 +30,8 @@ impl EventLoop {
         exit_reason.filter(|_| now >= until)
     }
 
-    /// A replica that leaves may never deliver that its removal is in force. It is dismissed only then, though.
+    /// A leaving replica may never deliver the entry that puts its removal in force. But it is dismissed only after that, so
+    /// a dismissal lets the report show the removal as in force.
     pub(super) fn note_dismissal(&self, list: &mut ConfigurationReport) {
         let leaves = list.slots.iter().any(|it| it.id == self.recipe.config.id && !it.wanted);
         if leaves
@@ -56,10 +57,11 @@ impl EventLoop {
         }
     }
 
-    /// Ends the incarnation. In a new tenure the next one follows; callers keep their connections.
+    /// Ends the incarnation. If the slot has a new generation, the next incarnation follows, and callers keep their
+    /// connections.
     ///
     /// # Errors
-    /// [`Failure::Dismissed`] for every other fate; or that storage fails.
+    /// [`Failure::Dismissed`] for every other exit reason, or a failure of storage.
     pub(super) async fn meet(mut self, exit_reason: ExitReason) -> Result<Self, Failure> {
         self.disk.end().await.map_err(Failure::Storage)?;
         let ExitReason::NewGeneration(generation) = exit_reason else {

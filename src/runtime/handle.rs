@@ -34,12 +34,12 @@ pub(crate) struct Submission {
 pub(crate) enum Stopped {
     /// The replica refused it.
     Refused(Refusal),
-    /// Its screen held it back, and it was not ordered.
+    /// Its access check held it back, and it was not ordered.
     Blocked(Box<(Operation, Blocked)>),
 }
 
 impl Stopped {
-    /// The refusal of a submission without a screen.
+    /// The refusal of a submission without an access check.
     pub(crate) fn unscreened(self) -> Refusal {
         match self {
             Self::Refused(refusal) => refusal,
@@ -63,12 +63,12 @@ pub(crate) struct Wait {
     pub since: WaitsSince,
 }
 
-/// Since when a receive has waited for items: since it was executed and got nothing. Unset where it did not wait.
+/// When a receive began to wait for items: when it was executed and got nothing. Unset if it did not wait.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WaitsSince(Arc<OnceLock<Instant>>);
 
 impl WaitsSince {
-    /// It has got nothing now; the first time counts.
+    /// Notes that it got nothing just now. Only the first call counts.
     pub(super) fn note(&self) {
         self.0.get_or_init(Instant::now);
     }
@@ -87,13 +87,13 @@ impl WaitsSince {
 
 /// What is asked of the replica besides operations.
 pub(crate) enum Query {
-    /// How it is, and what the event loop counted.
+    /// The replica's status, and the event loop's counters.
     Report(oneshot::Sender<(Report, Counters)>),
-    /// What is in some more queues; true once that were all.
+    /// The statistics of some more queues; true once all are covered.
     Queues(QueueStats, oneshot::Sender<(QueueStats, bool)>),
     /// To look at the queues.
     Read(Box<dyn FnOnce(&Queues) + Send>),
-    /// What happened in the queues since this was asked last.
+    /// What happened in the queues since this was last called.
     Activity(oneshot::Sender<Activity>),
     /// To use another cluster key.
     Rekey(Box<ClusterKey>),
@@ -110,7 +110,7 @@ pub(crate) enum Query {
 pub(super) struct Departures(Arc<AtomicBool>);
 
 impl Departures {
-    /// Whether one has gone since this was asked last.
+    /// Whether one has gone since this was last called.
     pub(super) fn take(&self) -> bool {
         self.0.swap(false, Relaxed)
     }
@@ -153,10 +153,10 @@ impl Handle {
         }
     }
 
-    /// How the replica is. Asked beside the calls, so it is answered however many of those wait.
+    /// The replica's status. Queries bypass the calls, so it is answered however many of those wait.
     ///
     /// # Errors
-    /// That the replica is stopping, or too many ask.
+    /// If the replica is stopping, or too many ask.
     pub(crate) async fn report(&self) -> Result<Report, Refusal> {
         self.report_and_counters().await.map(|(report, _)| report)
     }
@@ -177,7 +177,7 @@ impl Handle {
         self.ask(Query::CheckBodies).await
     }
 
-    /// What is in the queues. Other work of the replica goes on meanwhile, so this is no state of any one moment.
+    /// The queues' statistics. The replica keeps working meanwhile, so they are not a consistent snapshot.
     ///
     /// # Errors
     /// As [`Self::report`].
@@ -195,7 +195,7 @@ impl Handle {
     /// Reads the queues as they are at this replica. Calls wait meanwhile, so it must be quick.
     ///
     /// # Errors
-    /// That the replica is stopping.
+    /// If the replica is stopping.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Queues) -> T + Send + 'static,
@@ -206,10 +206,10 @@ impl Handle {
         self.ask_in_turn(query).await.ok_or_else(|| shutting_down(false))
     }
 
-    /// What happened in the queues since this was asked last.
+    /// What happened in the queues since this was last called.
     ///
     /// # Errors
-    /// That the replica is stopping.
+    /// If the replica is stopping.
     pub(crate) async fn take_activity(&self) -> Result<Activity, Refusal> {
         self.ask_in_turn(Query::Activity).await.ok_or_else(|| shutting_down(false))
     }
@@ -233,12 +233,12 @@ impl Handle {
         }
     }
 
-    /// Waits for a place among the queries. None if the replica stops.
+    /// Sends a query, and waits if the channel is full. None if the replica stops.
     pub(super) async fn ask_in_turn<T>(
         &self,
         query: impl FnOnce(oneshot::Sender<T>) -> Query,
     ) -> Option<T> {
-        // One at a time, so that many of these leave room for `status`.
+        // One at a time, so that many of these leave capacity for `status`.
         let _turn = self.turn.lock().await;
         let (answer, answered) = oneshot::channel();
         self.queries.send(query(answer)).await.ok()?;
@@ -268,7 +268,7 @@ impl Handle {
         self.submit_with(operation, timeout, None, None).await.map_err(Stopped::unscreened)
     }
 
-    /// The same for a receive that may wait for items, or an operation that must pass a screen.
+    /// The same for a receive that can wait for items, or an operation that must pass an access check.
     ///
     /// # Errors
     /// See [`Stopped`].

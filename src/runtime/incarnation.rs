@@ -21,7 +21,7 @@ use crate::storage;
 use crate::types::Incarnation;
 use crate::wire::ClusterKey;
 
-/// Durably begins an incarnation above the given one, in the same tenure.
+/// Durably begins an incarnation above the given one, in the same generation.
 pub(crate) type NextIncarnation =
     Box<dyn Fn(Incarnation) -> Result<Incarnation, storage::Error> + Send + Sync>;
 
@@ -65,7 +65,7 @@ impl Recipe {
             let new_replica = || Replica::new(config.clone(), incarnation, &key, seed, clock.now());
             begin::begin(&shared, (owner, segment_length), distrusted, &config, new_replica)
         };
-        // Much may have to be read, and signals are heard meanwhile.
+        // Reading can take long, and signals must be handled meanwhile.
         let (replica, storage) = match tokio::task::spawn_blocking(read).await {
             Ok(begun) => begun?,
             Err(panic) => std::panic::resume_unwind(panic.into_panic()),

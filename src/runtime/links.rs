@@ -1,5 +1,5 @@
-//! The sockets by which datagrams leave: one to each peer, connected to it, so that the system tells when a datagram
-//! comes back refused: nobody listens there any more. That spares the wait for a timeout when a process dies.
+//! The sockets that send datagrams: one for each peer. Each is connected to its peer, so the system reports a refused
+//! datagram, which means that nobody listens there any more. That spares the wait for a timeout when a process dies.
 //!
 //! What peers send arrives at the ring's socket, never here. So a link can change its source port at any time, and does
 //! while its peer is not reached: see [`Links::renew`].
@@ -24,17 +24,17 @@ use crate::replica::Unreached;
 use crate::types::{Instant, MAX_SLOTS, ReplicaId};
 use crate::wire::{MAX_DATAGRAM, MAX_RUN};
 
-/// How often the link to a peer that is not reached gets a new source port. Each port leaves an entry in the tables of NAT devices
-/// and firewalls, for 30 s on Linux.
+/// How often the link to a peer that is not reached gets a new source port. Each port leaves an entry in the tables of NAT
+/// devices and firewalls, for 30 s on Linux.
 const RENEW_EACH: Duration = Duration::from_secs(1);
 
 /// The links to all peers.
 pub(crate) struct Links {
-    /// Where they are bound: what is sent comes from the address at which the ring listens, if that is one.
+    /// The address that they are bound to: the one at which the ring listens, if that is a specific address.
     from: IpAddr,
     /// By the peer's id; made when there is something to send.
     links: [Option<Link>; MAX_SLOTS],
-    /// Filled by the watchers; a peer that is refused now will be again, so what finds no room is not missed.
+    /// Filled by the watchers. A report is dropped if this is full: a peer that refuses now will refuse again.
     refusals: mpsc::Receiver<ReplicaId>,
     report: mpsc::Sender<ReplicaId>,
     next_renewal: Instant,
@@ -49,7 +49,7 @@ struct Link {
     sends_runs: bool,
 }
 
-/// What became of some datagrams.
+/// The result of sending some datagrams.
 #[derive(Debug)]
 pub(crate) struct Sent {
     /// How many they are; at least 1.
@@ -119,7 +119,7 @@ impl Links {
             sent
         };
         let result = match send() {
-            // An error may be what became of an earlier datagram, told now instead of sending this one.
+            // The error may belong to an earlier datagram, and have been reported instead of sending this one.
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => send(),
             result => result,
         };
@@ -137,7 +137,7 @@ impl Links {
                 return NotSent::Full;
             }
             if !is_refused(&error) {
-                // The own address may have changed, to which the socket was bound when it was connected.
+                // The local address may have changed: the socket was bound to it when it was connected.
                 self.links[to.index()] = None;
             }
             NotSent::Failed(error)
@@ -145,7 +145,7 @@ impl Links {
         Sent { count, refused, result }
     }
 
-    /// Waits until a datagram comes back refused, and says by whom. May be dropped while it waits.
+    /// Waits until a datagram is refused, and returns the peer. Cancel safe.
     pub(crate) async fn refused(&mut self) -> ReplicaId {
         match self.refusals.recv().await {
             Some(peer) => peer,
@@ -154,7 +154,7 @@ impl Links {
         }
     }
 
-    /// The link to a peer; made anew where the peer has moved.
+    /// The link to a peer. It is opened again if the peer has moved.
     fn link(&mut self, to: ReplicaId, target: SocketAddr) -> io::Result<&mut Link> {
         let place = &mut self.links[to.index()];
         if place.as_ref().is_some_and(|link| link.target != target) {
@@ -282,7 +282,7 @@ mod tests {
         let target = peer.local_addr().unwrap();
         drop(peer);
         assert!(links.send(PEER, target, &["one".into()]).result.is_ok());
-        // The watcher has not run yet: the refusal is told to this send, which goes out all the same.
+        // The watcher has not run yet, so this send gets the refusal. It still goes out.
         let peer = socket(&target.to_string());
         let sent = links.send(PEER, target, &["two".into()]);
         assert!(matches!(sent, Sent { refused: true, result: Ok(()), .. }), "{sent:?}");

@@ -12,10 +12,10 @@ use crate::entry::{DiskState, Record, Replacement};
 use crate::replica::Space;
 use crate::storage::{Append, Error, Folder, Made, Storage, remove_set_aside};
 
-/// How soon a snapshot is tried again that found no room.
+/// How soon a snapshot is retried after it ran out of space.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// With less than this part of the disk free, body files are merged eagerly.
+/// With less than 1/`SHORT` of the disk free, body files are merged eagerly.
 const SHORT: u64 = 6;
 
 /// A replica's log in its folder.
@@ -25,15 +25,15 @@ pub(super) struct Log {
     shared: Shared,
     /// Whether the replica has asked for a snapshot that is not begun yet.
     is_asked: bool,
-    /// Before which segment the last snapshot was wanted.
+    /// The first segment that the last requested snapshot does not cover.
     wanted: u64,
-    /// When one that found no room is tried again.
+    /// When to retry a snapshot that ran out of space.
     again_at: Option<Instant>,
     /// When the lengths of the files were compared last.
     checked_at: Instant,
     /// Whether a file is damaged: no snapshot is made until the log is rewritten.
     damaged: bool,
-    /// Whether nobody was told of that yet.
+    /// Whether that damage has yet to be reported.
     unreadable: bool,
     /// Whether the disk is recovered once what was written is durable.
     recovers: bool,
@@ -55,7 +55,7 @@ impl Log {
         }
     }
 
-    /// Lets a snapshot be made where it is time.
+    /// Collects the result of the last snapshot, and requests the next one if it is due.
     fn watch_snapshots(&mut self) -> Result<(), String> {
         match self.snapshots.made()? {
             Some(Ok(Made::Snapshot { segment, bytes })) => {
@@ -68,7 +68,7 @@ impl Log {
         if self.snapshots.is_busy() || self.damaged || self.shared.is_oversized.load(Relaxed) {
             return Ok(());
         }
-        // One that failed is wanted again when there is more to gain, or may be room.
+        // A failed snapshot is retried when there is more to gain, or when there may be space.
         let again = self.again_at.is_some_and(|at| at <= Instant::now());
         let below = if self.is_asked && self.end_segment()? {
             Some(self.storage.segment())
@@ -85,12 +85,13 @@ impl Log {
         Ok(())
     }
 
-    /// Says whether there was room for that.
+    /// Ends the segment. Returns whether there was space for that.
     fn end_segment(&mut self) -> Result<bool, String> {
         Ok(self.storage.end_segment().map_err(|error| error.to_string())? == Append::Written)
     }
 
-    /// Passes on what became of a write. What a snapshot takes the place of may be all the room there is.
+    /// Passes on a write's result. If the disk is full it tries a snapshot first: the segments that a snapshot replaces may
+    /// be the only space to gain.
     fn make_space(&mut self, written: Result<(), NotWritten>) -> Result<(), NotWritten> {
         if matches!(written, Err(NotWritten::Full)) {
             self.watch_snapshots().map_err(NotWritten::Failed)?;
@@ -98,7 +99,7 @@ impl Log {
         written
     }
 
-    /// Has the log written again if the error is damage, and fails otherwise.
+    /// Asks for a rewrite of the log if the error is damage, and fails otherwise.
     fn note_damage(&mut self, error: Error) -> Result<(), String> {
         let Error::Damaged { .. } = error else { return Err(error.to_string()) };
         if !std::mem::replace(&mut self.damaged, true) {
@@ -125,7 +126,7 @@ impl Store for Log {
         let synced = self.storage.sync();
         self.make_space(written(synced))?;
         if std::mem::take(&mut self.recovers) {
-            // It is of no use any more, and the next loss would keep it instead of what there is then.
+            // The log that was set aside is useless now, and the next loss would keep it instead of the newer one.
             let removed = remove_set_aside(self.storage.disk_mut());
             removed.map_err(|error| NotWritten::Failed(error.to_string()))?;
         }
@@ -137,7 +138,7 @@ impl Store for Log {
     }
 
     fn replace(&mut self, replacement: &Replacement) -> Result<(), NotWritten> {
-        // It would miss what is removed here.
+        // Wait for a snapshot in progress: it reads files that the replacement removes.
         match self.snapshots.wait() {
             Some(Ok(Made::Snapshot { segment, bytes })) => {
                 self.storage.snapshot_made(segment, bytes);
@@ -149,7 +150,8 @@ impl Store for Log {
         self.damaged = false;
         self.shared.is_oversized.store(false, Relaxed);
         if replacement.disk == DiskState::Sound {
-            // The record that says that the disk is recovered may have waited to be written, and gone with all the others.
+            // The `Recovered` record may still have been waiting, and been dropped with the others that the replacement
+            // covers.
             let removed = remove_set_aside(self.storage.disk_mut());
             removed.map_err(|error| NotWritten::Failed(error.to_string()))?;
         }
@@ -172,7 +174,7 @@ impl Store for Log {
     }
 }
 
-/// What storage said, as the disk's thread hears it.
+/// Converts storage's result for the disk's thread.
 fn written(done: Result<Append, Error>) -> Result<(), NotWritten> {
     match done {
         Ok(Append::Written) => Ok(()),

@@ -60,7 +60,7 @@ use timer::Timer;
 // What the metrics show.
 pub(crate) use crate::queue::{ItemEvents, QueueLength, QueueStats};
 pub(crate) use crate::replica::Counters as RingCounters;
-// What the API says to callers.
+// What the API reports to callers.
 pub(crate) use crate::replica::{
     BodyStatus, PeerReport, Readiness, Reason, Refusal, Report, Unavailable, View,
 };
@@ -75,17 +75,17 @@ use crate::wire::ClusterKey;
 pub(crate) struct Start {
     /// The protocol's settings.
     pub config: Config,
-    /// This life, durable already.
+    /// This incarnation, which is already durable.
     pub incarnation: Incarnation,
-    /// How a further one is begun.
+    /// Begins a further incarnation.
     pub next_incarnation: NextIncarnation,
-    /// Where the replica's log is: for the threads that write it, make snapshots of it, and lend it.
+    /// Where the replica's log is: for the threads that write it, make snapshots of it, and serve it to other replicas.
     pub directory: PathBuf,
     /// How many bytes that directory may take, if that is less than the file system says.
     pub disk_quota: Option<u64>,
-    /// Why what is there is not to be trusted, if so.
+    /// Why the directory's contents cannot be trusted, if they cannot.
     pub distrusted: Option<storage::Error>,
-    /// A hash of whose log it is.
+    /// A hash of the log's owner: cluster and replica.
     pub owner: u64,
     /// How long a segment of the log is, in bytes, before another one follows.
     pub segment_length: u64,
@@ -93,9 +93,9 @@ pub(crate) struct Start {
     pub durability: Durability,
     /// What seals the datagrams.
     pub key: ClusterKey,
-    /// Where the ring of each replica listens, until the log or the others tell another list.
+    /// Where the ring of each replica listens, until the log or the others supply another list.
     pub addresses: Vec<(ReplicaId, Address)>,
-    /// Where the own ring listens, if not at its address in the list.
+    /// Where this replica's ring listens, if not at its address in the list.
     pub listen: Option<Address>,
     /// The receive buffer to ask the system for, in bytes.
     pub receive_buffer: usize,
@@ -103,12 +103,12 @@ pub(crate) struct Start {
     pub seed: u64,
 }
 
-/// How many may ask at a time how the replica is.
+/// How many queries can wait at a time.
 const QUERIES: usize = 16;
 
 /// Why a replica cannot start.
 pub(crate) enum NotStarted {
-    /// Something else than storage, for people.
+    /// Anything but storage, as a message for users.
     Other(String),
     /// Its storage.
     Storage(storage::Error),
@@ -129,7 +129,7 @@ impl From<storage::Error> for NotStarted {
 /// Binds the ring's socket and makes the event loop, which the caller runs until `stop` turns true.
 ///
 /// # Errors
-/// When storage cannot be used, or the socket not be bound.
+/// If storage cannot be used, or the socket cannot be bound.
 pub(crate) async fn start(
     start: Start,
     stop: watch::Receiver<bool>,
@@ -230,8 +230,8 @@ pub(crate) async fn start(
     Ok((handle, event_loop))
 }
 
-/// Makes glibc keep up to 32 MiB that were freed, instead of giving them back at once and faulting them in again for the next
-/// long message. It raises its thresholds when a block of this size is freed: see mallopt(3). Other allocators do not care.
+/// Makes glibc keep up to 32 MiB of freed memory, instead of releasing it at once and faulting it in again for the next long
+/// message. glibc raises its thresholds when a block of this size is freed: see mallopt(3). Other allocators do not care.
 fn keep_freed_memory() {
     drop(std::hint::black_box(Vec::<u8>::with_capacity(16 << 20)));
 }

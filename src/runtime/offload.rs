@@ -28,7 +28,7 @@ mod system {
 
     use super::Read;
 
-    /// Says whether reads can give several datagrams from now on.
+    /// Returns whether reads can give several datagrams from now on.
     pub(crate) fn enable_receiving(socket: &UdpSocket) -> bool {
         setsockopt(socket, sockopt::UdpGroSegment, &true).is_ok()
     }

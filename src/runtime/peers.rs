@@ -1,5 +1,5 @@
-//! Where the other replicas are. Names are resolved beside the event loop, never in it, and again when they may have
-//! moved: containers get new addresses.
+//! Where the other replicas are. Names are resolved outside the event loop, and again when a replica may have moved:
+//! containers get new addresses.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,14 +13,14 @@ use super::address::Address;
 use crate::replica::Unreached;
 use crate::types::{Instant, MAX_SLOTS, ReplicaId};
 
-/// How often the name of a replica is resolved again that may not be reached.
+/// How often the name of a replica is resolved again while it seems unreachable.
 const UNREACHED_INTERVAL: Duration = Duration::from_secs(1);
-/// After so many look-ups one that is heard, and does not hear this one, is sent to at its name's next address.
+/// After this many look-ups, datagrams go to the name's next address, if the peer is heard but does not hear this replica.
 const MOVE_ON_AFTER: u32 = 2;
-/// One that is not heard later: it may look for this replica in vain, and hear it. Two that both move on at once would go on
-/// missing each other.
+/// The same for a peer that is not heard. It is longer, because the peer may hear this replica and be sending to a wrong
+/// address itself. If both moved on at once, they would keep missing each other.
 const MOVE_ON_BLINDLY_AFTER: u32 = 5;
-/// How often every name is.
+/// How often all names are resolved again.
 const EVERY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Which addresses the replica's socket can send to.
@@ -50,20 +50,20 @@ struct Peer {
     named: bool,
     /// Where its datagrams go; none until its name was resolved.
     target: Option<SocketAddr>,
-    /// At how many look-ups one after the other it was not reached there, as far as is known.
+    /// At how many consecutive look-ups it seemed unreachable at that address.
     unreached: u32,
     /// Whether its name is being resolved.
     asking: bool,
-    /// Whether the last look-up failed: of that is warned once, not every second.
+    /// Whether the last look-up failed. The warning is logged once, not every second.
     failed: bool,
 }
 
-/// What came of resolving a name.
+/// The result of resolving a name.
 pub(crate) struct LookUp {
     replica: ReplicaId,
     /// The name. The replica may have got another one since.
     address: Address,
-    /// Whether it is to be sent to at another address than before, if there is one.
+    /// Whether to switch to the name's next address, if it has one.
     move_on: bool,
     result: io::Result<Vec<SocketAddr>>,
 }
@@ -104,8 +104,8 @@ impl Peers {
         self.peers.get(&replica)?.target
     }
 
-    /// Where another process with this id listens: without a `port`, at that of the listed replica. None if the ring's socket
-    /// cannot send there.
+    /// Where another process with this id listens. Without a `port`, the listed replica's port is used. None if the ring's
+    /// socket cannot send there.
     pub(crate) fn elsewhere(
         &self,
         replica: ReplicaId,
@@ -116,12 +116,12 @@ impl Peers {
         reach(self.family, SocketAddr::new(address, port))
     }
 
-    /// When [`look_up`](Self::look_up) is to be called next.
+    /// When [`look_up`](Self::look_up) must be called next.
     pub(crate) fn next_look_up(&self) -> Instant {
         self.next_unreached.min(self.next_every)
     }
 
-    /// Starts the look-ups that are due: of the names of replicas that may not be reached, or of all.
+    /// Starts the look-ups that are due: for the replicas that seem unreachable, or for all.
     pub(crate) fn look_up(&mut self, now: Instant, unreached: &[Unreached]) {
         if now < self.next_look_up() {
             return;
@@ -145,7 +145,7 @@ impl Peers {
         }
     }
 
-    /// Waits for the next look-up to end; never ends where there is nothing to resolve. May be dropped while it waits.
+    /// Waits for the next look-up to end, or forever if there is nothing to resolve. Cancel safe.
     pub(crate) async fn looked_up(&mut self) -> LookUp {
         match self.results.recv().await {
             Some(result) => result,
@@ -154,7 +154,7 @@ impl Peers {
         }
     }
 
-    /// Takes over what a look-up found.
+    /// Applies the result of a look-up.
     pub(crate) fn take(&mut self, look_up: LookUp) {
         let LookUp { replica, address, move_on, result } = look_up;
         let Some(peer) = self.peers.get_mut(&replica).filter(|peer| peer.address == address) else {
@@ -188,8 +188,8 @@ impl Peers {
     }
 }
 
-/// Resolves a name and reports what came of it. Not cut short: a look-up that hangs in the resolver holds a thread,
-/// and there is only ever one for each replica.
+/// Resolves a name and reports the result. There is no timeout: a look-up that hangs in the resolver holds a thread, so each
+/// replica must have only one at a time.
 async fn resolve(
     replica: ReplicaId,
     move_on: bool,
@@ -202,7 +202,7 @@ async fn resolve(
 }
 
 impl Peer {
-    /// Whether the present address is to give way to the name's next one.
+    /// Whether to switch to the name's next address.
     fn moves_on(&mut self, unreached: Option<&Unreached>) -> bool {
         let Some(Unreached { heard, .. }) = unreached else {
             self.unreached = 0;
@@ -218,8 +218,8 @@ impl Peer {
     }
 }
 
-/// The address to send to: the present one while the name still stands for it, unless it is to move on; then the one after
-/// it. IPv4 goes before IPv6, so that all replicas choose alike.
+/// The address to send to. That is the current one while the name still resolves to it, or the next one with `move_on`. IPv4
+/// goes before IPv6, so that all replicas choose alike.
 fn choose(
     family: Family,
     found: &[SocketAddr],
@@ -306,7 +306,7 @@ mod tests {
         peers.take(found);
         assert_eq!(peers.target(ReplicaId(1)), Some(socket("127.0.0.1:7")));
 
-        // A second later nobody is asked for, unless the replica is not reached.
+        // A second later no name is looked up, unless its replica is not reached.
         assert_eq!(peers.next_look_up(), Instant(0) + second);
         peers.look_up(Instant(0) + second, &[]);
         assert!(!peers.peers[&ReplicaId(1)].asking);
@@ -342,14 +342,14 @@ mod tests {
         assert_eq!(peers.target(ReplicaId(1)), None);
     }
 
-    /// What came of resolving `localhost:7` for replica 1.
+    /// A result of resolving `localhost:7` for replica 1.
     fn look_up(result: io::Result<Vec<SocketAddr>>) -> LookUp {
         let address = "localhost:7".parse().unwrap();
         LookUp { replica: ReplicaId(1), address, move_on: true, result }
     }
 
-    /// Two replicas whose names have a good address and a dead one each find each other again after the network was away,
-    /// for however long and whenever each looks.
+    /// Two replicas each have a name with one good address and one dead one. They find each other again after a network
+    /// outage, whatever its length and the phase of their look-ups.
     #[test]
     fn two_that_look_for_each_other_meet() {
         let peer = || Peer {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use crate::codec::Malformed;
 use crate::entry::{Fold, Record, Replay};
 
-/// A percentage while a task runs. It is kept plus one, so that 0 says that none runs.
+/// A percentage while a task runs. It is stored plus one, so that 0 means that no task runs.
 #[derive(Clone, Default)]
 pub(super) struct Percent(Arc<AtomicU8>);
 
@@ -16,14 +16,14 @@ impl Percent {
         self.0.load(Relaxed).checked_sub(1)
     }
 
-    /// A task begins that has about so many bytes.
+    /// Begins a task of about `total` bytes.
     pub(super) fn begin(&self, total: u64) -> Task {
         self.0.store(1, Relaxed);
         Task { shown: self.clone(), done: 0, total }
     }
 }
 
-/// A task that shows until it is dropped.
+/// A task whose progress is shown until it is dropped.
 pub(super) struct Task {
     shown: Percent,
     done: u64,
@@ -31,7 +31,7 @@ pub(super) struct Task {
 }
 
 impl Task {
-    /// So many more bytes are done. The total is an estimate, so it never shows 100.
+    /// Adds bytes that are done. The total is an estimate, so it never shows 100.
     pub(super) fn add(&mut self, bytes: usize) {
         self.done += bytes as u64;
         let percent = (self.done * 100 / self.total.max(1)).min(99);

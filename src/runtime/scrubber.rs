@@ -1,5 +1,5 @@
-//! The thread that looks after old body files. It finds damage before a caller needs the body, and deletes the garbage that
-//! other replicas tell of. It has a low priority, and no call waits for it.
+//! The thread that maintains old body files. It finds damage before a caller needs the body, and deletes the garbage that
+//! other replicas report. It has a low priority, and no call waits for it.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
@@ -19,7 +19,7 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// The longest and the shortest time between two files of that daily round.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
-/// How many jobs can wait. Further ones are dropped: the thread is awake then, and garbage is told again.
+/// How many jobs can wait. Further ones are dropped: the thread is awake then, and garbage is reported again.
 const WAITING: usize = 16;
 
 enum Job {
@@ -34,7 +34,7 @@ impl Scrubber {
     /// Starts the thread. It merges bodies into files of `file_length` bytes.
     ///
     /// # Errors
-    /// When the system has no thread left.
+    /// If the thread cannot be spawned.
     pub(super) fn start(shared: Shared, file_length: u64) -> io::Result<Self> {
         let (jobs, given) = mpsc::sync_channel(WAITING);
         let worker = Worker {

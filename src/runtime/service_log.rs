@@ -1,5 +1,5 @@
-//! What the log says of a replica's service: that it answers calls or does not, and which other replicas were lost or came
-//! back meanwhile. One line for each; the steps between are the replica's own, at `debug`.
+//! Log messages about a replica's service: whether it answers calls, and which other replicas were lost or came back. Each
+//! gets one line. The replica itself logs the steps in between, at `debug`.
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use tracing::{info, warn};
 use crate::replica::{Readiness, Replica, View};
 use crate::types::{Instant, Member, ReplicaId, in_words};
 
-/// How long calls are not answered before the reason is told, and then told again if it is another one.
+/// How long calls go unanswered before the reason is logged, and before a changed reason is logged again.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What was told last.
+/// What was logged last.
 #[derive(Debug, Default)]
 pub(super) struct ServiceLog {
     /// The view in which calls are answered; none while they are not.
     view: Option<View>,
-    /// Why they are not, if that was told.
+    /// Why they are not, if that was logged.
     why: Option<String>,
-    /// Since when they are not, or when the reason was told.
+    /// When calls stopped being answered, or when the reason was logged.
     since: Option<Instant>,
 }
 
@@ -38,7 +38,7 @@ enum News {
 }
 
 impl ServiceLog {
-    /// Tells how it is, unless that is no news.
+    /// Logs what has changed, if anything.
     pub(super) fn tell(&mut self, now: Instant, replica: &Replica) {
         let delivered = replica.delivered_through();
         let view = replica.view().filter(|view| view.start <= delivered);
@@ -63,10 +63,10 @@ impl ServiceLog {
         }
     }
 
-    /// What has changed. `view` is the one that this replica is a member of, once it works.
+    /// What has changed. `view` is this replica's view, once its first entry is delivered.
     fn news(&mut self, now: Instant, readiness: &Readiness, view: Option<&View>) -> Vec<News> {
         match (readiness, view) {
-            // While the view changes calls wait, and it may come to the same again.
+            // Calls only wait during a view change, and the next view may have the same members.
             (Readiness::Ready, None) => Vec::new(),
             (Readiness::Ready, Some(view)) => {
                 let before = self.view.as_ref().map(|before| (before.number, &before.members));

@@ -15,7 +15,7 @@ use crate::queue::Stored;
 use crate::replica::Snapshot;
 use crate::storage::{BODIES, BodyFiles, Error, Folder, SpillLimits, Spilling, Tidying};
 
-/// How often files are looked at, to find those that have shrunk or vanished.
+/// How often the lengths of files are checked, to find those that have shrunk or vanished.
 pub(super) const LENGTHS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Cheap to clone. The default has no files.
@@ -29,7 +29,7 @@ pub(super) struct Shared {
     folding: Arc<Mutex<()>>,
     /// Whether a fold of the log would not fit the memory, so that snapshots and backups must wait.
     pub(super) is_oversized: Arc<AtomicBool>,
-    /// How many answers wait for room.
+    /// How many answers wait for space.
     pub(super) waiting_answers: Arc<AtomicUsize>,
     /// How far a snapshot and a backup are.
     pub(super) snapshot: Percent,
@@ -52,7 +52,7 @@ impl Shared {
         Ok(Self { files, directory: directory.to_owned(), quota, spill_limits, ..Self::default() })
     }
 
-    /// The same for threads, and a channel that closes once all clones of it are dropped.
+    /// A clone for threads, and a channel that closes once it and all its clones are dropped.
     pub(super) fn for_threads(&self) -> (Self, mpsc::Receiver<Infallible>) {
         let (held, dropped) = mpsc::channel(1);
         (Self { _held: Some(held), ..self.clone() }, dropped)
@@ -68,7 +68,7 @@ impl Shared {
         Folder::inside(&self.directory, BODIES)
     }
 
-    /// Which bodies they have.
+    /// A test for whether a body is in a file.
     pub(super) fn stored(&self) -> Stored {
         let files = self.files.clone();
         Stored::by(move |stub| files.has(stub))
@@ -96,7 +96,8 @@ impl Shared {
         self.files.tidy(disk, how).inspect_err(warn).unwrap_or(false)
     }
 
-    /// Waits for the right to build a second state. Snapshots, copies and backups take turns: memory holds no third one.
+    /// Waits for the right to build a second state. Snapshots, copies and backups take turns: there is no memory for a third
+    /// one.
     pub(super) fn begin_fold(&self) -> MutexGuard<'_, ()> {
         self.folding.lock().unwrap_or_else(PoisonError::into_inner)
     }

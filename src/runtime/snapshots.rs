@@ -1,5 +1,5 @@
-//! Snapshots are made beside all else: a thread reads what nobody writes to any more and writes the snapshot. It never
-//! touches the replica, so no operation waits for it. Afterwards it gives the space of finished bodies back.
+//! Snapshots are made in the background: a thread reads the finished segments and writes the snapshot. It never touches the
+//! replica, so no operation waits for it. Afterwards it frees the space of finished bodies.
 
 use std::io;
 use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError};
@@ -17,11 +17,11 @@ use crate::storage::{Disk as _, Error, Made, Tidying, make_snapshot};
 pub(super) struct Wanted {
     /// The first segment that it does not cover.
     pub(super) below: u64,
-    /// Whether the disk is short of room.
+    /// Whether the disk is short of space.
     pub(super) is_short: bool,
 }
 
-/// The side of whoever wants snapshots. The thread ends when it is dropped, after the snapshot that it makes.
+/// The requester's side of the thread. Once this is dropped, the thread finishes its snapshot and ends.
 pub(super) struct SnapshotThread {
     wanted: SyncSender<Wanted>,
     made: Receiver<Result<Made, Error>>,
@@ -32,7 +32,7 @@ impl SnapshotThread {
     /// Starts the thread, for the log of `owner`. It merges bodies into files of `file_length` bytes.
     ///
     /// # Errors
-    /// When the system has no thread left.
+    /// If the thread cannot be spawned.
     pub(super) fn start(shared: Shared, owner: u64, file_length: u64) -> io::Result<Self> {
         let (wanted, given) = mpsc::sync_channel(1);
         let (tell, made) = mpsc::sync_channel(1);
@@ -52,15 +52,15 @@ impl SnapshotThread {
         Ok(Self { wanted, made, busy: false })
     }
 
-    /// Has a snapshot made, unless one is being made.
+    /// Requests a snapshot, unless one is being made.
     pub(super) fn want(&mut self, wanted: Wanted) {
         self.busy = self.busy || self.wanted.try_send(wanted).is_ok();
     }
 
-    /// What came of the last one that was wanted, once that is known.
+    /// The result of the last requested snapshot, once it is known.
     ///
     /// # Errors
-    /// When the thread has ended, which it does by a broken invariant alone.
+    /// If the thread has ended, which only a broken invariant causes.
     pub(super) fn made(&mut self) -> Result<Option<Result<Made, Error>>, String> {
         match self.made.try_recv() {
             Ok(made) => {
@@ -74,9 +74,9 @@ impl SnapshotThread {
         }
     }
 
-    /// Waits until none is being made; gives what came of it.
+    /// Waits for the snapshot in progress, if there is one, and returns its result.
     pub(super) fn wait(&mut self) -> Option<Result<Made, Error>> {
-        // The thread may have ended, as `made` tells.
+        // If the thread has ended, `made` reports that.
         std::mem::take(&mut self.busy).then(|| self.made.recv().ok()).flatten()
     }
 
@@ -106,9 +106,9 @@ fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> 
     let mut fold =
         Counted { state: shared.spilling_state(), task: shared.snapshot.begin(lengths.sum()) };
     let made = make_snapshot(&mut disk, owner, below, &mut fold)?;
-    // If bodies found no room, `made` says so too.
+    // If bodies found no space, `made` says so too.
     let (state, _) = fold.state.finish();
-    // Also without room for the snapshot: the acks are in the log, and this may make room.
+    // Sweep even if the snapshot did not fit: the acks are in the log, and the sweep may free space.
     shared.files.sweep(|number| state.can_sweep(number, made != Made::Full));
     match made {
         Made::Snapshot { segment, bytes } => debug!(
@@ -126,8 +126,8 @@ fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> 
     Ok((made, is_missing))
 }
 
-/// How far the priority is lowered, of 19: where nothing is idle the thread still gets a tenth of a core. With less the log
-/// could grow faster than snapshots let go of it.
+/// The thread's niceness, out of 19. On a busy machine it still gets a tenth of a core. With less, the log could grow faster
+/// than snapshots trim it.
 #[cfg(linux_calls)]
 const NICE: i32 = 10;
 

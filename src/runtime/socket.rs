@@ -18,8 +18,8 @@ pub(crate) const KERNEL_BUFFER: usize = 4 << 20;
 /// No UDP datagram is larger.
 const LARGEST_DATAGRAM: usize = 65_536;
 
-/// Receives datagrams without ever waiting. What is sealed inside says who sent one. The address only tells apart two
-/// senders that say the same.
+/// Receives datagrams without ever waiting. The seal says who sent a datagram. The source address only tells apart two
+/// senders that claim the same id.
 pub(crate) struct RingSocket {
     /// Watched for datagrams only.
     socket: AsyncFd<UdpSocket>,
@@ -32,13 +32,13 @@ pub(crate) struct RingSocket {
     capacity: usize,
 }
 
-/// What a look into the socket gave.
+/// The result of reading the socket.
 #[derive(Debug)]
 pub(crate) enum Received {
     /// A datagram, and the address that it came from.
     Datagram(IpAddr, Bytes),
-    /// One larger than those that this replica sends: the sender has another setting, or sends again what was made when
-    /// it had.
+    /// A datagram larger than those that this replica sends. The sender has another setting, or resends something that was
+    /// made under one.
     Oversized(IpAddr, Bytes),
     /// Nothing is there.
     Nothing,
@@ -47,7 +47,7 @@ pub(crate) enum Received {
 }
 
 impl RingSocket {
-    /// Binds the socket: at `listen` where that is given, else as the replica's own address in the list asks.
+    /// Binds the socket: at `listen` if that is given, otherwise according to the replica's address in the list.
     ///
     /// # Errors
     /// When the address is in use, is not this machine's, or `listen` cannot be resolved.
@@ -111,7 +111,7 @@ impl RingSocket {
         if self.local.is_ipv4() { Family::V4 } else { Family::V6 }
     }
 
-    /// Waits until there is something to receive. May be dropped while it waits.
+    /// Waits until there is something to receive. Cancel safe.
     ///
     /// # Errors
     /// When the runtime is gone.
@@ -119,7 +119,7 @@ impl RingSocket {
         if !self.unread.2.is_empty() {
             return Ok(());
         }
-        // The guard is for clearing what `receive` clears.
+        // Drop the guard: `receive` clears the readiness.
         self.socket.readable().await.map(drop)
     }
 
@@ -240,7 +240,7 @@ mod tests {
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
     }
 
-    /// Else half of what is needed passes for enough, and nobody is told.
+    /// Otherwise half of the needed size would pass for enough, without a message.
     #[test]
     fn the_buffer_that_was_granted_is_the_one_that_was_asked_for() {
         let socket = bind("127.0.0.1:0".parse().unwrap()).unwrap();

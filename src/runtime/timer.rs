@@ -22,7 +22,7 @@ mod linux {
     /// A kernel timer that the runtime waits for as it waits for sockets.
     pub(crate) struct Timer {
         descriptor: AsyncFd<OwnedFd>,
-        /// The point for which it is armed; none once that was told by `expired`.
+        /// The deadline for which it is armed; none once `expired` has returned.
         armed: Option<Instant>,
     }
 
@@ -44,8 +44,8 @@ mod linux {
 
         /// Makes [`expired`](Self::expired) come at `deadline` or before.
         ///
-        /// Before: a timer that is armed for an earlier point stays so. Waking for nothing now and then costs less
-        /// than a system call for each operation that moves the deadline on.
+        /// It can be early, because a timer that is armed for an earlier deadline is left alone. A spurious wake-up now and
+        /// then costs less than a system call for each operation that postpones the deadline.
         ///
         /// # Errors
         /// None are known to happen.
@@ -67,7 +67,7 @@ mod linux {
             Ok(())
         }
 
-        /// Waits for the point that was set. May be dropped while it waits.
+        /// Waits for the point that was set. Cancel safe.
         ///
         /// # Errors
         /// None are known to happen.
@@ -79,7 +79,7 @@ mod linux {
                     Ok(rustix::io::read(descriptor.get_ref(), &mut expirations)?)
                 });
                 if let Ok(result) = read {
-                    // It is read out; looking again would say so for the price of a system call.
+                    // The timer is drained. Another read would only confirm that, at the cost of a system call.
                     ready.clear_ready();
                     self.armed = None;
                     return result.map(|_bytes| ());
@@ -96,7 +96,7 @@ mod portable {
 
     use crate::types::Instant;
 
-    /// Tokio's timer: a millisecond is its finest.
+    /// Tokio's timer, with a resolution of one millisecond.
     pub(crate) struct Timer {
         armed: Option<(Instant, tokio::time::Instant)>,
     }
@@ -123,7 +123,7 @@ mod portable {
             Ok(())
         }
 
-        /// Waits for the point that was set. May be dropped while it waits.
+        /// Waits for the point that was set. Cancel safe.
         ///
         /// # Errors
         /// None.

@@ -1,5 +1,5 @@
-//! What can be read of a disk that is not sound, made a sound one on an operator's word: where nobody is left who could say
-//! what it held, or too few.
+//! Accepting a loss: on an operator's command, whatever can be read of a lost disk becomes a sound log. This is for when too
+//! few replicas are left to say what the disk held.
 
 use std::io;
 
@@ -31,12 +31,12 @@ pub struct Loss<D, S> {
     /// Whether there is a log that says that the disk was lost.
     noted: bool,
     held: S,
-    /// Whether all of another log was set aside before, and comes to less.
+    /// Whether a whole log was set aside earlier, and reaches no further than the current one.
     less_is_set_aside: bool,
 }
 
 impl DataDirectory {
-    /// Looks whether the directory's disk is lost: see [`find_loss`].
+    /// Checks whether the directory's disk is lost: see [`find_loss`].
     ///
     /// # Errors
     /// [`Error::Foreign`], [`Error::Failed`].
@@ -54,8 +54,9 @@ impl DataDirectory {
     }
 }
 
-/// Reads what there is of a disk, where it is lost: of what was set aside, or learnt of others since, what reaches further.
-/// One that is `headless` is: its log's beginning is gone. `empty` makes the states that logs are read into.
+/// Reads what is left of a disk, if it is lost. Of the log that was set aside and the log learnt from other replicas since,
+/// it takes the one that reaches further. A `headless` disk, whose log's beginning is gone, is always lost. `empty` makes
+/// the states that logs are read into.
 ///
 /// # Errors
 /// [`Error::Foreign`], [`Error::Failed`].
@@ -109,8 +110,8 @@ impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
         self.held
     }
 
-    /// Makes what could be read all that the disk is to hold, in this new life. Whatever ends that early, the next try reads the
-    /// same entries.
+    /// Makes what could be read the disk's whole log, in this new incarnation. If this is interrupted, the next attempt
+    /// reads the same entries.
     ///
     /// # Errors
     /// [`Error::Failed`].
@@ -122,7 +123,7 @@ impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
         };
         if !self.noted {
             if self.less_is_set_aside {
-                // It would be kept in the place of what is there.
+                // Otherwise `begin_lost` would keep it instead of the current log.
                 remove_set_aside(&mut self.disk).map_err(failed)?;
             }
             drop(Storage::begin_lost(self.disk.clone(), self.owner, SEGMENT_LENGTH)?);
@@ -138,7 +139,7 @@ impl<D: Disk + Clone, S: Salvage> Loss<D, S> {
     }
 }
 
-/// What can be read from the beginning on. A snapshot that cannot be read to its end says nothing.
+/// Reads a log from its beginning up to the first damage. A snapshot that cannot be read to its end gives an empty state.
 fn salvage<S: Salvage>(disk: &impl Disk, owner: u64, empty: impl Fn() -> S) -> Result<S, Error> {
     let mut whole = Whole { state: empty(), in_snapshot: false };
     match scan(disk, Some(owner), &mut whole) {

@@ -1,4 +1,4 @@
-//! A backup's file: the state as of one place in the order of all operations, apart from any replica's log.
+//! The backup file: the state at one position in the order of all operations, independent of any replica's log.
 //!
 //! ```text
 //! backup  magic 8 | parts | end
@@ -6,9 +6,9 @@
 //! end     length 0 | check 16
 //! ```
 //!
-//! A check is the first 16 bytes of a SHA-256, over the check before it (of the magic, for the first), the length and the
-//! bytes: no part can be missing, changed or at another place. The end's check stands for the whole backup. The first
-//! part is this module's own, what the backup is of; the others are the state's.
+//! A checksum (`check`) is the first 16 bytes of a SHA-256 over the previous checksum (that of the magic, for the first
+//! part), the length and the bytes. So no part can be missing, changed or moved, and the last checksum covers the whole
+//! backup. The first part is the backup's header; the others are the state's.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
@@ -23,19 +23,19 @@ use crate::types::{Level, MAX_SLOTS, ReplicaId};
 
 const MAGIC: &[u8; 8] = &magic(*b"FTQBACK");
 const PART_HEADER_LEN: usize = 4 + 16;
-/// The longest name of a cluster, in bytes; those that a replica may be given are shorter.
+/// The longest cluster name in a backup, in bytes. The names that a replica accepts are shorter.
 const MAX_NAME: usize = 255;
 
-/// What a backup is of.
+/// Describes a backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct BackupHeader {
     /// The cluster's name.
     pub(crate) cluster: String,
     /// The replica that made it.
     pub(crate) replica: ReplicaId,
-    /// When, by that replica's clock, in milliseconds since 1970; for people only.
+    /// When it was made, by that replica's clock, in milliseconds since 1970. For display only.
     pub(crate) unix_milliseconds: u64,
-    /// The last operation that it has; it has all before.
+    /// The sequence of its last operation. It includes all earlier ones.
     pub(crate) sequence: u64,
     /// How many queues there are.
     pub(crate) queues: u64,
@@ -86,7 +86,8 @@ pub(crate) struct BackupWriter<W> {
 }
 
 impl<W: Write> BackupWriter<W> {
-    /// Begins a backup of a state with this level. Until an upgrade has raised the level, the release before can restore it.
+    /// Begins a backup of a state with this level. Until an upgrade has raised the level, the previous release can restore
+    /// it.
     ///
     /// # Errors
     /// Those of `out`; likewise below.
@@ -102,13 +103,13 @@ impl<W: Write> BackupWriter<W> {
     /// Writes the next part of the state.
     ///
     /// # Panics
-    /// When it has not 1 to [`MAX_PART`] bytes.
+    /// Unless the part has 1 to [`MAX_PART`] bytes.
     pub(crate) fn part(&mut self, part: &[u8]) -> io::Result<()> {
         assert!((1..=MAX_PART).contains(&part.len()), "a part of {} bytes", part.len());
         self.raw_part(part)
     }
 
-    /// Ends the backup; without that it is none.
+    /// Ends the backup. It is invalid without this.
     pub(crate) fn end(mut self) -> io::Result<()> {
         self.raw_part(&[])?;
         self.out.flush()
@@ -158,7 +159,7 @@ impl<R: Read> BackupReader<R> {
         match format_of(MAGIC, &beginning) {
             Some(format) if is_read(format) => {}
             Some(other) => {
-                // Nothing tells another format from damage to that byte.
+                // Another format cannot be told from damage to that byte.
                 let why = format!(
                     "it begins as one of format {other} does; this version has format {FORMAT}"
                 );
@@ -171,7 +172,7 @@ impl<R: Read> BackupReader<R> {
         Ok((reader, header))
     }
 
-    /// The next part of the state; none after the last, once it is certain that nothing is missing, changed or too much.
+    /// The next part of the state. None after the last one, once it is certain that nothing is missing, changed or added.
     pub(crate) fn part(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let part = self.raw_part()?;
         if !part.is_empty() {
@@ -191,12 +192,12 @@ impl<R: Read> BackupReader<R> {
         self.bytes
     }
 
-    /// After the last part: what tells this backup from any other.
+    /// After the last part: the checksum of the whole backup.
     pub(crate) fn check(&self) -> [u8; 16] {
         self.check
     }
 
-    /// What is wrong with the backup.
+    /// An error that says that the backup is damaged.
     pub(crate) fn bad(&self, detail: &str) -> Error {
         damaged(&self.path, detail.to_owned())
     }
@@ -218,13 +219,13 @@ impl<R: Read> BackupReader<R> {
         Ok(part)
     }
 
-    /// So many bytes.
+    /// Reads exactly `length` bytes.
     fn take(&mut self, length: usize) -> Result<Vec<u8>, Error> {
         let bytes = self.fill(length)?;
         if bytes.len() == length { Ok(bytes) } else { Err(self.bad("it ends early")) }
     }
 
-    /// So many bytes, or fewer where it ends.
+    /// Reads `length` bytes, or fewer if the file ends.
     fn fill(&mut self, length: usize) -> Result<Vec<u8>, Error> {
         let mut bytes = Vec::with_capacity(length);
         let read = self.from.by_ref().take(length as u64).read_to_end(&mut bytes);
@@ -320,7 +321,7 @@ mod tests {
             for other in 0..place {
                 let mut swapped = pieces.clone();
                 swapped.swap(place, other);
-                // Not even of parts that are the same is one the other: its check says where it is.
+                // Even equal parts cannot be swapped: a checksum depends on the part's position.
                 is_refused(&swapped.concat(), &format!("pieces {other} and {place} swapped"));
             }
         }

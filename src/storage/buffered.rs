@@ -11,7 +11,7 @@ pub(super) struct Buffered<'a, D> {
     disk: &'a D,
     name: String,
     length: u64,
-    /// What was read last, and from where on.
+    /// The bytes that were read last, and their offset.
     bytes: Vec<u8>,
     offset: u64,
 }
@@ -31,7 +31,7 @@ impl<'a, D: Disk> Buffered<'a, D> {
         self.length
     }
 
-    /// The bytes from `offset` on: at least so many, unless the file ends before.
+    /// The bytes from `offset` on: at least `least`, unless the file ends first.
     pub(super) fn bytes_at(&mut self, offset: u64, least: u64) -> Result<&[u8], Error> {
         let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         let rest = self.length.saturating_sub(offset);

@@ -9,8 +9,8 @@ use super::segment::SegmentHeader;
 use super::snapshot::{Made, put};
 use crate::entry::Fold;
 
-/// Makes a snapshot of all records before segment `below`, which must be there: from the snapshot before and the segments
-/// since, which nobody writes to any more. `state` is empty. The log may be appended to meanwhile.
+/// Makes a snapshot of all records before segment `below`, which must exist. It reads the previous snapshot and the segments
+/// since, which are no longer written to. `state` must be empty. The log can be appended to meanwhile.
 ///
 /// # Errors
 /// [`Error::Damaged`], [`Error::Foreign`], [`Error::Failed`].

@@ -1,5 +1,4 @@
-//! What another replica's storage held: the newest snapshot and the segments after it, piece by piece, and what they come
-//! to.
+//! Copying another replica's storage, piece by piece: its newest snapshot and the segments after it. Also replays the copy.
 
 use std::io;
 
@@ -15,7 +14,7 @@ pub(crate) const COPY: &str = "copy";
 /// A piece of what storage holds.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Piece {
-    /// Of which snapshot: the first segment that it does not cover; 1 where there is none.
+    /// Of which snapshot: the first segment that it does not cover; 1 if there is none.
     pub snapshot: u64,
     /// Of which segment; 0 for the snapshot's own file.
     pub segment: u64,
@@ -29,8 +28,8 @@ pub struct Piece {
     pub bytes: Vec<u8>,
 }
 
-/// Reads at most `most` bytes of a file at an offset. Where the snapshot that is asked for is not the newest one, the
-/// beginning of that one.
+/// Reads at most `most` bytes of a file at an offset. If the requested snapshot is not the newest one, reads the beginning
+/// of the newest one instead.
 ///
 /// # Errors
 /// When there is no such file (any more), or it cannot be read.
@@ -57,7 +56,7 @@ pub fn read_piece(
 /// Adds the next bytes to a file of a copy. Offset 0 begins the file again.
 ///
 /// # Errors
-/// As the disk says.
+/// Any I/O error.
 pub fn keep_piece(
     disk: &mut impl Disk,
     snapshot: u64,
@@ -66,7 +65,7 @@ pub fn keep_piece(
 ) -> io::Result<()> {
     let name = name_in_copy(snapshot, segment);
     if offset == 0 {
-        // What an earlier snapshot of the source left behind would pile up.
+        // Otherwise the files of the source's earlier snapshots would pile up.
         let is_past = |other: &str| {
             segment_of(other).or_else(|| snapshot_of(other)).is_some_and(|its| its < snapshot)
         };
@@ -76,8 +75,8 @@ pub fn keep_piece(
     disk.write(&name, offset, bytes)
 }
 
-/// Reads these `segments` of a copy, where 0 is the snapshot's file. Hands all to `state`, as a start does. A torn tail is
-/// nothing strange: it was being written.
+/// Reads these `segments` of a copy, where 0 is the snapshot's file, and replays them into `state`, as a start does. A torn
+/// tail is normal: the source was writing it.
 ///
 /// # Errors
 /// [`Error::Damaged`] if it is not what a replica writes; [`Error::Failed`].

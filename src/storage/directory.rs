@@ -10,22 +10,22 @@ use rustix::fs::{FlockOperation, flock};
 use super::disk::{Folder, patiently};
 use super::error::{Error, is_full};
 
-/// The file that one process at a time holds.
+/// The lock file.
 pub(super) const LOCK: &str = "lock";
-/// The file that says that a directory is being restored. It is none of a replica's before that has ended.
+/// Marks a directory that is being restored. No replica can use it until the restore has finished.
 pub(super) const UNFINISHED_RESTORE: &str = "restore-unfinished";
 
-/// A data directory that this process holds. The lock goes with the process, however it ends.
+/// A data directory that this process has locked. The lock is released when the process ends, however it ends.
 pub(crate) struct DataDirectory {
     path: PathBuf,
     _lock: File,
 }
 
 impl DataDirectory {
-    /// Makes the directory where it is missing, and takes its lock.
+    /// Makes the directory if it is missing, and takes its lock.
     ///
     /// # Errors
-    /// [`Error::Locked`] or [`Error::Unusable`], which it is while it is being restored, too.
+    /// [`Error::Locked`], or [`Error::Unusable`], which includes an unfinished restore.
     pub(crate) fn open(path: &Path) -> Result<Self, Error> {
         let directory = Self::lock(path)?;
         if directory.is_half_restored()? {
@@ -44,7 +44,7 @@ impl DataDirectory {
         there.map_err(|source| Error::Unusable { path: self.path.clone(), source })
     }
 
-    /// The same, whatever is in it.
+    /// As [`Self::open`], but also accepts an unfinished restore.
     ///
     /// # Errors
     /// [`Error::Locked`] or [`Error::Unusable`].
@@ -69,7 +69,7 @@ impl DataDirectory {
         Ok(Self { path: path.to_owned(), _lock: lock })
     }
 
-    /// Reads a file; none where there is no such file. A file larger than `limit` bytes is damaged.
+    /// Reads a file; none if there is no such file. A file larger than `limit` bytes is damaged.
     ///
     /// # Errors
     /// [`Error::Damaged`] or [`Error::Failed`].
@@ -88,7 +88,8 @@ impl DataDirectory {
         patiently(|| fs::read(&path)).map(Some).map_err(failed)
     }
 
-    /// Replaces a file so that after a power cut it holds the old or the new contents, and after the return the new.
+    /// Replaces a file atomically and durably: after a power cut it holds the old or the new contents, and the new ones once
+    /// this has returned.
     ///
     /// # Errors
     /// [`Error::Failed`].
@@ -106,8 +107,8 @@ impl DataDirectory {
         sync_names(&self.path).map_err(failed("syncing", &self.path))
     }
 
-    /// The same for a file that has a checksum and fits into a sector, also on a full disk. There it is overwritten in its
-    /// place, which needs no room. Disks write a sector as a whole, and the checksum finds one that did not.
+    /// As [`Self::replace`], for a file that has a checksum and fits into a sector. On a full disk the file is overwritten
+    /// in place, which needs no space. Disks write a sector atomically, and the checksum detects a disk that did not.
     ///
     /// # Errors
     /// [`Error::Failed`].
@@ -136,7 +137,7 @@ impl DataDirectory {
         &self.path
     }
 
-    /// The disk that the directory is on, for the log.
+    /// The directory as a [`Disk`], for the log.
     pub(crate) fn folder(&self) -> Folder {
         Folder::new(&self.path)
     }
@@ -147,7 +148,7 @@ impl DataDirectory {
     }
 }
 
-/// Makes a directory whose name survives a power cut, for the own user alone.
+/// Creates a directory that only this user can access, and makes its name durable.
 fn create(path: &Path) -> io::Result<()> {
     let mut missing = path;
     while let Some(parent) = missing.parent()

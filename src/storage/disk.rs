@@ -1,4 +1,4 @@
-//! What storage asks of a disk: a flat folder of files. The simulator has another one, which loses what was not synced.
+//! The interface to a disk: a flat folder of files. The simulator has its own implementation, which loses unsynced writes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -8,19 +8,19 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-/// A flat folder of files. What is written is durable after [`Disk::sync`] of the file, a name that was made, changed or
-/// removed after [`Disk::sync_names`].
+/// A flat folder of files. Writes are durable after [`Disk::sync`] of the file. Creations, renames and removals are durable
+/// after [`Disk::sync_names`].
 pub trait Disk {
     /// The names of all files, in order.
     ///
     /// # Errors
-    /// As the operating system says; likewise below.
+    /// Any I/O error; likewise below.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// A whole file.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
 
-    /// At most `length` bytes of a file from `offset` on: fewer where it ends.
+    /// At most `length` bytes of a file from `offset` on: fewer if it ends.
     fn read_at(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>>;
 
     /// A file's length, in bytes.
@@ -29,10 +29,10 @@ pub trait Disk {
     /// Makes a new, empty file.
     fn create(&mut self, name: &str) -> io::Result<()>;
 
-    /// Writes bytes at an offset, at most the file's length.
+    /// Writes bytes at an offset, which is at most the file's length.
     fn write(&mut self, name: &str, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Cuts a file off.
+    /// Truncates a file.
     fn truncate(&mut self, name: &str, length: u64) -> io::Result<()>;
 
     /// Makes a file's contents durable.
@@ -41,21 +41,21 @@ pub trait Disk {
     /// Removes a file.
     fn remove(&mut self, name: &str) -> io::Result<()>;
 
-    /// Gives a file another name, which no file has.
+    /// Renames a file. No file has the new name yet.
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Makes durable which files there are.
+    /// Syncs the directory, which makes the file names durable.
     fn sync_names(&mut self) -> io::Result<()>;
 
     /// A file's path, for messages.
     fn path(&self, name: &str) -> PathBuf;
 }
 
-/// How often what could not be read is read again, and after how long: the way to a disk may be lost for a moment.
+/// How often a read is retried after EIO, and after how long: the connection to a disk can drop for a moment.
 const READ_AGAIN: usize = 3;
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// A folder of the operating system's.
+/// A folder in the real file system.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
@@ -66,7 +66,7 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// The folder at `path`, which is there.
+    /// The folder at `path`, which must exist.
     pub fn new(path: &Path) -> Self {
         Self { path: path.to_owned(), is_lazy: false, open: BTreeMap::new() }
     }
@@ -79,7 +79,7 @@ impl Folder {
     /// Removes it with all its files, if it is there.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// Any I/O error.
     pub(crate) fn remove_all(&mut self) -> io::Result<()> {
         self.open.clear();
         if self.is_absent()? { Ok(()) } else { fs::remove_dir_all(&self.path) }
@@ -97,7 +97,7 @@ impl Folder {
         let mut file = File::open(path)?;
         let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         let mut bytes = Vec::new();
-        // Its length says what it likes.
+        // The file can have any length, so the allocation can fail.
         bytes.try_reserve_exact(length).map_err(|_| io::ErrorKind::OutOfMemory)?;
         file.read_to_end(&mut bytes)?;
         Ok(bytes)
@@ -105,7 +105,7 @@ impl Folder {
 
     fn file(&mut self, name: &str) -> io::Result<&File> {
         let path = self.path.join(name);
-        // A file is written to for long, and then never again.
+        // A file is written for a long time and then never again, so one open file is enough.
         if !self.open.contains_key(name) {
             self.open.clear();
             let file = OpenOptions::new().write(true).open(path)?;
@@ -169,7 +169,7 @@ impl Disk for Folder {
         let file = self.file(name)?;
         file.sync_data()?;
         if file.metadata()?.nlink() == 0 {
-            // Beneath this process: it is durable for nobody.
+            // The file was unlinked while it was open, so its data would not survive.
             return Err(io::Error::new(
                 io::ErrorKind::NotFound,
                 "the file was removed while the replica ran",
@@ -200,12 +200,12 @@ impl Disk for Folder {
     }
 }
 
-/// Whether an error says that what was there cannot be read (EIO).
+/// Whether the error is EIO: the stored data cannot be read.
 pub(super) fn is_unreadable(error: &io::Error) -> bool {
     error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
 }
 
-/// Reads, a few times where that says that what is there cannot be read.
+/// Reads, and retries a few times after EIO.
 pub(super) fn patiently<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     for _ in 0..READ_AGAIN {
         match read() {
@@ -216,7 +216,7 @@ pub(super) fn patiently<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Resul
     read()
 }
 
-/// At most `length` bytes from `offset` on: fewer where the file ends.
+/// At most `length` bytes from `offset` on: fewer if the file ends.
 fn read_once_at(file: &File, offset: u64, length: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; length];
     let mut read = 0;

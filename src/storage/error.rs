@@ -17,7 +17,7 @@ pub enum Error {
     Foreign {
         /// The file that says so.
         path: PathBuf,
-        /// What it is and what it should be, for people.
+        /// What was found and what was expected, for users.
         detail: String,
     },
     /// The directory cannot be made or entered.
@@ -27,11 +27,11 @@ pub enum Error {
         /// Why.
         source: io::Error,
     },
-    /// A file holds something else than what was written.
+    /// A file does not hold what was written to it.
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it, for people.
+        /// What is wrong with it, as a message for users.
         detail: String,
     },
     /// Reading, writing or syncing failed.
@@ -46,7 +46,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Reading a file failed: it is damaged where the disk says that what it held cannot be read any more.
+    /// The error for a failed read. EIO counts as damage.
     pub(super) fn of_reading(path: PathBuf, source: io::Error) -> Self {
         if is_unreadable(&source) {
             return Self::Damaged { path, detail: source.to_string() };
@@ -59,13 +59,13 @@ pub(super) fn damaged(path: &Path, detail: String) -> Error {
     Error::Damaged { path: path.to_owned(), detail }
 }
 
-/// The file is of the log of another replica or cluster.
+/// The file belongs to the log of another replica or cluster.
 pub(super) fn of_another(path: PathBuf) -> Error {
     let detail = "it is of the log of another replica or cluster".to_owned();
     Error::Foreign { path, detail }
 }
 
-/// Whether a write or a sync failed for want of room, which may come back.
+/// Whether a write or a sync failed for lack of space, which can be temporary.
 pub(super) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
@@ -90,7 +90,7 @@ impl fmt::Display for Error {
     }
 }
 
-/// An error of the system's, and what to do about it if that is known.
+/// The system's error, with a remedy if one is known.
 fn why(error: &io::Error) -> String {
     if is_full(error) {
         format!("{error}; free some space outside the data directory, then start again")

@@ -6,8 +6,8 @@ use super::names::{segment_of, snapshot_of};
 use super::segment::{BadHeader, SEGMENT_HEADER_LEN, SEGMENT_MAGIC, SegmentHeader};
 use super::snapshot::SNAPSHOT_MAGIC;
 
-/// Refuses a folder with a segment or snapshot whose header is whole and of another format or not of `owner`, whatever else
-/// is damaged or missing there: before anything in it is changed.
+/// Refuses a folder with a segment or snapshot whose header is intact, but has another format or owner, whatever else is
+/// damaged or missing. It runs before anything in the folder is changed.
 ///
 /// # Errors
 /// [`Error::Foreign`], [`Error::Failed`].
@@ -20,7 +20,7 @@ pub(super) fn refuse_foreign(disk: &impl Disk, owner: u64) -> Result<(), Error> 
             (_, Some(_)) => SNAPSHOT_MAGIC,
             _ => continue,
         };
-        // What cannot be read here is found and judged where it is used.
+        // An unreadable header is dealt with later, when the file is used.
         let Ok(header) = disk.read_at(&name, 0, SEGMENT_HEADER_LEN) else {
             continue;
         };

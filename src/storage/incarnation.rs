@@ -1,5 +1,5 @@
-//! Which of a replica's lives this is. No two lives may have the same number: messages are named by it, and
-//! datagrams sealed with it.
+//! The replica's incarnation number. No two incarnations can have the same number: it is part of message names, and of the
+//! keys that seal datagrams.
 
 use std::fmt::Write as _;
 use std::io;
@@ -20,13 +20,14 @@ use crate::types::{Incarnation, ReplicaId};
 
 /// The file's name.
 const FILE: &str = "incarnation";
-/// How many numbers are skipped at most where the next life has one by chance.
+/// The most numbers that are skipped when the next incarnation is chosen at random.
 const MOST_SKIPPED: u64 = 1 << 20;
-/// No clock counts as later, in milliseconds since 1970: the year 2248. It leaves a tenure room for further lives.
+/// The clock is capped at this, in milliseconds since 1970: the year 2248. That leaves numbers for further incarnations in
+/// the generation.
 const LATEST: u64 = 1 << 43;
 /// What the first line begins with; the oldest format that a program must know follows.
 const TITLE: &str = "ftqueue incarnation ";
-/// The file's bound, in bytes: with the longest cluster name it is far below.
+/// The limit on the file's size, in bytes. Even with the longest cluster name, the file is far smaller.
 const LIMIT: u64 = 4_096;
 
 /// Whose directory it is.
@@ -47,13 +48,13 @@ impl Owner {
 }
 
 impl DataDirectory {
-    /// The last life that this directory has seen; 0 where it has seen none. Makes the log where there is none.
+    /// The last incarnation that this directory has seen, or 0 if none. Creates the log of a new directory.
     ///
     /// # Errors
-    /// [`Error::Foreign`] when the directory is another's or of another format, [`Error::Damaged`] when it lacks what a life
-    /// leaves, [`Error::Failed`].
+    /// [`Error::Foreign`] if the directory has another owner or format, [`Error::Damaged`] if it lacks a file that every
+    /// incarnation leaves, [`Error::Failed`].
     pub(crate) fn last_incarnation(&self, owner: &Owner) -> Result<Incarnation, Error> {
-        // The one file names whose the directory is; the log's files have only a hash of that.
+        // Only this file names the directory's owner. The log's files have only a hash of it.
         let known = self.read_owner();
         if let Ok(Some((stored, _))) = &known
             && stored != owner
@@ -64,7 +65,7 @@ impl DataDirectory {
         let damaged =
             |detail: &str| Error::Damaged { path: self.path_of(FILE), detail: detail.to_owned() };
         let Some((_, last)) = known? else {
-            // The log is made before this file: where this file is there is a log, or it was lost.
+            // The log is created before this file. So if this file exists, a log exists too, or was lost.
             let (_, found) =
                 Storage::open(self.folder(), owner.hash(), SEGMENT_LENGTH, &mut |_: Record| {})?;
             if found.records > 0 || found.snapshot.is_some() {
@@ -76,7 +77,7 @@ impl DataDirectory {
         Ok(last)
     }
 
-    /// The directory is not whose it is taken for.
+    /// The error for a directory whose owner is not the expected one.
     pub(crate) fn of_another(&self, stored: &Owner, taken_for: &Owner) -> Error {
         let detail = format!(
             "the data directory belongs to replica {} of cluster '{}', not to replica {} of '{}'",
@@ -85,8 +86,8 @@ impl DataDirectory {
         Error::Foreign { path: self.path_of(FILE), detail }
     }
 
-    /// Fails where a replica has lived and its log's beginning is not there, as each life leaves it: what looks like a log
-    /// that was never begun was lost.
+    /// Fails if a replica has run here, but the beginning of its log is missing. Every incarnation leaves one, so what looks
+    /// like a new log is a lost one.
     ///
     /// # Errors
     /// [`Error::Damaged`], [`Error::Failed`].
@@ -108,7 +109,8 @@ impl DataDirectory {
         if !names.iter().any(|name| segment_of(name).is_some()) {
             return lost("it is missing");
         }
-        // The first header is durable before there is a life; only later segments may have been about to be made.
+        // The first header is durable before the first incarnation begins. A crash can leave only later segments half
+        // created.
         let counts = !names.iter().any(|name| snapshot_of(name).is_some());
         let header = folder.read_at(&first, 0, SEGMENT_HEADER_LEN);
         if counts && header.is_ok_and(|header| SegmentHeader::decode(&header).is_err()) {
@@ -117,10 +119,10 @@ impl DataDirectory {
         Ok(())
     }
 
-    /// Whose directory it is, and the last life that it has seen.
+    /// The directory's owner, and the last incarnation that it has seen.
     ///
     /// # Errors
-    /// [`Error::Damaged`] where that cannot be told, [`Error::Foreign`] where the directory is of another format,
+    /// [`Error::Damaged`] if the file is missing or damaged, [`Error::Foreign`] if the directory has another format,
     /// [`Error::Failed`].
     pub(crate) fn owner_and_last_incarnation(&self) -> Result<(Owner, Incarnation), Error> {
         let missing = || {
@@ -130,7 +132,7 @@ impl DataDirectory {
         self.read_owner()?.ok_or_else(missing)
     }
 
-    /// The same; none where there is no such file.
+    /// The same; none if there is no such file.
     fn read_owner(&self) -> Result<Option<(Owner, Incarnation)>, Error> {
         let Some(bytes) = self.read(FILE, LIMIT)? else {
             return Ok(None);
@@ -142,14 +144,15 @@ impl DataDirectory {
         })
     }
 
-    /// Begins a new life: above the last one, and where the clock tells the time not below those that a lost disk had seen.
-    /// It is in the tenure of the last one, and durable before this returns.
+    /// Begins a new incarnation, in the generation of the last one. It is above the last one and, if the clock is right, not
+    /// below those that a lost disk had seen. It is durable before this returns.
     ///
-    /// Where the clock tells no higher number, as after one that was ahead, the next one is by chance: a copy of this file, put
-    /// back, would else lead to the same life again, which others would take for the one that they know.
+    /// If the clock gives no higher number, for example because it was once ahead, the next one is chosen at random.
+    /// Otherwise restoring a copy of this file would repeat an incarnation, and the other replicas would mistake it for the
+    /// one that they know.
     ///
     /// # Errors
-    /// [`Error::Damaged`] where there is no further life, [`Error::Failed`].
+    /// [`Error::Damaged`] if the generation has no further incarnation, [`Error::Failed`].
     pub(crate) fn begin_incarnation(
         &self,
         owner: &Owner,
@@ -169,7 +172,7 @@ impl DataDirectory {
     }
 }
 
-/// Whether this is the name of the file, or of one that was to take its place.
+/// Whether this is the name of the incarnation file, or of its temporary replacement.
 pub(super) fn is_of_incarnation(name: &str) -> bool {
     name.strip_suffix(".new").unwrap_or(name) == FILE
 }
@@ -197,7 +200,7 @@ fn print(owner: &Owner, incarnation: Incarnation) -> String {
 /// Why the file cannot be used.
 enum Unusable {
     Damaged(&'static str),
-    /// It is whole, and of another format.
+    /// It is intact, but has another format.
     OfFormat(String),
 }
 
@@ -212,7 +215,7 @@ fn parse(bytes: &[u8]) -> Result<(Owner, Incarnation), Unusable> {
     owner_and_incarnation(body).map_err(Unusable::Damaged)
 }
 
-/// All but the checksum, which matches.
+/// Verifies the checksum, and returns the text before it.
 fn whole(bytes: &[u8]) -> Result<&str, &'static str> {
     let text = str::from_utf8(bytes).map_err(|_| "it is not text")?;
     let end = text.rfind("\nsha256 ").ok_or("it has no checksum")?;
@@ -335,7 +338,7 @@ mod tests {
             assert_eq!(fs::read(&log).unwrap(), &empty[..length]);
         }
 
-        // The start may have ended before the incarnation was there, but not after anything was written.
+        // A start can crash before it writes the incarnation file, but then the log has no records.
         fs::remove_file(temporary.path().join(FILE)).unwrap();
         fs::write(&log, &empty).unwrap();
         assert_eq!(begin(&directory, &owner(), 7).unwrap(), Incarnation(7));
@@ -373,7 +376,7 @@ mod tests {
         }
     }
 
-    /// Its files say which format they have, and what has another one is left as it is.
+    /// The files state their format, and a directory with another format is left unchanged.
     #[test]
     fn a_directory_of_another_format_is_refused() {
         let temporary = tempfile::tempdir().unwrap();
@@ -394,7 +397,7 @@ mod tests {
         assert!(error.to_string().ends_with(refused), "{error}");
         assert_eq!(fs::read_to_string(&path).unwrap(), of_before);
 
-        // The log says so by itself, whatever became of the other file, unless it was damaged itself.
+        // The log states its format too, whatever happened to the incarnation file, unless the log itself is damaged.
         fs::remove_file(&path).unwrap();
         let file = temporary.path().join(name_of(1));
         let mut bytes = log.clone();
@@ -435,7 +438,7 @@ mod tests {
             assert!(error.to_string().contains("belongs to replica 2 of cluster"), "{error}");
         }
 
-        // Its log says so, too, whatever became of the other file.
+        // The log names its owner too, whatever happened to the incarnation file.
         let (path, log) = (temporary.path().join(FILE), temporary.path().join(name_of(1)));
         let (incarnation, whole) = (fs::read(&path).unwrap(), fs::read(&log).unwrap());
         let other = Owner { replica: ReplicaId(1), ..owner() };

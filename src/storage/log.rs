@@ -16,11 +16,12 @@ use super::snapshot::{self, Made, SnapshotFile, leaves_superseded, remove_supers
 use super::version::{FORMAT_BEFORE, format_for};
 use crate::entry::{DiskState, Record, Replacement, Replay, encode_record};
 
-/// A segment that is longer than this is followed by another, in bytes.
+/// A new segment begins once the current one has reached this length, in bytes.
 pub const SEGMENT_LENGTH: u64 = 64 << 20;
-/// So many whole segments may follow a snapshot, in lengths of a segment; more where the snapshot itself is longer.
+/// A snapshot is due once the finished segments add up to this many segment lengths, or to the length of the last snapshot
+/// if that is more.
 pub(crate) const SEGMENTS_PER_SNAPSHOT: u64 = 4;
-/// There is little room on a disk where no more segments have any.
+/// A disk is short of space if fewer than this many segments still fit.
 const SEGMENTS_FREE: u64 = 2;
 /// The most bytes of one batch's records.
 const MAX_BATCH: usize = 16 << 20;
@@ -28,7 +29,7 @@ const MAX_BATCH: usize = 16 << 20;
 /// How much memory is kept for the next batches, in bytes. Fresh memory costs a page fault for each 4 KiB.
 const KEPT_BUFFER: usize = 8 << 20;
 
-/// A replica's log on a disk. After an error other than [`Append::Full`] it is of no use any more.
+/// A replica's log on a disk. It must not be used after an error; [`Append::Full`] is not an error.
 #[derive(Debug)]
 pub struct Storage<D> {
     disk: D,
@@ -42,43 +43,43 @@ pub struct Storage<D> {
     synced: Position,
     /// The bytes from there to the end.
     unsynced: Vec<u8>,
-    /// Whether the file may hold something else than these, since there was no room for all: they are written again
-    /// before anything else.
+    /// Whether the file can differ from `unsynced` because the disk was full. Those bytes are then rewritten before anything
+    /// else.
     incomplete: bool,
     chain: Check,
     broken: bool,
     /// The newest snapshot.
     snapshot: Option<SnapshotFile>,
-    /// The whole segments that follow it: number and length in bytes.
+    /// The finished segments that follow it: number and length in bytes.
     whole: VecDeque<(u64, u64)>,
 }
 
 /// What recovery found.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Recovered {
-    /// The snapshot that there was: the first segment that it does not cover.
+    /// The snapshot, if there was one, named by the first segment that it does not cover.
     pub snapshot: Option<u64>,
     /// How many records there were after it.
     pub records: u64,
     /// How many bytes of a torn tail were cut.
     pub cut: u64,
-    /// What the disk is good for.
+    /// The disk's state.
     pub disk: DiskState,
 }
 
-/// What came of an append, or of a sync.
+/// The result of an append or a sync.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[must_use]
 pub enum Append {
     /// After an append: the records are written, and will be durable with the next sync. After a sync: they are.
     Written,
-    /// There is no room. After an append: nothing was written; the same records may be tried again. After a sync: what was
+    /// There is no space. After an append: nothing was written; the same records may be tried again. After a sync: what was
     /// appended is not durable yet, and storage writes it again with the next sync.
     Full,
 }
 
 impl<D: Disk> Storage<D> {
-    /// Opens the log of `owner` (a hash of cluster and replica), making it where there is none, and hands the newest
+    /// Opens the log of `owner` (a hash of cluster and replica), making it if there is none, and hands the newest
     /// snapshot and every record after it to `each`, in order. A torn tail is cut. All that was handed out is durable when
     /// this returns.
     ///
@@ -169,8 +170,8 @@ impl<D: Disk> Storage<D> {
                 Ok(Append::Written)
             }
             Err(error) if is_full(&error) => {
-                // Some of it may be there, on the disk even: no crash may leave a mixture of it and of what follows. It is cut
-                // off now, if that works, since a snapshot may need the room.
+                // Part of it may have been written, even to the disk, and no crash must leave a mixture of it and of later
+                // writes. Try to truncate it now, since a snapshot may need the space.
                 self.unsynced.truncate(before);
                 self.incomplete = true;
                 let (Append::Written | Append::Full) = self.sync()?;
@@ -180,7 +181,7 @@ impl<D: Disk> Storage<D> {
         }
     }
 
-    /// Appends the batches of these records to what is not synced; gives the last one's check.
+    /// Encodes these records as batches at the end of `unsynced`. Returns the last batch's checksum.
     fn encode(&mut self, records: &[Record]) -> Check {
         let (mut records, mut chain) = (records.iter().peekable(), self.chain);
         while records.peek().is_some() {
@@ -201,8 +202,8 @@ impl<D: Disk> Storage<D> {
         chain
     }
 
-    /// Goes on in a segment of this format, unless it has that or a newer one. The release before refuses the directory once that
-    /// segment's header is durable, and can open it until then.
+    /// Begins a segment of this format, unless the current one has that or a newer one. The previous release can open the
+    /// directory until that segment's header is durable, and refuses it from then on.
     fn raise_format(&mut self, format: u8) -> Result<Append, Error> {
         if self.format < format && self.sync()? == Append::Written {
             self.begin_segment(format)?;
@@ -210,11 +211,11 @@ impl<D: Disk> Storage<D> {
         Ok(if self.format >= format { Append::Written } else { Append::Full })
     }
 
-    /// Makes all that was written durable. Some file systems, NFS among them, find out only here that there is no room.
+    /// Makes all that was written durable. Some file systems, NFS among them, find out only here that there is no space.
     ///
     /// # Errors
-    /// [`Error::Failed`]. A sync that failed is never simply tried again: the kernel may have dropped what it could not
-    /// write, and the next sync would say nothing of that.
+    /// [`Error::Failed`]. A failed sync is never simply retried: the kernel may have dropped the pages that it could not
+    /// write, and the next sync would not report that.
     ///
     /// # Panics
     /// After an error.
@@ -243,15 +244,15 @@ impl<D: Disk> Storage<D> {
         Ok(Append::Written)
     }
 
-    /// Writes all that is not durable once more, in its place, and syncs it: whatever the file seems to hold there counts for
-    /// nothing.
+    /// Rewrites all unsynced bytes at their offset, and syncs them. Whatever the file seems to hold there cannot be trusted.
     fn write_again(&mut self, name: &str) -> io::Result<()> {
         self.disk.truncate(name, self.synced.offset)?;
         self.disk.write(name, self.synced.offset, &self.unsynced)?;
         self.disk.sync(name)
     }
 
-    /// Makes the next segment, durably. Everything before is durable. Where there is no room the present one goes on.
+    /// Creates the next segment, durably. All earlier writes must be durable. If the disk is full, the current segment
+    /// continues.
     fn begin_segment(&mut self, format: u8) -> Result<(), Error> {
         assert_eq!(self.synced, self.end, "a segment begins when all before it is durable");
         let segment = self.end.segment + 1;
@@ -272,7 +273,7 @@ impl<D: Disk> Storage<D> {
                     io::ErrorKind::NotFound => Ok(()),
                     _ => Err(error),
                 };
-                // Durably: a last segment that comes back makes damage of a torn tail before it.
+                // The removal must be durable: if the segment came back, a torn tail before it would count as damage.
                 return removed
                     .or_else(gone)
                     .and_then(|()| self.disk.sync_names())
@@ -289,7 +290,7 @@ impl<D: Disk> Storage<D> {
         Ok(())
     }
 
-    /// Ends the segment early, so that a snapshot can cover all that was written. [`Append::Full`] if there is no room.
+    /// Ends the segment early, so that a snapshot can cover all that was written. [`Append::Full`] if there is no space.
     ///
     /// # Errors
     /// [`Error::Failed`].
@@ -301,13 +302,12 @@ impl<D: Disk> Storage<D> {
         Ok(if self.end.segment > before { Append::Written } else { Append::Full })
     }
 
-    /// The segment that is appended to; those before it are whole.
+    /// The segment that is appended to. Those before it are finished.
     pub fn segment(&self) -> u64 {
         self.end.segment
     }
 
-    /// The segment before which a snapshot is to be made now, by [`super::make_snapshot`]; none where there is little to
-    /// gain.
+    /// If a snapshot is due, the segment to pass to [`super::make_snapshot`]. None if there is little to gain.
     pub fn snapshot_due(&self) -> Option<u64> {
         let whole: u64 = self.whole.iter().map(|(_, length)| length).sum();
         let least = SEGMENTS_PER_SNAPSHOT * self.segment_length;
@@ -315,17 +315,17 @@ impl<D: Disk> Storage<D> {
         (whole >= least).then_some(self.end.segment)
     }
 
-    /// The same where so many bytes are free: if that is little, any whole segment is worth it. Else a small disk is full of
-    /// what nobody needs, and there is no room for a snapshot either.
+    /// As [`Self::snapshot_due`], with `free` bytes left on the disk. If that is little, any finished segment is worth a
+    /// snapshot. Otherwise a small disk would fill with garbage, and have no space for a snapshot either.
     pub fn snapshot_due_with(&self, free: u64) -> Option<u64> {
         let short = free < SEGMENTS_FREE * self.segment_length && !self.whole.is_empty();
         short.then_some(self.end.segment).or_else(|| self.snapshot_due())
     }
 
-    /// Puts what others delivered in the place of the whole log, durably, all or nothing.
+    /// Replaces the whole log, durably and atomically.
     ///
     /// # Errors
-    /// [`Error::Failed`]. [`Append::Full`] where there is no room: the log is as it was.
+    /// [`Error::Failed`]. [`Append::Full`] if there is no space: the log is as it was.
     ///
     /// # Panics
     /// After an error.
@@ -340,7 +340,7 @@ impl<D: Disk> Storage<D> {
         if self.end.offset > SEGMENT_HEADER_LEN as u64
             || self.snapshot.is_some_and(|snapshot| snapshot.segment == before)
         {
-            // Here the log goes on.
+            // The log continues in this segment, after the snapshot.
             self.begin_segment(self.format)?;
             if self.end.segment == before {
                 return Ok(Append::Full);
@@ -366,14 +366,13 @@ impl<D: Disk> Storage<D> {
         }
     }
 
-    /// A snapshot of `bytes` was made before `segment`.
+    /// Notes that a snapshot of `bytes` now covers everything before `segment`.
     pub fn snapshot_made(&mut self, segment: u64, bytes: u64) {
         self.snapshot = Some(SnapshotFile { segment, bytes });
         self.whole.retain(|(number, _)| *number >= segment);
     }
 
-    /// Notes durably whether acks run ahead of the disk from now on. [`Append::Full`] where there is no room for that: it may
-    /// be tried again.
+    /// Records durably whether acks run ahead of the disk from now on. After [`Append::Full`] it can be retried.
     ///
     /// # Errors
     /// [`Error::Failed`].
@@ -382,7 +381,7 @@ impl<D: Disk> Storage<D> {
             match (runs_ahead(&self.disk)?, ahead) {
                 (false, true) => self.disk.create(AHEAD)?,
                 (true, false) => self.disk.remove(AHEAD)?,
-                // As an earlier try left it.
+                // Already done, perhaps by an earlier attempt.
                 _ => {}
             }
             self.disk.sync_names()
@@ -403,7 +402,7 @@ impl<D: Disk> Storage<D> {
         self.check_length(&name_of(written.segment), written.offset)
     }
 
-    /// The same for all files of the log. No snapshot must be in progress, since that removes some.
+    /// The same for all files of the log. Do not call it while a snapshot is being made, since that removes files.
     ///
     /// # Errors
     /// [`Error::Damaged`], [`Error::Failed`].
@@ -439,7 +438,7 @@ impl<D: Disk> Storage<D> {
     }
 }
 
-/// Whether acks run ahead of the disk, or did when the last life ended.
+/// Whether acks run ahead of the disk, or did when the last incarnation ended.
 ///
 /// # Errors
 /// When the folder cannot be listed.
@@ -447,7 +446,7 @@ pub(crate) fn runs_ahead(disk: &impl Disk) -> io::Result<bool> {
     Ok(disk.list()?.iter().any(|name| name == AHEAD))
 }
 
-/// What the disk is good for, as its log says. Changes nothing, where [`Storage::open`] cuts a torn tail.
+/// The disk's state according to its log. Unlike [`Storage::open`], which truncates a torn tail, it changes nothing.
 ///
 /// # Errors
 /// As [`Storage::open`].
@@ -457,7 +456,7 @@ pub(super) fn state_of(disk: &impl Disk, owner: u64) -> Result<DiskState, Error>
     Ok(scan(disk, Some(owner), &mut |_: Record| {})?.rules.disk)
 }
 
-/// Fails where a file says that what the others hold may not be all.
+/// Fails if a marker file says that the log may be incomplete.
 fn refuse_what_is_not_trusted(disk: &impl Disk) -> Result<(), Error> {
     let path = disk.path("");
     let names = disk.list().map_err(|source| Error::Failed { doing: "listing", path, source })?;
@@ -477,9 +476,9 @@ fn refuse_what_is_not_trusted(disk: &impl Disk) -> Result<(), Error> {
     Ok(())
 }
 
-/// Cuts what was torn, and makes durable what was read: what is in the page cache may never have reached the disk, and a
-/// sync that failed in an earlier life may have left pages that look clean. So the tail, as far as nothing says that it
-/// is durable, is written once more. Gives the end and the last check.
+/// Truncates a torn tail, and makes durable what was read. Data in the page cache may never have reached the disk, and a
+/// sync that failed in an earlier incarnation may have left pages that look clean. So the part of the tail that is not known
+/// to be durable is written again. Returns the log's end and the last checksum.
 fn tidy(disk: &mut impl Disk, scan: &Scan) -> Result<(Position, Check), Error> {
     if let Some(unborn) = scan.unborn {
         let name = name_of(unborn);
@@ -490,7 +489,7 @@ fn tidy(disk: &mut impl Disk, scan: &Scan) -> Result<(Position, Check), Error> {
     let path = disk.path("");
     let failed = |source| Error::Failed { doing: "tidying", path: path.clone(), source };
     if leaves_superseded(&disk.list().map_err(failed)?, scan.first()) {
-        // The snapshot's name may be no more durable than theirs.
+        // The snapshot's name must be durable before the files that it covers are removed.
         disk.sync_names().map_err(failed)?;
         remove_superseded(disk, scan.first())?;
     }

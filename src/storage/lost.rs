@@ -1,7 +1,8 @@
-//! A disk that cannot be trusted: what is on it is set aside, and a new log says that it was lost. Its replica asks the
-//! others then what it held.
+//! A disk that cannot be trusted: its files are set aside, and a new log records the loss. The replica then recovers from
+//! the others.
 //!
-//! What is set aside is the last resort should the others have lost theirs, too; once the replica has recovered it goes.
+//! The files that were set aside are the last resort if the others have lost their disks too. They are removed once the
+//! replica has recovered.
 
 use std::io;
 
@@ -11,18 +12,18 @@ use super::log::{Append, Storage};
 use super::names::{DISTRUSTED, is_of_log};
 use crate::entry::Record;
 
-/// What the names of files begin with that were set aside.
+/// The prefix of the files that were set aside.
 const SET_ASIDE: &str = "lost-";
-/// The files that say how far that has come: it was begun, and all of a log is aside.
+/// Marker files: setting aside has begun, and a whole log has been set aside.
 const BEGUN: &str = "setting-aside";
 const ENDED: &str = "set-aside";
 
 impl<D: Disk> Storage<D> {
-    /// Begins a log that says that what the disk held was lost. What is on it is set aside, unless something was before:
-    /// that is more than what was learnt of others since.
+    /// Begins a log that records the loss of the disk. The current log is set aside, unless an earlier one already was: that
+    /// one holds more than what was learnt from other replicas since.
     ///
     /// # Errors
-    /// [`Error::Failed`]. Whatever a crash leaves, the disk is not trusted the next time.
+    /// [`Error::Failed`]. After a crash at any point, the next start does not trust the disk.
     pub fn begin_lost(mut disk: D, owner: u64, segment_length: u64) -> Result<Self, Error> {
         let path = disk.path("");
         let failed = |source| Error::Failed { doing: "setting aside what is in", path, source };
@@ -40,10 +41,10 @@ impl<D: Disk> Storage<D> {
     }
 }
 
-/// Notes durably that what is there is not to be trusted.
+/// Durably marks the folder as untrusted.
 ///
 /// # Errors
-/// As the disk says.
+/// Any I/O error.
 pub(crate) fn distrust(disk: &mut impl Disk) -> io::Result<()> {
     if !disk.list()?.iter().any(|name| name == DISTRUSTED) {
         disk.create(DISTRUSTED)?;
@@ -51,19 +52,19 @@ pub(crate) fn distrust(disk: &mut impl Disk) -> io::Result<()> {
     disk.sync_names()
 }
 
-/// What those files are whose names say that they were set aside.
+/// How much of a log has been set aside.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum SetAside {
-    /// There are none, or a removal of them was cut short.
+    /// Nothing, or the removal of those files was interrupted.
     Nothing,
-    /// A part of the log of which the other part is still there.
+    /// A part of the log. The rest still has its usual names.
     Partly,
-    /// All of a log. One that is there besides was begun since.
+    /// A whole log. Any other log in the folder was begun later.
     Wholly,
 }
 
 impl SetAside {
-    /// By the names of all files.
+    /// Decides by the names of all files.
     pub(super) fn of(names: &[String]) -> Self {
         let has = |marker: &str| names.iter().any(|name| name == marker);
         match (has(ENDED), has(BEGUN)) {
@@ -75,7 +76,7 @@ impl SetAside {
 }
 
 fn set_aside(disk: &mut impl Disk) -> io::Result<()> {
-    // Before any of the log's files goes: what is left might look like a log.
+    // This comes before any file of the log is moved: the remaining ones might look like a valid log.
     distrust(disk)?;
     if SetAside::of(&disk.list()?) == SetAside::Nothing {
         remove_set_aside(disk)?;
@@ -86,7 +87,8 @@ fn set_aside(disk: &mut impl Disk) -> io::Result<()> {
     let before = SetAside::of(&names) == SetAside::Wholly;
     for name in names.iter().filter(|name| is_of_log(name)) {
         let kept = format!("{SET_ASIDE}{name}");
-        // What was lost before is more than what was learnt since. And a crash may have left a file with both names.
+        // A log that was set aside earlier holds more than what was learnt since. And a crash may have left a file with both
+        // names.
         if before || names.contains(&kept) {
             disk.remove(name)?;
         } else {
@@ -109,7 +111,7 @@ pub(super) fn name_before(name: &str) -> Option<&str> {
 /// How many files there are that were set aside.
 ///
 /// # Errors
-/// As the disk says.
+/// Any I/O error.
 pub(crate) fn count_set_aside(disk: &impl Disk) -> io::Result<usize> {
     Ok(disk.list()?.iter().filter(|name| name.starts_with(SET_ASIDE)).count())
 }
@@ -117,10 +119,10 @@ pub(crate) fn count_set_aside(disk: &impl Disk) -> io::Result<usize> {
 /// Removes what was set aside. Its replica has recovered.
 ///
 /// # Errors
-/// As the disk says.
+/// Any I/O error.
 pub fn remove_set_aside(disk: &mut impl Disk) -> io::Result<()> {
     let names = disk.list()?;
-    // Durably one after the other: what is left at any moment does not pass for more than it is.
+    // Remove the markers first, each durably, so that a partly removed log is never mistaken for a whole one.
     for marker in [BEGUN, ENDED] {
         if names.iter().any(|name| name == marker) {
             disk.remove(marker)?;

@@ -1,19 +1,17 @@
-//! What survives a restart: whose directory it is, which of the replica's lives it has seen, and the log.
+//! What survives a restart: the directory's owner, the replica's last incarnation, and the log.
 //!
 //! ```text
-//! directory    the folder, for one process at a time
-//! incarnation  which life this is
-//! disk         what is asked of a disk               error        why storage cannot be used
-//! names        what the log's files are called
-//! version      which format all files here have      foreign      folders of another one
-//! segment      the bytes of the log's files
-//! scan         reading them; torn tails and damage       rules   what records may follow each other
-//! log          appending to them                     buffered     reading a long file
-//! snapshot     what they come to, in their place     compact      making one
-//! lost         a disk that cannot be trusted        accept_loss  what is left of it, on an operator's word
-//! copy         what another replica's storage holds      remains    reading what is left of a damaged log
-//! bodies       long bodies, in files of their own
-//! backup       a state in a file of its own            restore  a directory that begins with one
+//! directory    the folder, locked by one process        incarnation  the number of this start
+//! disk         the interface to a disk                  error        why storage cannot be used
+//! names        the names of the log's files             segment      the bytes of the log's files
+//! version      the format of all files                  foreign      folders of another format or owner
+//! scan         reading the log; torn tails and damage   rules        which records can follow each other
+//! log          appending to the log                     buffered     reading a long file
+//! snapshot     the file that replaces old segments      compact      making a snapshot
+//! lost         a disk that cannot be trusted            accept_loss  continuing with what is left of it
+//! copy         a copy of another replica's storage      remains      reading what is left of a damaged log
+//! bodies       long bodies, in separate files
+//! backup       a state in a single file                 restore      a directory that begins with a backup
 //! ```
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
 

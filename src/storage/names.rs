@@ -1,16 +1,16 @@
 //! The names of the log's files.
 
-/// The file that says that acks run ahead of the disk: what a crash leaves then is not what was acked.
+/// Marks that acks run ahead of the disk, so that a crash can lose acked writes.
 pub(super) const AHEAD: &str = "acks-ahead-of-disk";
 
-/// The file that says that what else there is is not to be trusted, until a new log says so.
+/// Marks the other files as untrusted, until a new log has recorded the loss.
 pub const DISTRUSTED: &str = "not-to-be-trusted";
 
 /// The files that say that a directory was served with `--callers`, or only with `--tls-client-ca`.
 pub(crate) const SERVED_WITH_CALLERS: &str = "served-with-callers";
 pub(crate) const SERVED_WITH_CLIENT_CA: &str = "served-with-client-ca";
 
-/// What a name has while its file is written.
+/// The suffix of a file that is still being written.
 pub(super) const UNFINISHED: &str = ".new";
 
 /// A segment's file.
@@ -18,18 +18,18 @@ pub(super) fn name_of(segment: u64) -> String {
     format!("log-{segment:020}")
 }
 
-/// The segment of a file's name, if it is one's.
+/// The segment number in a file name, if it names a segment.
 pub(super) fn segment_of(name: &str) -> Option<u64> {
     let number = name.strip_prefix("log-")?.parse().ok().filter(|number| *number > 0)?;
     (name_of(number) == name).then_some(number)
 }
 
-/// A snapshot's file's name.
+/// The file name of a snapshot.
 pub(super) fn snapshot_name(segment: u64) -> String {
     format!("snapshot-{segment:020}")
 }
 
-/// The segment in a snapshot's file's name, if it is one's.
+/// The segment number in a file name, if it names a snapshot.
 pub(super) fn snapshot_of(name: &str) -> Option<u64> {
     let number = name.strip_prefix("snapshot-")?.parse().ok().filter(|number| *number > 0)?;
     (snapshot_name(number) == name).then_some(number)

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use super::disk::{Disk, is_unreadable};
 
-/// What can be read or cannot, as a whole, in bytes.
+/// The unit in which a disk fails to read, in bytes.
 const BLOCK: usize = 4_096;
 
-/// Some files of a disk, under the names that they have in a log. Blocks that cannot be read are zeros. That is a last resort:
-/// only the checks of what is read tell those zeros from others.
+/// Some files of a disk, under the names that they have in a log. Unreadable blocks read as zeros. That is a last resort:
+/// only checksums tell those zeros from real ones.
 pub(super) struct Remains<'a, D> {
     pub(super) disk: &'a D,
     /// The name on the disk, by the name in the log.

@@ -1,4 +1,4 @@
-//! A data directory that begins with a state instead of with nothing.
+//! Creates a data directory that begins with a restored state.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -17,14 +17,14 @@ use crate::types::Stub;
 
 /// Each ext4 file system has a folder of this name.
 const LOST_AND_FOUND: &str = "lost+found";
-/// What a folder can hold and still count as empty. It stays: a directory that needed callers needs them afterwards too.
+/// Files that a folder can hold and still count as empty. They stay: a directory that needed `--callers` still needs it.
 const HARMLESS: [&str; 5] =
     [UNFINISHED_RESTORE, LOCK, LOST_AND_FOUND, SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA];
 
 /// Makes a data directory in an empty or missing folder. It touches the folder only once there is something to write.
 ///
-/// What a crash or an error leaves is no data directory: [`DataDirectory::open`] refuses it, and the next restore begins again
-/// with it.
+/// A crash or an error leaves no usable data directory: [`DataDirectory::open`] refuses it, and the next restore starts
+/// over.
 pub(crate) struct Restore {
     path: PathBuf,
     directory: Option<DataDirectory>,
@@ -78,14 +78,14 @@ impl Restore {
         }
     }
 
-    /// Takes the locked directory, which is marked the first time.
+    /// Takes the locked directory. The first call locks it and marks the restore as unfinished.
     fn begin(&mut self) -> Result<DataDirectory, Error> {
         if let Some(directory) = self.directory.take() {
             return Ok(directory);
         }
         look_for_foreign(&self.path)?;
         let directory = DataDirectory::lock(&self.path)?;
-        // Somebody may have been here meanwhile.
+        // Another process may have written here before we took the lock.
         look_for_foreign(&self.path)?;
         if directory.is_half_restored()? {
             remove_unfinished(&self.path).map_err(self.failed("emptying"))?;
@@ -124,7 +124,7 @@ fn is_restored(name: &str) -> bool {
     is_of_log(name) || is_of_incarnation(name) || name == BODIES
 }
 
-/// A folder that holds anything but what an earlier restore left is not for one.
+/// Refuses a folder that holds anything but harmless files and the remains of an unfinished restore.
 fn look_for_foreign(path: &Path) -> Result<(), Error> {
     let unusable = |source| Error::Unusable { path: path.to_owned(), source };
     let entries = match fs::read_dir(path) {
@@ -230,7 +230,7 @@ mod tests {
         let error = DataDirectory::open(temporary.path()).err().unwrap();
         assert!(matches!(error, Error::Unusable { .. }), "{error}");
         assert!(error.to_string().contains("a restore into it did not end"), "{error}");
-        // What is left of it is in nobody's way.
+        // Its remains do not block the next restore.
         let half = temporary.path().join(format!("snapshot-{:020}.new", 1));
         fs::write(&half, "half of it").unwrap();
         restore(temporary.path(), &owner(), 90, &replacement()).unwrap();

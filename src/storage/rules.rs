@@ -1,10 +1,10 @@
-//! What a replica's records may say after each other: what breaks it was not written by a replica.
+//! The rules for the order of a replica's records. A log that breaks them was not written by a replica.
 
 use crate::codec::{Malformed, Reader, Writer};
 use crate::entry::{DiskState, Record, Replacement, decode_view_number, encode_view_number};
 use crate::types::{Boundary, Seq, ViewNumber};
 
-/// What the records so far come to.
+/// A summary of the records so far, against which the next one is checked.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Rules {
     /// The log's last number.
@@ -15,12 +15,12 @@ pub(crate) struct Rules {
     pub(crate) promised: Option<ViewNumber>,
     /// The last number that was delivered.
     pub(crate) delivered: Seq,
-    /// What the disk is good for.
+    /// The disk's state.
     pub(crate) disk: DiskState,
 }
 
 impl Rules {
-    /// Appends its bytes. Of the views those remain in which something may still be dropped, and the one before.
+    /// Appends its bytes. It keeps only the views whose entries can still be dropped, and the one before them.
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
         writer.varint(self.last.0);
         writer.varint(self.delivered.0);
@@ -35,7 +35,7 @@ impl Rules {
         self.disk.encode(writer);
     }
 
-    /// Those of the log for which it stands.
+    /// The summary of the log that a replacement stands for.
     pub(super) fn of(replacement: &Replacement) -> Self {
         let Replacement { promised, delivered, last, disk, boundaries, .. } = replacement;
         let promised = Some(*promised).filter(|view| *view != ViewNumber::NONE);
@@ -70,7 +70,7 @@ impl Rules {
         self.views.last().map(|last| last.view)
     }
 
-    /// Takes the next record in.
+    /// Checks the next record and applies it.
     ///
     /// # Errors
     /// Says which rule it breaks.

@@ -1,9 +1,9 @@
-//! Reading a log: every segment, every batch, every record, in order; and what is to be thought of what cannot be read.
+//! Reads a log: every segment, batch and record, in order. It also classifies what cannot be read.
 //!
-//! A crash takes what was not synced, in any subset of sectors: a sector that is lost is missing at the file's end or
-//! reads as zero, since segments only ever grow. So a batch that cannot be read is a **torn tail**, and is cut, if
-//! nothing says that it was ever synced, and it lacks at least a sector. Everything else is **damage**: a later batch
-//! says that this place was durable; or all sectors are there and hold something else than what was written.
+//! A crash can lose any subset of the unsynced sectors. A lost sector is missing at the file's end or reads as zero, since
+//! segments only grow. So an unreadable batch is a **torn tail**, and is truncated, if nothing says that it was ever synced
+//! and it lacks at least one sector. Everything else is **damage**: either a later batch says that this position was
+//! durable, or all sectors are present but do not hold what was written.
 
 use std::io;
 use std::path::PathBuf;
@@ -28,7 +28,7 @@ const SECTOR: u64 = 512;
 /// What was read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Scan {
-    /// The snapshot that the segments go on from.
+    /// The snapshot that the segments follow.
     pub(crate) snapshot: Option<SnapshotFile>,
     /// The segments, in order: number and length in bytes, as far as it can be read.
     pub(crate) segments: Vec<(u64, u64)>,
@@ -38,15 +38,15 @@ pub(crate) struct Scan {
     pub(crate) records: u64,
     /// How many bytes there are past the end of what can be read: a torn tail.
     pub(crate) torn: u64,
-    /// The format in which the log goes on.
+    /// The format of the last segment.
     pub(super) format: u8,
-    /// The check of the last batch.
+    /// The checksum of the last batch.
     pub(super) chain: Check,
     /// How far the log is known to be durable.
     pub(super) synced: Position,
-    /// The last segment has no header that can be read: it was being made.
+    /// The last segment, if it has no readable header because it was still being created.
     pub(super) unborn: Option<u64>,
-    /// What the records come to.
+    /// The summary of the records.
     pub(crate) rules: Rules,
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn scan(
     Ok(scan)
 }
 
-/// Reads the newest snapshot and the segments after it that are before segment `below`, which goes on from them.
+/// Reads the newest snapshot and the segments between it and segment `below`, which must continue them.
 ///
 /// # Errors
 /// As [`scan`].
@@ -158,11 +158,11 @@ fn scan_segment(
     let path = &disk.path(&name_of(number));
     let mut file = Buffered::open(disk, name_of(number))?;
     let bytes = file.bytes_at(0, SECTOR)?;
-    // The segment after a snapshot was there before it.
+    // The first segment after a snapshot was created before that snapshot, so its header must be intact.
     let may_be_unborn = last && scan.snapshot.is_none_or(|snapshot| snapshot.segment < number);
     let header = match SegmentHeader::decode(bytes) {
         Ok(header) => header,
-        // It was being made, and nothing was ever written to it: a batch comes only once the header is durable.
+        // The segment was being created, and has no batches: they are written only once the header is durable.
         Err(_)
             if may_be_unborn
                 && bytes.len() <= SEGMENT_HEADER_LEN
@@ -225,7 +225,7 @@ struct Bad {
 /// A batch's header and records.
 type Batch<'a> = Result<(BatchHeader, &'a [u8]), Bad>;
 
-/// The batch at `at`. A sector more is read than it needs, to judge a tear.
+/// The batch at `at`. It reads one extra sector, to tell whether the batch is torn.
 fn read_batch<'a>(
     format: u8,
     at: Position,
@@ -236,7 +236,7 @@ fn read_batch<'a>(
     let header = match BatchHeader::decode(at, rest) {
         Ok(header) => header,
         Err(malformed) => {
-            // The records' length is unknown: some of its sectors are among the header's.
+            // The records' length is unknown, so only the header's sectors can be examined.
             let lacks_a_sector = lacks_a_sector(rest, at.offset, BATCH_HEADER_LEN as u64);
             return Ok(Err(Bad { detail: malformed.0, lacks_a_sector }));
         }

@@ -7,12 +7,12 @@
 //! header   magic 4 | length 4 | synced segment 8 | synced offset 8 | chain 16 | records' check 16 | check 16
 //! ```
 //!
-//! A check is the first 16 bytes of a SHA-256. From format 4 on, the records' check is an XXH3-128.
+//! A checksum (`check`) is the first 16 bytes of a SHA-256. From format 4 on, the records' checksum is an XXH3-128.
 //!
-//! A header's check covers the header, its segment and its offset, so that a
-//! batch at another place than its own is found out; the records' check covers the records. `chain` is the check of the
-//! batch before, so none can be missing. `synced` is how far the log was known to be durable before the batch was
-//! written: what is bad below that was durable once, and is damage.
+//! A batch header's checksum covers the header, its segment and its offset, so a batch at the wrong position is detected.
+//! The records have their own checksum. `chain` is the checksum of the previous batch, so no batch can be missing. `synced`
+//! is how far the log was known to be durable before the batch was written: bad data below that was once durable, and is
+//! damage.
 
 use std::path::Path;
 
@@ -26,7 +26,7 @@ use crate::codec::{Malformed, Reader, Writer};
 /// A checksum.
 pub(super) type Check = [u8; 16];
 
-/// A place in the log: a segment and an offset in it.
+/// A position in the log: a segment and an offset in it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Position {
     pub(super) segment: u64,
@@ -47,7 +47,7 @@ pub(super) struct SegmentHeader {
     pub(super) segment: u64,
     /// Whose log it is: a hash of cluster and replica.
     pub(super) owner: u64,
-    /// The check of the last batch of the segment before.
+    /// The checksum of the previous segment's last batch.
     pub(super) chain: Check,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct SegmentHeader {
 #[derive(Debug)]
 pub(super) enum BadHeader {
     Malformed(Malformed),
-    /// It is whole, and of a format that is not read.
+    /// It is intact, but this version does not read its format.
     OfFormat(u8),
 }
 
@@ -66,7 +66,7 @@ impl From<Malformed> for BadHeader {
 }
 
 impl BadHeader {
-    /// The error of a file that begins so.
+    /// The error for a file with such a header.
     pub(super) fn of(self, path: &Path) -> Error {
         match self {
             Self::Malformed(malformed) => damaged(path, malformed.0.to_owned()),
@@ -83,11 +83,11 @@ pub(super) struct BatchHeader {
     pub(super) synced: Position,
     pub(super) chain: Check,
     pub(super) records: Check,
-    /// The header's own check: the next batch's chain.
+    /// The header's own checksum, which is the next batch's `chain`.
     pub(super) check: Check,
 }
 
-/// The check of these bytes together.
+/// The checksum of these parts, concatenated.
 pub(super) fn check(parts: &[&[u8]]) -> Check {
     let mut context = Context::new(&SHA256);
     parts.iter().for_each(|part| context.update(part));
@@ -97,8 +97,8 @@ pub(super) fn check(parts: &[&[u8]]) -> Check {
     check
 }
 
-/// The check of records, or of a snapshot's part, in a file of this format. SHA-256 would cost more than all else that is done
-/// with a byte.
+/// The checksum of records, or of a snapshot's part, in a file of this format. Newer formats avoid SHA-256, which costs more
+/// than all other work on a byte.
 pub(super) fn check_of_contents(format: u8, parts: &[&[u8]]) -> Check {
     if format <= FORMAT_BEFORE {
         return check(parts);
@@ -113,7 +113,7 @@ impl SegmentHeader {
         self.encode_as(SEGMENT_MAGIC)
     }
 
-    /// The same, at the beginning of another file about the segment.
+    /// Encodes the header with another magic, as for a snapshot.
     pub(super) fn encode_as(&self, magic: &[u8; 8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(SEGMENT_HEADER_LEN);
         let mut writer = Writer::new(&mut bytes);
@@ -132,7 +132,7 @@ impl SegmentHeader {
         Self::decode_as(SEGMENT_MAGIC, bytes)
     }
 
-    /// The same, from the beginning of another file about the segment.
+    /// Decodes a header with this magic.
     pub(super) fn decode_as(magic: &[u8; 8], bytes: &[u8]) -> Result<Self, BadHeader> {
         let mut reader = Reader::new(bytes);
         let covered = Reader::new(bytes).take(SEGMENT_HEADER_LEN - 16)?;
@@ -147,7 +147,7 @@ impl SegmentHeader {
     }
 }
 
-/// Writes the header of a batch into the room that was left for it before its records; gives its check.
+/// Writes a batch's header into the space reserved before its records. Returns the header's checksum.
 pub(super) fn finish_batch(
     format: u8,
     at: Position,

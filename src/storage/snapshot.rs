@@ -1,4 +1,4 @@
-//! A snapshot's file: what the records before a segment come to, so that the segments before it can go.
+//! The snapshot file: the state that results from all records before a segment, so that the earlier segments can be removed.
 //!
 //! ```text
 //! snapshot  header, parts, end     named snapshot-N, N = the first segment that it does not cover
@@ -7,12 +7,12 @@
 //! end       length 0 | check 16
 //! ```
 //!
-//! `chain` is what segment N's header says of the batch before it. A part's check, of the kind that records have, covers the
-//! check before it, the length and the bytes: no part can be missing or changed. The first part is this module's own, the
-//! rules for the records that follow; the others are the state's.
+//! `chain` is the same as in segment N's header. A part's checksum uses the same algorithm as that of records. It covers the
+//! previous checksum, the length and the bytes, so no part can be missing or changed. The first part holds the rules for the
+//! records that follow; the others are the state's.
 //!
-//! It is written under another name, synced, and renamed; once that is durable the segments and the snapshot before it are
-//! removed. So whatever a crash leaves, the newest snapshot that there is is whole, and so are the segments after it.
+//! A snapshot is written under a temporary name, synced, and renamed. Once that is durable, the earlier segments and the
+//! previous snapshot are removed. So after any crash, the newest snapshot is complete, and so are the segments after it.
 
 use std::io;
 
@@ -27,7 +27,7 @@ use crate::entry::{MAX_PART, Replay};
 
 pub(super) const SNAPSHOT_MAGIC: &[u8; 8] = &magic(*b"FTQSNAP");
 const PART_HEADER_LEN: usize = 4 + 16;
-/// How much is written between two syncs, in bytes. A sync of the log waits for what else is on its way to the disk.
+/// How many bytes are written between two syncs. A sync of the log has to wait for other pending writes.
 const SYNC_EVERY: u64 = 4 << 20;
 
 /// A snapshot that was read or made.
@@ -39,25 +39,25 @@ pub(crate) struct SnapshotFile {
     pub(crate) bytes: u64,
 }
 
-/// What came of making a snapshot.
+/// The result of making a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[must_use]
 pub enum Made {
-    /// It is there, and what it stands for is gone.
+    /// It was written, and the files that it covers were removed.
     Snapshot {
         /// The first segment that it does not cover.
         segment: u64,
         /// Its length, in bytes.
         bytes: u64,
     },
-    /// There is no room for it.
+    /// There is no space for it.
     Full,
 }
 
-/// Gives all parts of a state to what it is given.
+/// Passes each part of a state to a callback.
 type Encode<'a> = &'a mut dyn FnMut(&mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()>;
 
-/// Puts a snapshot in the place of all before its segment, which is there.
+/// Writes a snapshot that replaces everything before its segment, which must exist.
 pub(super) fn put(
     disk: &mut impl Disk,
     header: &SegmentHeader,
@@ -83,7 +83,7 @@ pub(super) fn put(
         Err(source) => return failed(disk, "writing", source),
     };
     let named = disk.rename(&unfinished, &snapshot_name(below));
-    // Before anything that it stands for goes.
+    // The name must be durable before the files that the snapshot covers are removed.
     if let Err(source) = named.and_then(|()| disk.sync_names()) {
         return failed(disk, "renaming", source);
     }
@@ -91,7 +91,7 @@ pub(super) fn put(
     Ok(Made::Snapshot { segment: below, bytes })
 }
 
-/// Removes what the snapshot before segment `first` stands for, and what is unfinished of others. The snapshot's name is
+/// Removes the files that the snapshot before segment `first` covers, and unfinished snapshots. The snapshot's name must be
 /// durable.
 pub(super) fn remove_superseded(disk: &mut impl Disk, first: u64) -> Result<(), Error> {
     let failed = |disk: &dyn Disk, name: &str, source| {
@@ -161,7 +161,7 @@ impl<D: Disk> PartWriter<'_, D> {
     }
 }
 
-/// Writes a whole snapshot durably; gives its length.
+/// Writes a whole snapshot durably. Returns its length.
 fn write(
     disk: &mut impl Disk,
     name: &str,
@@ -170,7 +170,7 @@ fn write(
     encode: Encode<'_>,
 ) -> io::Result<u64> {
     if disk.list()?.iter().any(|other| other == name) {
-        // Of a try that found no room to end.
+        // Left by an attempt that ran out of space.
         disk.remove(name)?;
     }
     disk.create(name)?;
@@ -193,7 +193,7 @@ fn write(
     Ok(file.length)
 }
 
-/// Reads the snapshot before segment `segment`: hands its parts to `state`; gives what is said of the segment.
+/// Reads the snapshot before segment `segment`, and passes its parts to `state`. Also returns its header and its rules.
 pub(super) fn read(
     disk: &impl Disk,
     owner: Option<u64>,

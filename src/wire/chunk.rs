@@ -11,25 +11,25 @@ use crate::types::{
     Seq, Stub, ViewNumber,
 };
 
-/// What a datagram says of its sender before its chunks. The view covers every chunk: a receiver in another view
-/// ignores those that belong to one.
+/// What a datagram says about its sender before its chunks. The view applies to every chunk: a receiver in another view
+/// ignores the chunks that belong to a view.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Header {
     /// Who sent it.
     pub sender: ReplicaId,
     /// The sender's incarnation.
     pub incarnation: Incarnation,
-    /// The sender's present view; `NONE` outside.
+    /// The sender's current view; `NONE` if it is in none.
     pub view: ViewNumber,
     /// The highest view number that the sender promised.
     pub promised: ViewNumber,
-    /// The highest entry number that the sender knows to be given out in `view`.
+    /// The highest entry number that the sender knows to be assigned in `view`.
     pub highest_seq: Seq,
     /// The sender's own highest local number.
     pub highest_local: LocalSeq,
 }
 
-/// What a sender heard of one other replica; tells the other its round trip, and who hears whom.
+/// What a sender heard from one other replica. It gives that replica its round trip time, and shows who hears whom.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Heard {
     /// The other replica.
@@ -67,17 +67,17 @@ pub struct MessageRange {
 /// What a promise says of its sender's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogEnd {
-    /// The last entry's view; `NONE` where the log is empty.
+    /// The last entry's view; `NONE` if the log is empty.
     pub last_view: ViewNumber,
-    /// The last entry's number; 0 where the log is empty.
+    /// The last entry's number; 0 if the log is empty.
     pub last: Seq,
     /// The last number that was delivered; not above `last`.
     pub delivered: Seq,
-    /// The first number whose entry its sender still has to send; at most `delivered + 1`.
+    /// The first entry that the sender can still send; at most `delivered + 1`.
     pub held_from: Seq,
     /// Where the views of the last entries begin, numbers and views rising; at most `MAX_BOUNDARIES`, the last ones.
     pub boundaries: Vec<Boundary>,
-    /// Below which lives promises do not count, in id order; at most `MAX_SLOTS`.
+    /// The incarnations below which promises do not count, in id order; at most `MAX_SLOTS`.
     pub fences: Vec<Member>,
     /// Who votes in the last entry's view; none for the replicas of the first start. `before` is empty once the view's first
     /// entry is delivered.
@@ -100,7 +100,7 @@ pub struct Attained {
     pub known: u64,
     /// The version of one whose delivery is on its disk; 0 until it can promise.
     pub durable: u64,
-    /// Whether it misses no body that another replica can have.
+    /// Whether it has every body that another replica can supply.
     pub has_bodies: bool,
     /// Whether its disk counts as lost.
     pub recovers: bool,
@@ -108,27 +108,27 @@ pub struct Attained {
     pub percent: Option<u8>,
 }
 
-/// What a replica knows of what another one must have on its disk.
+/// What a replica knows about what another one must have on its disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Known {
-    /// The other replica, and the last life of it that is known.
+    /// The other replica, with its last known incarnation.
     pub member: Member,
     /// The last view that it is known to have been in, or to be named in; `NONE` for none.
     pub view: ViewNumber,
-    /// In which life that was; 0 for none.
+    /// Its incarnation in that view; 0 for none.
     pub in_incarnation: Incarnation,
     /// What it is known to have acked in that view; 0 for nothing.
     pub acked: Seq,
-    /// The highest view that it is known to have promised in its last life that promised one; `NONE` for none.
+    /// The highest view that it is known to have promised, in its last incarnation that promised one; `NONE` for none.
     pub promised: ViewNumber,
-    /// In which life it did that; 0 for none.
+    /// That incarnation; 0 for none.
     pub promised_in: Incarnation,
 }
 
 /// One chunk of a datagram.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Chunk {
-    /// A message, from its origin or resent by another who holds it.
+    /// A message, from its origin or resent by another replica that holds it.
     Data {
         /// Its name.
         name: MessageName,
@@ -160,10 +160,10 @@ pub enum Chunk {
     Heartbeat {
         /// The sender's clock in microseconds (wrapping).
         sent_at: u32,
-        /// The last number that it has delivered; 0 for none. From a replica in no view this is its JOIN: it wants to
-        /// be taken in.
+        /// The last number that it has delivered; 0 for none. From a replica in no view this is its JOIN: it wants to be
+        /// added to the view.
         delivered: Seq,
-        /// Whether it wants a view without it: it is about to stop, has no room to write, or its disk is new or lost.
+        /// Whether it wants a view without it: it is about to stop, has no space to write, or its disk is new or lost.
         leaving: bool,
         /// Whom it hears, each at most once, in id order; at most `MAX_SLOTS`.
         heard: Vec<Heard>,
@@ -177,7 +177,7 @@ pub enum Chunk {
     Promise {
         /// The number of the view that was proposed, not `NONE`.
         number: ViewNumber,
-        /// The log. In a box: it is the largest of all that chunks have.
+        /// The log. It is boxed because it is the largest field of any chunk.
         log: Box<LogEnd>,
     },
     /// A view to install.
@@ -202,7 +202,7 @@ pub enum Chunk {
         /// The last; not below the first.
         to: Seq,
     },
-    /// An entry of the sender's log. Nothing but the entry's own view says which log that is.
+    /// An entry of the sender's log. Only the entry's view identifies that log.
     Entry(Entry),
     /// "Which views' entries did you deliver, from this number on?"
     Inquiry {
@@ -211,7 +211,7 @@ pub enum Chunk {
     },
     /// "I delivered entries through this number, and they are of these views."
     Summary {
-        /// The last number of which this speaks: delivered by the sender.
+        /// The last number that the summary covers. The sender has delivered it.
         through: Seq,
         /// The lowest number whose entry the sender can still send, from 1.
         held_from: Seq,
@@ -246,16 +246,17 @@ pub enum Chunk {
     },
     /// "The cluster was started with these disks."
     Formatted {
-        /// By replica; at most `MAX_SLOTS`, none where that is not known any more.
+        /// By replica; at most `MAX_SLOTS`, none if that is not known any more.
         disks: Vec<DiskId>,
     },
     /// "I may lack what was on my disk; what do you know?"
     Recover,
-    /// The answer to RECOVER: nothing of the asker's earlier lives counts any more. What was promised the header says.
+    /// The answer to RECOVER: nothing from the asker's earlier incarnations counts any more. The sender's promise is in the
+    /// header.
     Recovery {
-        /// The view of the last entry of the sender's log; `NONE` where the log is empty.
+        /// The view of the last entry of the sender's log; `NONE` if the log is empty.
         last_view: ViewNumber,
-        /// The last entry's number; 0 where the log is empty.
+        /// The last entry's number; 0 if the log is empty.
         last: Seq,
         /// As in [`LogEnd`].
         fences: Vec<Member>,
@@ -294,7 +295,7 @@ pub enum Chunk {
 }
 
 impl Chunk {
-    /// Whether replicas of the release before cannot read it.
+    /// Whether replicas of the previous release cannot read it.
     pub fn is_new(&self) -> bool {
         matches!(
             self,

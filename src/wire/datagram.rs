@@ -23,9 +23,8 @@ pub struct Datagram {
     pub level: Level,
 }
 
-/// Packs chunks into datagrams of at most `max_datagram` bytes and [`MAX_CHUNKS`] chunks: the fewest that keep their
-/// order. No chunks make no
-/// datagram. Where a chunk alone exceeds `max_datagram` (a message from a peer that was set to larger ones) it
+/// Packs chunks, in order, into the fewest datagrams of at most `max_datagram` bytes and [`MAX_CHUNKS`] chunks. Without
+/// chunks there is no datagram. A chunk that alone exceeds `max_datagram` (a message from a peer with a larger setting)
 /// travels in a larger datagram of its own, which IP will fragment.
 ///
 /// # Panics
@@ -41,7 +40,7 @@ pub fn pack(
     assert_eq!(header.incarnation, sealer.incarnation(), "a header of another incarnation");
     assert!((MIN_MAX_DATAGRAM..=MAX_DATAGRAM).contains(&max_datagram));
 
-    // All datagrams are made in one buffer and sealed where they are.
+    // All datagrams are built in one buffer and sealed in place.
     let long = chunks.iter().filter(|chunk| fragment_len(chunk) > 0).count();
     let (mut out, mut ranges) = (Vec::with_capacity(long * max_datagram + USUAL_LEN), Vec::new());
     let mut chunks = chunks.iter().peekable();
@@ -66,7 +65,7 @@ pub fn pack(
 /// Room for a heartbeat, or for a short message with its number and an ack, in bytes.
 const USUAL_LEN: usize = 512;
 
-/// Appends a chunk if `out` then has at most `end` bytes. Says whether it did.
+/// Appends a chunk if `out` then has at most `end` bytes. Returns whether it did.
 fn append_within(chunk: &Chunk, end: usize, out: &mut Vec<u8>) -> bool {
     let before = out.len();
     if before + fragment_len(chunk) > end {
@@ -86,11 +85,11 @@ fn fragment_len(chunk: &Chunk) -> usize {
     }
 }
 
-/// What a datagram says, if it is authentic, new and well-formed. Every chunk is decoded and checked before the
-/// first is given out: a datagram counts wholly or not at all. `from` and `is_there` are those of [`Opener::open`].
+/// Opens a datagram, if it is authentic, new and well-formed. All chunks are decoded and checked before any is returned: a
+/// datagram counts as a whole or not at all. `from` and `is_there` are those of [`Opener::open`].
 ///
 /// # Errors
-/// Says why the datagram is to be dropped.
+/// Why the datagram must be dropped.
 pub fn open(
     opener: &mut Opener,
     datagram: &[u8],

@@ -1,5 +1,5 @@
-//! Headers and chunks from bytes that nobody vouches for: a sender with the cluster's secret may still have bugs.
-//! Whatever comes out keeps every limit that `chunk.rs` documents, so the replica need not check it again.
+//! Decodes headers and chunks from untrusted bytes: a sender with the cluster's secret can still have bugs. The result keeps
+//! every limit that `chunk.rs` documents, so the replica need not check it again.
 
 use std::ops::RangeInclusive;
 
@@ -240,7 +240,7 @@ impl<'a> Decoder<'a> {
             return Err(Malformed("a payload is empty"));
         }
         let payload = self.reader.take(length)?;
-        // It stays in the log for long, so it must not hold on to the opener's buffer.
+        // The payload stays in the log for a long time, so it must not pin the opener's buffer.
         Ok(Chunk::Data { name, payload: Bytes::copy_from_slice(payload) })
     }
 
@@ -364,7 +364,7 @@ impl<'a> Decoder<'a> {
         Ok(disks)
     }
 
-    /// Members in id order; none is enough.
+    /// Members in id order; the list can be empty.
     fn members(&mut self) -> Result<Vec<Member>, Malformed> {
         let members = self.list(self.replicas, Self::member)?;
         if !members.is_sorted_by(|a, b| a.id < b.id) {

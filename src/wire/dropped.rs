@@ -30,24 +30,24 @@ pub enum Dropped {
     UnknownKey,
     /// Its sender is not one of the configured replicas.
     UnknownSender,
-    /// Its sender calls itself by this replica's id: a reflection, or two replicas configured alike.
+    /// Its sender has this replica's id: it was reflected, or two replicas have the same configuration.
     OwnSender,
-    /// Its sender has started anew since.
+    /// Its sender has restarted since.
     OldIncarnation,
     /// Another replica, at another address, holds its sender's id.
     IdInUse(Rival),
-    /// It is so old that nobody remembers whether it was here before.
+    /// It is below the replay window, so it may have arrived before.
     Late,
-    /// It was here before.
+    /// It has arrived before.
     Replayed,
-    /// Its seal does not hold: not from a holder of the cluster's secret, or damaged on its way.
+    /// Its tag does not verify: the sender lacks the cluster's secret, or it was damaged in transit.
     BadTag,
-    /// Its seal holds but what is inside is not chunks: its sender has a bug, or speaks a newer format.
+    /// Its tag verifies, but its body is not chunks: its sender has a bug, or speaks a newer format.
     MalformedBody(Malformed),
 }
 
 impl Dropped {
-    /// Whether its sender may be configured otherwise than this replica; damage on its way can look so, too.
+    /// Whether its sender may be configured differently from this replica. Damage in transit can look the same.
     pub fn is_of_stranger(self) -> bool {
         use Dropped::{
             BadTag, ForeignCluster, OwnSender, UnknownKey, UnknownSender, UnknownVersion,
@@ -58,7 +58,7 @@ impl Dropped {
         )
     }
 
-    /// The same in words that go on from "a datagram": what differs between its sender and this replica, most likely.
+    /// The most likely cause, in words that follow "a datagram".
     pub fn in_words(self) -> &'static str {
         match self {
             Self::UnknownVersion => "of another version of FTQueue",

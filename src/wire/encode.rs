@@ -1,7 +1,7 @@
 //! The bytes of headers and chunks. `decode.rs` reads them back, function for function.
 //!
-//! A chunk is a tag byte and its fields; it ends where its fields end. Everything that counts is a varint, ids are
-//! one byte, clocks four. What no peer would accept is a bug here, and asserted.
+//! A chunk is a tag byte and its fields; it ends where its fields end. Numbers and counts are varints, ids take one byte,
+//! clocks four. Encoding something that no peer would accept is a bug, and fails an assertion.
 
 use super::chunk::{Attained, Chunk, Header, Heard, Known, LogEnd, MessageRange, SeqRange};
 use super::limits::{MAX_BOUNDARIES, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES};
@@ -48,7 +48,7 @@ pub(super) const RECOVERY_WITH_VOTERS: u8 = 36;
 /// Stands for no percentage.
 pub(super) const NO_PERCENT: u8 = 255;
 
-/// Appends a header's bytes. Sender and incarnation are not among them: the seal says them.
+/// Appends a header's bytes, without sender and incarnation: the seal has those.
 pub(super) fn header(header: &Header, out: &mut Vec<u8>) {
     let writer = &mut Writer::new(out);
     view_number(header.view, writer);
@@ -193,7 +193,8 @@ fn capacity(capacity: &Capacity, writer: &mut Writer<'_>) {
     number(MAX_NUMBER.min(*clock), writer);
 }
 
-/// What differs between the fragments of a transfer has a fixed length: the system sends datagrams of one length in a run.
+/// The fields that differ between the fragments of a transfer have a fixed length, because the system sends only datagrams
+/// of equal length in a run.
 fn fragment(fragment: &Fragment, writer: &mut Writer<'_>) {
     let length = fragment.transfer.range_of(fragment.index).len();
     assert!(length > 0 && length == fragment.bytes.len(), "a fragment has the bytes of its index");
@@ -210,7 +211,7 @@ fn fragment(fragment: &Fragment, writer: &mut Writer<'_>) {
     writer.bytes(&fragment.bytes);
 }
 
-/// A subject has the tag of the chunk that would carry it whole, or deny it.
+/// A subject reuses the tag of the chunk that would carry it whole, or deny having it.
 fn transfer(transfer: &Transfer, writer: &mut Writer<'_>) {
     match transfer.subject {
         Subject::Message(name) => {

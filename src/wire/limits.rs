@@ -1,27 +1,27 @@
-//! How large the parts of a datagram may be, and that one datagram always has room for what must travel together.
+//! The size limits of a datagram's parts, and assertions that what must travel together fits one datagram.
 
 use super::seal::{MAX_DATAGRAM, SEAL_LEN};
 use crate::codec::varint_len;
 use crate::entry::MAX_MESSAGE;
 use crate::types::{MAX_ADDRESSES, MAX_SLOTS};
 
-/// The least that "the largest datagram" may be set to: IPv6 carries 1,280 bytes over every path, headers included,
-/// and QUIC asks for the same.
+/// The lowest setting for the largest datagram. IPv6 carries 1,280 bytes over every path, headers included, and QUIC asks
+/// for the same.
 pub const MIN_MAX_DATAGRAM: usize = 1_200;
 
-/// The most messages that one SEQUENCE names. A SEQUENCE repeats the numberings before its own so that a lost one
-/// is made good without a NACK: with a tenth of all datagrams lost, eight in a row are lost once in 10^8.
+/// The most messages that one SEQUENCE names. A SEQUENCE repeats the numberings before its own, so a lost one is repaired
+/// without a NACK: with a tenth of all datagrams lost, eight in a row are lost once in 10^8.
 pub const MAX_NAMES: usize = 8;
 
 /// The most ranges that one NACK asks for.
 pub const MAX_RANGES: usize = 32;
 
-/// The most boundaries of a log that are told at a time: those above what is delivered, and one more. A view's
-/// boundary lies above it only until the view's first entry is delivered.
+/// The most boundaries of a log that are sent at a time: those above the delivered entry, and one more. A view's boundary is
+/// above it only until the view's first entry is delivered.
 pub const MAX_BOUNDARIES: usize = 40;
 
-/// The most chunks in one datagram. In memory a chunk takes some twenty times the bytes of the shortest one on the
-/// wire: this bounds what a datagram full of those can make of itself.
+/// The most chunks in one datagram. In memory a chunk takes about twenty times the bytes of the shortest one on the wire, so
+/// this bounds the memory that one datagram can expand to.
 pub const MAX_CHUNKS: usize = 128;
 
 /// The greatest entry number, local number, incarnation and round on the wire: 2^56 - 1, eight bytes as a varint.
@@ -31,8 +31,8 @@ pub const MAX_NUMBER: u64 = (1 << 56) - 1;
 /// The largest payload of a message in a datagram of any size.
 pub const MAX_PAYLOAD: usize = max_payload(MAX_DATAGRAM);
 
-/// The largest payload of a message where datagrams have at most `max_datagram` bytes ([`MIN_MAX_DATAGRAM`] to
-/// [`MAX_DATAGRAM`]): DATA with it, SEQUENCE with [`MAX_NAMES`] names and ACK fit in one datagram, whatever the
+/// The largest payload of a message if datagrams have at most `max_datagram` bytes ([`MIN_MAX_DATAGRAM`] to
+/// [`MAX_DATAGRAM`]). DATA with this payload, SEQUENCE with [`MAX_NAMES`] names and ACK fit in one datagram, whatever the
 /// numbers in them.
 pub const fn max_payload(max_datagram: usize) -> usize {
     assert!(MIN_MAX_DATAGRAM <= max_datagram && max_datagram <= MAX_DATAGRAM);
@@ -49,7 +49,7 @@ pub const MAX_ASKED: usize = u64::BITS as usize;
 /// The fewest bytes of a fragment that is not the last. So a transfer has at most 256 fragments.
 pub const MIN_FRAGMENT: usize = 1_024;
 
-/// How many bytes a fragment has where datagrams have at most `max_datagram` bytes ([`MIN_MAX_DATAGRAM`] to
+/// How many bytes a fragment has if datagrams have at most `max_datagram` bytes ([`MIN_MAX_DATAGRAM`] to
 /// [`MAX_DATAGRAM`]).
 pub const fn fragment_size(max_datagram: usize) -> usize {
     max_datagram - SEAL_LEN - HEADER_LEN - FRAGMENT_LEN
@@ -89,12 +89,13 @@ const FRAGMENT_LEN: usize = TAG_LEN + TRANSFER_LEN + 1 + 1 + 4;
 const _: () = assert!(fragment_size(MIN_MAX_DATAGRAM) >= MIN_FRAGMENT);
 // A fragment's index takes one byte.
 const _: () = assert!(MAX_TRANSFER / MIN_FRAGMENT <= 256);
-// A piece of a copy is as long as a payload: what else it says is less than what else goes with DATA.
+// A piece of a copy can be as long as a payload: its other fields are shorter than the SEQUENCE and ACK that go with DATA.
 const _: () = assert!(COPY_LEN < SEQUENCE_LEN + ACK_LEN);
-// An entry's message came in DATA, beside SEQUENCE and ACK: what the entry says more than DATA does is less than those.
+// An entry fits too: its message came in DATA, with SEQUENCE and ACK, and the entry's extra fields are shorter than those
+// two.
 const _: () = assert!(NUMBER_LEN + VIEW_NUMBER_LEN + 1 < SEQUENCE_LEN + ACK_LEN);
 
-// One datagram has room for any chunk but DATA, and for a payload worth the rest.
+// Any chunk but DATA fits one datagram, and a payload can fill at least three quarters of one.
 const ROOM: usize = MIN_MAX_DATAGRAM - SEAL_LEN - HEADER_LEN;
 const _: () = assert!(NACK_LEN <= ROOM && HEARTBEAT_LEN <= ROOM && NEW_VIEW_LEN <= ROOM);
 const _: () = assert!(PROMISE_LEN <= ROOM && SUMMARY_LEN <= ROOM && KNOWN_LEN <= ROOM);

@@ -1,13 +1,13 @@
 //! Datagrams: a header and chunks, packed to the largest datagram and sealed under the cluster key.
 //!
 //! ```text
-//! chunk     what may be said
-//! transfer  what is said about things that are longer than a datagram
-//! limits    how large it may be
-//! encode    chunks to bytes          decode    bytes to chunks, believing nothing
-//! datagram  pack: chunks to sealed datagrams; open: the way back
-//! seal      secrecy, authenticity, each datagram once
-//! notice    datagrams to and from replicas that cannot take part in the ordinary ones
+//! chunk     the kinds of chunks
+//! transfer  the fields of chunks about data that is longer than a datagram
+//! limits    size limits
+//! encode    chunks to bytes          decode    untrusted bytes to chunks
+//! datagram  pack: chunks to sealed datagrams; open: the reverse
+//! seal      encryption, authentication, replay protection
+//! notice    datagrams to and from replicas whose ordinary ones are not accepted
 //! path      notices that probe a path, and carry datagrams that are too long for it
 //! dropped   why a datagram was dropped
 //! ```

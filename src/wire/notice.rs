@@ -1,9 +1,10 @@
-//! Notices: datagrams to and from a replica whose ordinary ones are not accepted. Another one holds its id, or it does not know
-//! the present list of replicas. Notices change nothing of what the receiver knows about the sender. So a replica can ask without
-//! being taken for the holder of its id, and it can be answered by replicas that it never heard.
+//! Notices: datagrams to and from a replica whose ordinary ones are not accepted, because another process holds its id or
+//! because it does not know the current list of replicas. A notice changes nothing that the receiver knows about the sender.
+//! So a replica can ask without being mistaken for the holder of its id, and can be answered by replicas that it never
+//! heard.
 //!
-//! Questions and answers have the same length, so an answer is never longer than its question. A configuration answers nothing,
-//! and goes only to the addresses in it. Notices about paths (`path.rs`) go only to the addresses in the list.
+//! Questions and answers have the same length, so an answer is never longer than its question. A configuration is not an
+//! answer, and goes only to the addresses in it. Notices about paths (`path.rs`) go only to the addresses in the list.
 //!
 //! ```text
 //! sealed: kind 1 | incarnation 8 | number 8 | 16 more
@@ -37,7 +38,7 @@ pub enum Notice {
     Knock,
     /// "It is": the answer to a datagram that was refused, or to KNOCK.
     Taken {
-        /// To which incarnation this is said.
+        /// The incarnation that this is addressed to.
         incarnation: Incarnation,
         /// Which of its datagrams is answered, so that an answer counts once.
         number: u64,
@@ -55,11 +56,11 @@ pub enum Notice {
     },
     /// "You are not": the answer to LISTED.
     Dismissed {
-        /// To which incarnation this is said.
+        /// The incarnation that this is addressed to.
         incarnation: Incarnation,
         /// The number of the configuration that says so.
         configuration: u64,
-        /// Whether the place is still in the list, with another address.
+        /// Whether the slot is still in the list, with another address.
         is_replaced: bool,
     },
     /// A probe, an echo or a part.
@@ -84,7 +85,7 @@ pub struct NoticeFrom {
     pub notice: Notice,
 }
 
-/// Whether a datagram is a notice, if it is anything.
+/// Whether a datagram claims to be a notice.
 pub fn is_notice(datagram: &[u8]) -> bool {
     datagram.first() == Some(&NOTICE)
 }
@@ -123,10 +124,10 @@ pub fn seal_notice(sealer: &mut Sealer, notice: &Notice) -> Bytes {
     sealer.seal_notice(&body)
 }
 
-/// What a notice says, if it is authentic. It may have come before.
+/// Opens a notice, if it is authentic. It can be a replay.
 ///
 /// # Errors
-/// Says why it is to be dropped.
+/// Why it must be dropped.
 pub fn open_notice(opener: &Opener, datagram: &[u8]) -> Result<NoticeFrom, Dropped> {
     let opened = opener.open_notice(datagram)?;
     let notice = decode(&opened.body).map_err(Dropped::MalformedBody)?;
@@ -197,7 +198,7 @@ mod tests {
         }
     }
 
-    /// Nor does a receiver that knows only the ring's datagrams read one.
+    /// So a receiver that knows only the ring's datagrams does not read a notice.
     #[test]
     fn a_notice_is_no_datagram_of_the_ring_nor_the_other_way_round() {
         let (mut sealer, mut opener) = pair();
@@ -208,7 +209,7 @@ mod tests {
         let datagram = sealer.seal(&[0; 33]);
         assert!(!is_notice(&datagram));
         assert_eq!(open_notice(&opener, &datagram), Err(Dropped::UnknownVersion));
-        // What follows a notice has the version that the ring speaks.
+        // Sealing a notice does not change the version of later datagrams.
         sealer.speak_new(true);
         let before = sealer.seal(&[])[0];
         seal_notice(&mut sealer, &Notice::Knock);

@@ -1,4 +1,5 @@
-//! Notices about the path between two replicas: probes, their echoes, and the parts of a datagram that is too long for the path.
+//! Notices about the path between two replicas: probes, their echoes, and the parts of a datagram that is too long for the
+//! path.
 //!
 //! ```text
 //! sealed: kind 1 | receiver 1 | its incarnation 8 | slot 1 | number 8 | padding      PROBE

@@ -1,4 +1,4 @@
-//! What is longer than a datagram travels in fragments: these are the fields of the chunks for that.
+//! Data that is longer than a datagram travels in fragments. These are the fields of the chunks for that.
 
 use std::ops::Range;
 
@@ -7,10 +7,10 @@ use bytes::Bytes;
 use crate::entry::MAX_MESSAGE;
 use crate::types::{Level, MessageName, Seq, Stub, ViewNumber};
 
-/// A place in what a replica's storage holds: its newest snapshot and the segments that follow it.
+/// A position in a replica's storage: its newest snapshot and the segments that follow it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct CopyPosition {
-    /// Which snapshot: the first segment that it does not cover; 1 where there is none, 0 for whichever is newest.
+    /// Which snapshot: the first segment that it does not cover; 1 if there is none, 0 for whichever is newest.
     pub snapshot: u64,
     /// Which segment; 0 for the snapshot's own file.
     pub segment: u64,
@@ -32,7 +32,7 @@ pub enum Subject {
         /// Its message.
         name: MessageName,
     },
-    /// The bytes of one of the holder's files, from this place on.
+    /// The bytes of one of the holder's files, from this position on.
     File(CopyPosition),
     /// A block of a long body.
     Body {
@@ -70,7 +70,7 @@ pub struct Fragment {
 /// Why a fragment was sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Cause {
-    /// The first so many come unasked: this one among them, and at most `MAX_ASKED`.
+    /// It is one of the first fragments, which are sent unasked. This is their count: at most `MAX_ASKED`.
     Unasked(usize),
     /// The request with this number asked for it.
     Request(u32),
@@ -89,7 +89,7 @@ pub struct FragmentNack {
     pub wanted: u64,
 }
 
-/// What a replica can take. It goes with each heartbeat.
+/// A replica's capacity. It goes with each heartbeat.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Capacity {
     /// The highest level of operations that it knows.
@@ -98,9 +98,9 @@ pub struct Capacity {
     pub windows: Vec<u32>,
     /// How many unasked fragments its receive buffer holds for each peer.
     pub unasked: u32,
-    /// While it catches up: how fast the log can grow so that it does, in bytes a second. Otherwise 0.
+    /// While it catches up: the fastest growth of the log that still lets it, in bytes a second. Otherwise 0.
     pub throttle: u32,
-    /// How full it is.
+    /// Its space report.
     pub fill: SpaceReport,
     /// Its wall clock, in milliseconds since 1970; 0 if it has none.
     pub clock: u64,
@@ -121,7 +121,7 @@ pub struct SpaceReport {
     pub is_tight: bool,
 }
 
-/// The bytes of a body that one of its blocks has; empty past its end.
+/// The byte range of one of a body's blocks; empty past the body's end.
 pub fn block_of(stub: Stub, block: u8) -> Range<usize> {
     let offset = |block: usize| (block * MAX_MESSAGE).min(stub.length as usize);
     offset(block.into())..offset(usize::from(block) + 1)
@@ -133,7 +133,7 @@ impl Transfer {
         self.length.div_ceil(self.fragment_size)
     }
 
-    /// The bytes of a fragment; empty past the end.
+    /// The byte range of a fragment; empty past the end.
     pub fn range_of(&self, index: usize) -> Range<usize> {
         let offset = |index: usize| (index * self.fragment_size).min(self.length);
         offset(index)..offset(index + 1)

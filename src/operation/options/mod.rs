@@ -31,7 +31,7 @@ pub(crate) struct Row {
     /// What a replica must know to execute an operation with it.
     pub(crate) level: Level,
     pub(crate) kind: Kind,
-    /// Its values; of a text, its lengths in bytes.
+    /// Its valid values; for a text, its valid lengths in bytes.
     pub(crate) range: RangeInclusive<i128>,
     /// Its field in the API, and what a caller is told of a value outside the range.
     pub(crate) field: &'static str,
@@ -114,10 +114,10 @@ pub(crate) trait Options: Default {
         }
     }
 
-    /// Passes over options that were read before, without building them.
+    /// Skips options that were validated before, without building them.
     ///
     /// # Errors
-    /// If the bytes are none of [`Self::encode_tagged`].
+    /// If [`Self::encode_tagged`] did not write these bytes.
     fn skip_tagged(reader: &mut Reader<'_>) -> Result<(), Malformed> {
         while let tag @ 1.. = reader.u8()? {
             let row = Self::ROWS.iter().find(|row| row.tag == tag);
@@ -126,7 +126,7 @@ pub(crate) trait Options: Default {
         Ok(())
     }
 
-    /// Whether any option is set that the bytes of release 0.2.0 have no place for.
+    /// Whether any option is set that the encoding of release 0.2.0 cannot express.
     fn needs_tags(&self) -> bool {
         self.level() > Level::WORK
     }

@@ -1,4 +1,4 @@
-//! What the calls of `Queues` are answered.
+//! The replies to the calls of `Queues`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use super::limits::MAX_NAMES;
 use super::{Content, Schedule, Settings, State};
 use crate::operation::{Name, QueueId};
 
-/// What a call of `Queues` is answered that could be done.
+/// The reply to a call of `Queues` that succeeded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum JobReply {
     /// Push, or commit of at most one batch: the id of the first item; each of the others has the next one.
@@ -21,7 +21,7 @@ pub enum JobReply {
     Received(Vec<Item>),
     /// Receive with acks: which of them were lost, as in [`Self::Lost`], and what was handed out.
     Exchanged(u128, Vec<Item>),
-    /// Ack, renew, release: which of the leases do not count any more, a bit each, the first one's the lowest.
+    /// Ack, renew, release: one bit for each lease that no longer counts. The lowest bit is the first lease's.
     Lost(u128),
     /// Set.
     Settings(Box<QueueSummary>),
@@ -42,7 +42,7 @@ pub enum JobReply {
 pub struct NewIds {
     /// For each batch, the id of its first item that was stored; 0 if there is none. The others have the next ids.
     pub firsts: [u64; MAX_NAMES],
-    /// The items that were skipped because of their keys, a bit each, through all batches. The first one's is the lowest.
+    /// One bit for each item that was skipped because of its key, across all batches. The lowest bit is the first item's.
     pub skipped: u128,
 }
 
@@ -81,7 +81,7 @@ pub struct Item {
     pub queue: Name,
     /// Its id: unique in its queue, and higher than those of all items before it.
     pub id: u64,
-    /// The number of its last hand-out, among those of all queues; 0 where it was never handed out.
+    /// The number of its last hand-out, among those of all queues; 0 if it was never handed out.
     pub lease: u64,
     /// What was pushed.
     pub content: Content,
@@ -89,7 +89,7 @@ pub struct Item {
     pub attempts: u32,
     /// Why the last attempt failed, if one did.
     pub last_error: Option<Arc<str>>,
-    /// Where it stands.
+    /// Its state.
     pub state: State,
     /// How long its lease or the delay of its retry lasts at least.
     pub time_left: Duration,

@@ -23,7 +23,7 @@ use crate::types::Stub;
 #[derive(Clone)]
 pub struct Content(Memory);
 
-/// Both take 16 bytes in a line.
+/// Either variant takes 16 bytes in a queue's list of items.
 #[derive(Clone)]
 enum Memory {
     Own(Arc<[u8]>),
@@ -40,17 +40,17 @@ pub(crate) const MAX_CONTENT: usize =
 
 /// The bit in the number of headers that says that options follow.
 const HAS_OPTIONS: usize = 0x40;
-/// In the place of that number, it says that a stub follows instead of headers and body.
+/// Replaces that number if a stub follows instead of headers and body.
 const STUB: usize = 0x20;
 
 const _: () = assert!(MAX_HEADERS < STUB && MAX_CONTENT <= Stub::LONGEST as usize);
 
 impl Content {
-    /// Of an item that was pushed at `push_time`, in milliseconds since 1970; 0 where that is not known. Headers are put in
-    /// the order of their keys.
+    /// The content of an item that was pushed at `push_time`, in milliseconds since 1970, or 0 if that is unknown. Headers
+    /// are sorted by key.
     ///
     /// # Panics
-    /// When headers or body are longer than they may be, or a key comes twice: the caller has checked that.
+    /// If headers or body exceed their limits, or a key comes twice. The caller must have checked that.
     pub fn new(push_time: u64, headers: Vec<(&str, &str)>, body: &[u8]) -> Self {
         Self::with_options(push_time, &ItemOptions::default(), headers, body)
     }
@@ -83,7 +83,7 @@ impl Content {
     /// The content that has these bytes.
     ///
     /// # Errors
-    /// When they are none, or more than an item may have.
+    /// If they are malformed, or exceed an item's limits.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, Malformed> {
         Self::check(bytes).map(|()| Self::own(bytes))
     }
@@ -131,7 +131,7 @@ impl Content {
         if reader.is_empty() { Ok(Self::own(bytes)) } else { Err(Malformed("bytes follow a stub")) }
     }
 
-    /// Its push time and options, with `stub` in the place of headers and body.
+    /// Its push time and options, with `stub` instead of headers and body.
     pub(crate) fn reduced_to(&self, stub: Stub) -> Self {
         let mut bytes = Vec::with_capacity(32);
         let mut writer = Writer::new(&mut bytes);
@@ -140,7 +140,7 @@ impl Content {
         Self::own(&bytes)
     }
 
-    /// Its stub, if it has that in the place of headers and body.
+    /// Its stub, if it has one instead of headers and body.
     pub fn stub(&self) -> Option<Stub> {
         let mut reader = Reader::new(self.bytes());
         head(&mut reader).ok().filter(|(_, count)| *count == STUB)?;
@@ -298,7 +298,7 @@ fn checked_head(reader: &mut Reader<'_>) -> Result<(u64, usize), Malformed> {
     head_with(reader, |reader| ItemOptions::decode_tagged(reader).map(drop))
 }
 
-/// The same of a content that was checked before.
+/// The same for a content that was checked before.
 fn head(reader: &mut Reader<'_>) -> Result<(u64, usize), Malformed> {
     head_with(reader, ItemOptions::skip_tagged)
 }

@@ -31,7 +31,7 @@ const SET_SCHEDULE: u8 = 23;
 const DELETE_SCHEDULE: u8 = 24;
 const LIST_SCHEDULES: u8 = 25;
 
-/// In the place of a state's byte.
+/// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
 
 const FAILED: u8 = 0;

@@ -1,6 +1,6 @@
-//! How much a call of `Queues` may ask for. The API refuses what is more; no replica decodes it.
+//! The limits of the calls of `Queues`. The API refuses a call that exceeds them, and no replica decodes one.
 
-/// The longest name of a queue, a group, a worker or a schedule, and the longest key, in bytes. The shortest has one.
+/// The longest name of a queue, a group, a worker or a schedule, and the longest key, in bytes. The shortest has one byte.
 pub const MAX_NAME: usize = 100;
 /// The most items of a push or a commit.
 pub const MAX_ITEMS: usize = 100;
@@ -43,9 +43,9 @@ pub const MAX_ANSWER: usize = 1 << 20;
 
 /// The period of a rate that names none, in seconds.
 pub const HOUR: u32 = 3_600;
-/// The lease of a queue that nobody has set, in seconds.
+/// A queue's default lease, in seconds.
 pub const DEFAULT_LEASE: u32 = 60;
-/// The attempts of an item in a queue that nobody has set.
+/// A queue's default limit on an item's attempts.
 pub const DEFAULT_ATTEMPTS: u32 = 20;
-/// The longest delay of a retry that nobody has set, in seconds. The first one is 1 s; each is twice the one before.
+/// The default for the longest retry delay, in seconds. The first delay is 1 s; each is twice the one before.
 pub const LONGEST_DEFAULT_DELAY: u32 = 600;

@@ -1,5 +1,5 @@
-//! What the calls of `Queues` ask of the state machine, and what they are answered: queues by name, items with bodies,
-//! leases. Leases and retry delays are seconds of the replicated clock. Due times are milliseconds of the calendar.
+//! The operations and replies of the calls of `Queues`: queues by name, items with bodies, leases. Leases and retry delays
+//! are seconds of the replicated clock. Due times are milliseconds of the calendar.
 
 mod answers;
 mod content;
@@ -24,14 +24,14 @@ use crate::types::Level;
 /// One of the calls of `Queues`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum JobOp {
-    /// Append items at the end of the line, all or none. Makes the queue.
+    /// Append items to the queue, all or none. Creates the queue if needed.
     Push {
         /// The queue's name.
         queue: Box<str>,
         /// 1 to [`limits::MAX_ITEMS`].
         items: Vec<Content>,
     },
-    /// Ack, then push, all or nothing. Makes the queues. It has a lease or an item.
+    /// Ack, then push, all or nothing. Creates the queues if needed. It has at least one lease or item.
     Commit {
         /// At most [`limits::MAX_IDS`].
         acks: Vec<u64>,
@@ -40,13 +40,13 @@ pub enum JobOp {
     },
     /// Lease the first ready items of the first queues that have any.
     Receive {
-        /// 1 to [`limits::MAX_NAMES`] names; earlier ones first. Those that there are not have nothing.
+        /// 1 to [`limits::MAX_NAMES`] names; earlier ones first. A queue that does not exist counts as empty.
         queues: Vec<Box<str>>,
         /// The most items: 1 to [`limits::MAX_ITEMS`].
         most: u32,
         /// The lease; none for the queue's.
         lease: Option<u32>,
-        /// What comes with it.
+        /// Its acks and its worker's name.
         extras: ReceiveExtras,
     },
     /// The items are done: remove them.
@@ -58,7 +58,7 @@ pub enum JobOp {
     Renew {
         /// 1 to [`limits::MAX_IDS`].
         leases: Vec<u64>,
-        /// Their new duration; none for that with which each was handed out.
+        /// Their new duration; none for the duration that each was handed out with.
         lease: Option<u32>,
     },
     /// Give leased items back.
@@ -70,7 +70,7 @@ pub enum JobOp {
         /// What went wrong; at most [`limits::MAX_ERROR`] bytes.
         error: Box<str>,
     },
-    /// Change the settings that are given. Makes the queue.
+    /// Change the settings that are given. Creates the queue if needed.
     Set {
         /// The queue's name.
         queue: Box<str>,
@@ -123,7 +123,7 @@ pub enum JobOp {
         /// At most [`limits::MAX_IDS`]; none for the first [`limits::MAX_TOUCHED`] dead ones.
         ids: Vec<u64>,
     },
-    /// Create or replace a schedule. Makes the queue.
+    /// Create or replace a schedule. Creates the queue if needed.
     SetSchedule {
         /// The queue's name.
         queue: Box<str>,
@@ -157,7 +157,7 @@ pub struct Batch {
     pub items: Vec<Content>,
 }
 
-/// What comes with a receive. Release 0.2.0 knows only the default.
+/// The optional extras of a receive. Release 0.2.0 knows only the default.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct ReceiveExtras {
     /// At most [`limits::MAX_IDS`] leases, which are acked first.
@@ -229,12 +229,12 @@ impl JobOp {
 /// What becomes of items that are given back.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Released {
-    /// The attempt failed; the next one comes after so many seconds, or, where none are given, after a delay that grows
-    /// with the attempts.
+    /// The attempt failed. The next one comes after this many seconds or, if none are given, after a delay that grows with
+    /// the attempts.
     Failed(Option<u32>),
-    /// They were not begun: no attempt counts, and they get their old place in the line, after so many seconds.
+    /// They were not begun: the attempt does not count, and they return to their old positions after this many seconds.
     Untried(u32),
-    /// There is to be no further attempt.
+    /// They get no further attempt.
     Dead,
 }
 
@@ -249,10 +249,10 @@ pub enum Which {
     Key(Box<str>),
 }
 
-/// Where an item stands.
+/// An item's state.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum State {
-    /// It waits in the line for a worker.
+    /// It waits for a worker.
     Ready,
     /// A worker has it.
     Leased,

@@ -85,7 +85,7 @@ impl Skips {
             return Ok(Self::default());
         }
         match reader.varint()? {
-            // Each has a time of its own.
+            // Each skip has a time of its own, so there cannot be more skips than times.
             count @ 1..=LATEST => {
                 Ok(Self { count, last: time(reader)?, last_pushed: time(reader)? })
             }

@@ -12,7 +12,7 @@ use super::limits::{
 use crate::operation::options::options;
 
 options! {
-    /// What can be set of a queue.
+    /// A queue's settings.
     struct Settings;
     /// Changes to [`Settings`]. A setting that is `None` stays as it is.
     struct SettingChanges {

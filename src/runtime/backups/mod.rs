@@ -1,5 +1,5 @@
-//! Backups are made beside all else, as snapshots are: a thread of low priority reads the log's files, as a start would,
-//! and hands out what they come to. It never touches the replica, so no operation waits for it.
+//! Backups are made in the background, like snapshots: a low-priority thread reads the log's files, as a start would, and
+//! streams the resulting state. It never touches the replica's own state, so no operation waits for it.
 
 use std::io;
 use std::path::Path;
@@ -27,17 +27,17 @@ use crate::types::{ReplicaId, Stub};
 const PIECE: usize = 64 << 10;
 /// How many pieces may wait for the caller.
 const WAITING: usize = 32;
-/// How long the caller may take for the next piece. The state stays in memory until it has all.
+/// How long the caller can take to accept the next piece. The state stays in memory until the caller has all of it.
 const STALLED: Duration = Duration::from_secs(60);
-/// How long it may take for a byte of the state, on average. Snapshots wait until it has all of that.
+/// How long the caller can take for each byte of the state, on average. Snapshots wait until it has the whole state.
 const SLOWEST_BYTE: Duration = Duration::from_micros(10);
-/// How often is looked whether the caller has made room.
+/// How often to check whether the caller has taken a piece.
 const LOOK: Duration = Duration::from_millis(2);
-/// How long the log may take to say that what was answered is delivered, and how many readings of it: far more than it
-/// does, for that is written with whatever is written next, and within a heartbeat where nothing is.
+/// How long to wait for the log to record that the answered operations are delivered, and how often to read it at least. It
+/// normally takes far less: that record goes with the next write, or within a heartbeat if there is none.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const LEAST_READINGS: u32 = 3;
-/// How long is waited for that between two readings.
+/// The pause between two readings.
 const PAUSE: Duration = Duration::from_millis(25);
 
 /// How many bodies are read at a time, and how many bytes of them.
@@ -66,7 +66,7 @@ pub(crate) struct BackupPermit {
     source: Arc<Source>,
 }
 
-/// The pieces of a backup as they are made; or why there are no more, for people.
+/// The pieces of a backup as they are made, or an error message for users.
 pub(crate) type Pieces = mpsc::Receiver<Result<Piece, String>>;
 
 /// The next bytes of a backup.
@@ -85,7 +85,7 @@ impl Backups {
         Self { place: Arc::new(Semaphore::new(1)), source: Arc::new(source) }
     }
 
-    /// The same, but the log may take no time to say what is delivered.
+    /// The same with a timeout of zero for the log to record what is delivered.
     #[cfg(test)]
     pub(crate) fn impatient(path: &Path, cluster: String, replica: ReplicaId) -> Self {
         let mut backups = Self::new(path, cluster, replica);
@@ -107,7 +107,7 @@ impl BackupPermit {
     /// some more. It ends when the pieces are dropped.
     ///
     /// # Errors
-    /// When the system has no thread left.
+    /// If the thread cannot be spawned.
     pub(crate) fn begin(self, sequence: u64, replica: Handle) -> io::Result<Pieces> {
         let Self { permit, source } = self;
         let replica =
@@ -116,14 +116,14 @@ impl BackupPermit {
         thread::Builder::new().name("backup".to_owned()).spawn(move || {
             yield_to_others();
             let made = make(&source, &replica, sequence, &to);
-            // Before the caller learns of the end, who may ask for another one at once.
+            // Release the permit before the caller sees the end: it may ask for another backup at once.
             drop(permit);
             match made {
                 Ok(()) => {}
                 Err(Ended::HungUp) => debug!("the caller of the backup is gone"),
                 Err(Ended::Failed(why)) => {
                     warn!(%why, "backup failed");
-                    // Where there is no room for it the pieces end early, which tells enough.
+                    // If the channel is full, the pieces just end early, which also signals a failure.
                     to.try_send(Err(why)).ok();
                 }
             }
@@ -134,14 +134,14 @@ impl BackupPermit {
 
 /// Why a backup was not made.
 enum Ended {
-    /// The caller wants it no more.
+    /// The caller has hung up.
     HungUp,
-    /// For people.
+    /// A message for users.
     Failed(String),
 }
 
 impl From<io::Error> for Ended {
-    /// Of the [`PieceWriter`].
+    /// Converts an error of the [`PieceWriter`].
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::TimedOut => {
@@ -228,7 +228,7 @@ fn header_of(source: &Source, state: &Queues) -> BackupHeader {
     }
 }
 
-/// Writes the bodies of these stubs. Gives how many were left out because no replica has them.
+/// Writes the bodies of these stubs. Returns how many were left out because no replica has them.
 fn write_bodies(
     replica: &Replica,
     mut stubs: &[Stub],
@@ -272,9 +272,9 @@ fn write_bodies(
 }
 
 impl Replica {
-    /// Checks all bodies, and waits until the damaged ones are fetched. Found later, a body may be gone everywhere, because its
-    /// job was finished meanwhile. Returns a sequence from which on all bodies are here. If that makes no progress, as on a
-    /// short disk, the backup goes on without it.
+    /// Checks all bodies, and waits until the damaged ones are fetched. If damage were found later, the body might be gone
+    /// from every replica because its job has finished. Returns a sequence from which on all bodies are here. If the repair
+    /// makes no progress, as on a nearly full disk, the backup continues without it.
     fn until_bodies_are_whole(&self, to: &Caller) -> Result<u64, Ended> {
         let Some(runtime) = &self.runtime else { return Ok(0) };
         runtime.block_on(self.handle.ask_in_turn(Query::CheckBodies));
@@ -305,10 +305,10 @@ impl Replica {
     }
 }
 
-/// Reads the log until it is known to be delivered through an operation. What follows the last number that it says was
-/// delivered does not count, whatever it is: it may never have been.
+/// Reads the log until it records the delivery of operation `sequence`. Entries after the last one recorded as delivered are
+/// ignored: they may never have been delivered.
 ///
-/// Each reading is of the whole log. A second one is the exception where that takes long: its end is read last.
+/// Each attempt reads the whole log. A long log rarely needs a second attempt, since its end is read last.
 fn read_through(
     source: &Source,
     shared: &Shared,
@@ -328,7 +328,7 @@ fn read_through(
         let why = match read {
             Ok(_) if reached >= sequence => return Ok(state),
             Ok(_) => format!("the log says only that {reached} of {sequence} were delivered"),
-            // Files go when a snapshot takes their place, perhaps between the look at their names and at themselves.
+            // A snapshot may have replaced a file between listing it and reading it.
             Err(error) => error.to_string(),
         };
         if reading >= LEAST_READINGS && began.elapsed() > source.timeout {
@@ -340,7 +340,7 @@ fn read_through(
     unreachable!("it is read again and again")
 }
 
-/// Takes in what storage holds, as long as somebody waits for it.
+/// Replays the log for as long as the caller waits for the backup.
 struct Reading<'a> {
     state: Spilling<Snapshot, Folder>,
     to: &'a Caller,
@@ -369,7 +369,7 @@ impl Replay for Reading<'_> {
 struct PieceWriter<'a> {
     to: &'a Caller,
     piece: Vec<u8>,
-    /// The length of the whole backup, until the first piece has told it.
+    /// The length of the whole backup, until the first piece has carried it.
     total: u64,
     task: Task,
 }

@@ -10,12 +10,12 @@ use crate::storage::{Append, BackupReader, SEGMENT_LENGTH, Storage};
 use crate::types::{Incarnation, LocalSeq, MessageName, Seq, ViewNumber};
 
 const VIEW: ViewNumber = ViewNumber { round: 1, proposer: ReplicaId(0) };
-/// Several times what may wait for a caller: the items have nine bytes.
+/// Enough to fill the caller's channel several times: an item takes nine bytes.
 const ITEMS: i64 = 800_000;
 /// How many operations a message has.
 const PACKED: usize = 1_000;
 
-/// A replica's log: a queue and its items are pushed; and what is delivered says a record of its own.
+/// A replica's log, with a queue and its pushed items. Their delivery is a separate record.
 struct Running {
     data: TempDir,
     storage: Storage<Folder>,

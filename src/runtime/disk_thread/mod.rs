@@ -1,7 +1,7 @@
 //! The thread that owns storage. Writing and syncing block for milliseconds, and the event loop never does.
 //!
-//! All writes that came while the last ones were synced share the next sync (group commit): the slower the disk, the
-//! larger the groups. Each direction costs one waking at most, and none while the other side is busy anyway.
+//! All writes that arrive during a sync share the next one (group commit): the slower the disk, the larger the groups. Each
+//! direction costs at most one wake-up, and none while the other side is busy.
 
 use std::io;
 use std::sync::Arc;
@@ -16,20 +16,20 @@ use super::durability::Durability;
 use crate::entry::{Record, Replacement};
 use crate::replica::Space;
 
-/// How soon writes are tried again for which there was no room.
+/// How soon writes are retried when the disk is full.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// And at the latest, where it takes long to find out that there still is none.
+/// The longest such interval. The interval grows if an attempt takes long to fail.
 const LONGEST_RETRY_INTERVAL: Duration = Duration::from_secs(10);
-/// How long what was written may stay without a sync where nobody waits for one.
+/// How long a write can stay unsynced if nobody waits for a sync.
 const SYNC_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How often the room on the disk is looked at while there are writes, and without any.
+/// How often the free space is checked while there are writes, and while there are none.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 const IDLE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
-/// A write of so many bytes is followed by a look at once. A fast disk takes megabytes between two regular ones.
+/// A write of this many bytes triggers a check at once. A fast disk takes megabytes between two regular checks.
 const LARGE_WRITE: usize = 128 << 10;
 
-/// About so many bytes share a sync at most. On a slow disk, more would hold up the acks for too long.
+/// At most about this many bytes share a sync. On a slow disk, more would delay the acks for too long.
 const MAX_GROUP: usize = 4 << 20;
 
 /// What the thread does with storage.
@@ -43,26 +43,27 @@ pub(super) trait Store: Send + 'static {
     /// Makes all that was written durable.
     ///
     /// # Errors
-    /// After [`NotWritten::Full`] it may be tried again: storage still has all that is not durable. After another error what
-    /// was written since the last sync may be lost, whatever a further one says.
+    /// After [`NotWritten::Full`] it can be retried: storage still has all unsynced data. After any other error, the writes
+    /// since the last sync may be lost, even if a later sync succeeds.
     fn sync(&mut self) -> Result<(), NotWritten>;
 
-    /// Puts what others delivered in the place of all records, durably.
+    /// Replaces all records, durably.
     ///
     /// # Errors
     /// As [`Self::append`].
     fn replace(&mut self, replacement: &Replacement) -> Result<(), NotWritten>;
 
-    /// Whether it was found, since this was asked last, that what was written cannot be read back.
+    /// Whether the log was found to be damaged since the last call.
     fn cannot_be_read_back(&mut self) -> bool;
 
-    /// Goes on with snapshots, and tells how much room there is. With `snapshot`, the next one is wanted now.
+    /// Drives snapshots, and returns the disk's space report. `snapshot` asks for the next one now.
     ///
     /// # Errors
-    /// Why storage failed, for people.
+    /// Why storage failed, as a message for users.
     fn look_after(&mut self, snapshot: bool) -> Result<Space, String>;
 
-    /// Notes durably whether acks run ahead of the disk from now on: what a crash leaves then is not to be trusted.
+    /// Records durably whether acks run ahead of the disk from now on. While they do, the log cannot be trusted after a
+    /// crash.
     ///
     /// # Errors
     /// After [`NotWritten::Full`] it may be tried again.
@@ -72,24 +73,24 @@ pub(super) trait Store: Send + 'static {
 /// Why something was not written, or is not durable.
 #[derive(Debug)]
 pub(super) enum NotWritten {
-    /// There is no room.
+    /// There is no space.
     Full,
-    /// Writing failed, and why, for people.
+    /// Writing failed, and why, as a message for users.
     Failed(String),
 }
 
 /// How far the thread has come.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Progress {
-    /// How many of this life's writes are durable, the first so many.
+    /// How many of this incarnation's writes are durable, counted from the first.
     pub writes: u64,
-    /// Whether there is no room for those after them.
+    /// Whether there is no space for those after them.
     pub full: bool,
-    /// How often it was found that what was written cannot be read back.
+    /// How often the log was found to be damaged.
     pub unreadable: u64,
-    /// How much room there is; none before the first look.
+    /// The disk's space report; none before the first check.
     pub space: Option<Space>,
-    /// Why the thread has ended before it was told to, for people.
+    /// Why the thread has ended before it was told to, as a message for users.
     pub failure: Option<String>,
 }
 
@@ -101,7 +102,7 @@ enum Batch {
     Look,
 }
 
-/// The event loop's side of the thread. Once it is dropped, the thread writes down what it was given and ends.
+/// The event loop's side of the thread. Once it is dropped, the thread writes what it was given and ends.
 pub(super) struct DiskThread {
     /// None once the thread was told to end.
     batches: Option<mpsc::Sender<Batch>>,
@@ -113,11 +114,11 @@ impl DiskThread {
     /// Starts the thread.
     ///
     /// # Errors
-    /// When the system has no thread left.
+    /// If the thread cannot be spawned.
     pub(super) fn start(mut store: impl Store, durability: Durability) -> io::Result<Self> {
         let (batches, given) = mpsc::channel();
-        // Otherwise its first heartbeats would claim room, and replicas with short disks would step aside for it. If this look
-        // fails, so does the next, which ends the thread.
+        // Check the space now. Otherwise the first heartbeats would claim free space, and replicas with nearly full disks
+        // would step aside for this one. If this check fails, so does the next, which ends the thread.
         let space = store.look_after(false).ok();
         let (report, progress) = watch::channel(Progress { space, ..Progress::default() });
         let writer = Writer {
@@ -142,15 +143,15 @@ impl DiskThread {
         Ok(Self { batches: Some(batches), progress, thread })
     }
 
-    /// Hands over records, to be written after all earlier ones. How many may wait is bounded by who asks for them.
+    /// Hands over records, to be written after all earlier ones. The caller bounds how many can wait.
     pub(super) fn write(&self, records: Vec<Record>) {
         if let Some(batches) = &self.batches {
-            // A thread that has ended says why by its last progress.
+            // If the thread has ended, its last progress says why.
             batches.send(Batch::Records(records)).ok();
         }
     }
 
-    /// Hands over what takes the place of all that was written before.
+    /// Hands over a replacement for all that was written before.
     pub(super) fn replace(&self, replacement: Arc<Replacement>) {
         if let Some(batches) = &self.batches {
             batches.send(Batch::Replacement(replacement)).ok();
@@ -164,14 +165,14 @@ impl DiskThread {
         }
     }
 
-    /// Asks for a look at the room, because another thread has taken some.
+    /// Asks for a check of the free space, because another thread has used some.
     pub(super) fn look(&self) {
         if let Some(batches) = &self.batches {
             batches.send(Batch::Look).ok();
         }
     }
 
-    /// Waits for further progress. May be dropped while it waits.
+    /// Waits for further progress. Cancel safe.
     pub(super) async fn progressed(&mut self) {
         // An error means that the thread has ended, which its progress and `wait_for_end` tell.
         self.progress.changed().await.ok();
@@ -187,10 +188,10 @@ impl DiskThread {
         self.progress.has_changed().is_err()
     }
 
-    /// Waits until all is written down and the thread has ended.
+    /// Waits until everything is written and the thread has ended.
     ///
     /// # Errors
-    /// Why not all could be written down, for people.
+    /// Why not everything could be written, as a message for users.
     pub(super) async fn end(mut self) -> Result<(), String> {
         self.batches = None;
         while self.progress.changed().await.is_ok() {}
@@ -209,24 +210,25 @@ struct Writer<S> {
     durability: Durability,
     given: mpsc::Receiver<Batch>,
     report: watch::Sender<Progress>,
-    /// What takes the place of all written so far, until it is written itself.
+    /// The replacement for all earlier writes, until it is written.
     replacement: Option<Arc<Replacement>>,
     /// How many writes it stands for: itself, and those that waited before it.
     covered: u64,
     /// Taken, and not written yet; after the replacement.
     waiting: Vec<Record>,
-    /// How many were written in this life.
+    /// How many writes were made in this incarnation.
     written: u64,
     /// When the oldest write was made that no sync covers.
     unsynced_since: Option<Instant>,
-    /// Whether one of those must be durable before anybody hears of it, whatever the setting.
+    /// Whether one of those must be durable before it is reported, whatever the durability setting.
     must_be_durable: bool,
-    /// When writing is tried again; none while there is room.
+    /// When writing is tried again; none while there is space.
     retry_at: Option<Instant>,
     /// Whether storage says that acks run ahead of the disk.
     marked: bool,
     wants_snapshot: bool,
-    /// Whether a snapshot was asked for while writes waited for room. It lacks them, so its sweep leaves their garbage.
+    /// Whether a snapshot was asked for while writes waited for space. It lacks them, so its sweep leaves their garbage, and
+    /// it must be repeated.
     repeats_snapshot: bool,
     wants_look: bool,
     looked_at: Instant,
@@ -270,14 +272,14 @@ impl<S: Store> Writer<S> {
         Ok(())
     }
 
-    /// When what was written is synced at the latest.
+    /// The deadline for syncing what was written.
     fn sync_due(&self) -> Option<Instant> {
         self.unsynced_since.map(|since| since + SYNC_INTERVAL)
     }
 
-    /// Waits for something to do and takes all that waits; gives whether more may come.
+    /// Waits for something to do and takes all that waits. Returns whether more may come.
     fn take(&mut self) -> bool {
-        // Without room nothing else is due before the next try.
+        // Without space nothing else is due before the next try.
         let due = self.retry_at.or_else(|| self.sync_due());
         let due = due.unwrap_or_else(|| self.looked_at + IDLE_LOOK_INTERVAL);
         match self.given.recv_timeout(due.saturating_duration_since(Instant::now())) {
@@ -296,7 +298,7 @@ impl<S: Store> Writer<S> {
         }
     }
 
-    /// Gives the bytes of its records.
+    /// Returns the bytes of its records.
     fn take_batch(&mut self, batch: Batch) -> usize {
         match batch {
             Batch::Records(records) => {
@@ -305,7 +307,7 @@ impl<S: Store> Writer<S> {
                 bytes
             }
             Batch::Replacement(replacement) => {
-                // What waits is as good as written with it.
+                // The replacement covers the waiting records, so they count as written with it.
                 self.covered += self.waiting.len() as u64 + 1;
                 self.waiting.clear();
                 self.replacement = Some(replacement);
@@ -322,7 +324,7 @@ impl<S: Store> Writer<S> {
         }
     }
 
-    /// Writes all that waits, and tells how far that came.
+    /// Writes all that waits, and reports the progress.
     fn write_down(&mut self, now: Instant) -> Result<(), String> {
         match self.write_and_sync(now) {
             Ok(()) => {}
@@ -333,7 +335,7 @@ impl<S: Store> Writer<S> {
                     );
                     self.report.send_modify(|progress| progress.full = true);
                 }
-                // An attempt may take long, and takes the disk from others meanwhile.
+                // An attempt can take long, and uses disk space that others need meanwhile.
                 let pause = (now.elapsed() * 4).clamp(RETRY_INTERVAL, LONGEST_RETRY_INTERVAL);
                 self.retry_at = Some(Instant::now() + pause);
                 return Ok(());
@@ -359,8 +361,7 @@ impl<S: Store> Writer<S> {
     /// Writes all that waits, and makes it durable as the setting asks. After [`NotWritten::Full`] the next call goes on where
     /// this one stopped.
     fn write_and_sync(&mut self, now: Instant) -> Result<(), NotWritten> {
-        // A promise that a crash takes back could be broken, and so could a fence; an entry that it takes back is what the
-        // setting allows.
+        // A promise or a fence that is lost in a crash could be broken. Losing an entry is what the async setting allows.
         let may_be_lost = |record: &Record| {
             matches!(record, Record::Append(_) | Record::Drop { .. } | Record::Delivered(_))
         };
@@ -394,7 +395,7 @@ impl<S: Store> Writer<S> {
         Ok(())
     }
 
-    /// Leaves storage so that the next life can trust all of it.
+    /// Leaves storage so that the next incarnation can trust all of it.
     fn close(&mut self) -> Result<(), String> {
         let synced = if self.unsynced_since.is_some() { self.sync() } else { Ok(()) };
         let closed = match synced {
@@ -409,7 +410,7 @@ impl<S: Store> Writer<S> {
                             the data directory, then start again: the other replicas have it"
                     .to_owned());
             }
-            // Nobody was told that they are durable.
+            // The missing writes were never reported as durable.
             Ok(()) | Err(NotWritten::Full) => {
                 warn!(
                     "the disk is full, the last writes are missing: free some space outside the data directory before the next start"

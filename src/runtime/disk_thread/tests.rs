@@ -14,7 +14,7 @@ struct State {
     full: bool,
     fails_to_write: bool,
     fails_to_sync: bool,
-    /// There is no room, and only a sync finds out.
+    /// There is no space, and only a sync finds out.
     full_at_sync: bool,
     unreadable: bool,
     /// For each snapshot that was wanted, whether the last writes were durable by then.
@@ -109,11 +109,11 @@ fn promise() -> Vec<Record> {
     vec![Record::Promise(ViewNumber { round: 1, proposer: ReplicaId(0) })]
 }
 
-/// Waits for a progress that is as wanted.
+/// Waits until the progress meets a condition.
 async fn until(disk: &mut DiskThread, wanted: impl Fn(&Progress) -> bool) -> Progress {
     let waiting = async {
         loop {
-            // In this order: what a thread says before it ends is not missed.
+            // In this order, so that the thread's last report is not missed.
             let ended = disk.has_ended();
             let progress = disk.progress();
             if wanted(&progress) {
@@ -193,7 +193,7 @@ async fn a_snapshot_that_overtook_waiting_writes_is_made_again() {
     assert_eq!(store.state().snapshots, [false, true]);
 }
 
-/// Otherwise the replica's first heartbeats claim room that it lacks.
+/// Otherwise the replica's first heartbeats claim space that it lacks.
 #[tokio::test]
 async fn the_room_is_known_from_the_start() {
     let store = TestStore::default();
@@ -202,7 +202,7 @@ async fn the_room_is_known_from_the_start() {
     assert_eq!(disk.progress().space.map(|space| space.free), Some(7));
 }
 
-/// An idle thread would take a second for each look.
+/// An idle thread would check only once a second.
 #[tokio::test]
 async fn room_that_another_thread_has_taken_is_told_at_once() {
     let store = TestStore::default();
@@ -217,7 +217,8 @@ async fn room_that_another_thread_has_taken_is_told_at_once() {
     tokio::time::timeout(LONG, files).await.unwrap();
 }
 
-/// Nothing is told to be durable, nor written twice; and what comes meanwhile shares the sync that finds room.
+/// Nothing is reported as durable, and nothing is written twice. Writes that arrive meanwhile share the first successful
+/// sync.
 #[tokio::test]
 async fn a_disk_that_is_full_only_at_the_sync_is_a_full_disk() {
     let store = TestStore::default();
@@ -242,7 +243,7 @@ async fn a_disk_that_is_full_only_at_the_sync_is_a_full_disk() {
     assert_eq!((tries.len() >= 2, rest), (true, vec!["append 2", "sync"]));
 }
 
-/// What was acked ahead of the disk and never got there is not passed off as being there, by a mark that goes.
+/// The mark must stay: without it, acked writes that never reached the disk would seem to be there.
 #[tokio::test]
 async fn async_that_ends_without_room_leaves_its_mark() {
     let store = TestStore::default();
@@ -256,7 +257,7 @@ async fn async_that_ends_without_room_leaves_its_mark() {
     assert!(!store.done().contains(&"mark false".to_owned()));
 }
 
-/// Nothing may be acked ahead of the disk before that is noted on it; a disk without room for the note is a full one.
+/// Nothing can be acked ahead of the disk before the mark is durable. A disk without space for the mark counts as full.
 #[tokio::test]
 async fn async_without_room_for_its_mark_waits_for_some() {
     let store = TestStore::default();
@@ -360,7 +361,7 @@ async fn a_replacement_stands_for_what_waited_before_it() {
     let done: Vec<_> = done.iter().map(String::as_str).filter(|what| *what != "full").collect();
     let together = ["replace", "append 1", "sync"].as_slice();
     let apart = ["replace", "sync", "append 1", "sync"].as_slice();
-    // Or the room was there before the replacement was.
+    // Or the space was there before the replacement was.
     let late = ["append 2", "sync", "replace", "append 1", "sync"].as_slice();
     assert!([together, apart, late].contains(&done.as_slice()), "{done:?}");
 }

@@ -18,7 +18,7 @@ use crate::types::{Instant, ReplicaId};
 
 /// How long records wait for those that follow. Each sync costs every replica wake-ups and acks, which slow the ring down.
 const GATHER_TIME: Duration = Duration::from_millis(3);
-/// So many bytes are worth a sync of their own.
+/// This many bytes are worth a sync of their own.
 const GATHER_BYTES: usize = 64 << 10;
 
 /// The datagrams of a turn that have the same receiver, and leave in the same way.
@@ -108,7 +108,7 @@ impl EventLoop {
         }
     }
 
-    /// Has all body files read. Returns how many bytes that is.
+    /// Begins a check of all body files. Returns how many bytes it will read.
     pub(super) fn begin_check(&self) -> u64 {
         let bytes = self.shared.files.begin_check();
         self.scrubber.wake();
@@ -166,7 +166,8 @@ impl EventLoop {
         }
     }
 
-    /// Sends the first of these datagrams, or counts why not: the ring repairs what was lost. Says how many they were.
+    /// Sends the first run of these datagrams, or counts why it was not sent: the ring repairs the loss. Returns the run's
+    /// length.
     fn send(&mut self, Lane { to, offload }: Lane, datagrams: &[Bytes]) -> usize {
         let Some(target) = self.peers.target(to) else {
             self.counters.sends_unresolved += datagrams.len() as u64;
@@ -191,7 +192,7 @@ impl EventLoop {
     /// The list of replicas has changed.
     fn take_addresses(&mut self, others: Vec<(ReplicaId, String)>) {
         debug!(?others, "addresses of the other replicas");
-        // The API lets in only what can be read.
+        // The API accepts only addresses that can be parsed.
         let others = others.into_iter().filter_map(|(id, text)| Some((id, text.parse().ok()?)));
         self.peers.set(others.collect(), self.clock.now());
     }

@@ -12,11 +12,11 @@ pub(crate) enum Failure {
     System(io::Error),
     /// Storage does not write: nothing that is not durable may be acked.
     Storage(String),
-    /// Another life of this replica, not before this one, is known to others: they do not heed what this one says.
+    /// The others know another incarnation of this replica that is not older than this one, so they ignore this one.
     Outlived(Incarnation),
     /// The others execute what this replica cannot read.
     Unreadable(Unreadable),
-    /// The cluster has no place for this machine.
+    /// The cluster has no slot for this machine.
     Dismissed(ExitReason),
 }
 

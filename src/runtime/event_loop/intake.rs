@@ -19,11 +19,11 @@ const DATAGRAMS_PER_TURN: usize = 256;
 const CALLS_PER_TURN: usize = 1_024;
 /// How many results of the thread for copies are taken in one turn at most.
 const LOANS_PER_TURN: usize = 16;
-/// So many answers can wait for room with their bodies, each up to 1 MiB.
+/// This many answers can wait for space with their bodies, each up to 1 MiB.
 const WAITING_ANSWERS: usize = 8;
 
 impl EventLoop {
-    /// Hands the replica what has happened, up to the bounds of a turn; gives whether a bound was reached.
+    /// Hands the replica what has happened, up to the bounds of a turn. Returns whether a bound was reached.
     pub(super) fn take_in(&mut self, woken: Option<Submission>) -> Result<bool, Failure> {
         self.counters.turns += 1;
         let now = self.clock.now();
@@ -60,7 +60,7 @@ impl EventLoop {
         Ok(datagrams == DATAGRAMS_PER_TURN || calls == CALLS_PER_TURN)
     }
 
-    /// Takes in what became durable, or why nothing will any more.
+    /// Passes on the disk thread's progress, or its failure.
     fn take_progress(&mut self, now: Instant) -> Result<(), Failure> {
         let progress = self.disk.progress();
         if let Some(why) = progress.failure {
@@ -91,7 +91,7 @@ impl EventLoop {
 
     /// Tells the replica what was found in the body files. Returns how far a check of them is, in percent.
     fn take_damage(&mut self, now: Instant) -> Option<u8> {
-        // In this order, so that no check ends before all its findings are told.
+        // In this order, so that no check ends before all its findings are reported.
         let progress = self.shared.files.check_progress();
         let damaged = self.shared.files.take_damaged();
         if !damaged.is_empty() {
@@ -108,7 +108,7 @@ impl EventLoop {
         self.replica.handle(self.clock.now(), Event::Refused(peer), &mut self.effects);
     }
 
-    /// What the thread for copies has done.
+    /// Passes on a result of the thread for copies.
     pub(super) fn take_copy(&mut self, done: CopyResult) {
         let now = self.clock.now();
         match done {
@@ -117,7 +117,7 @@ impl EventLoop {
         }
     }
 
-    /// The same for more of its results, so that they share a turn. Gives the time afterwards, if there were any.
+    /// The same for more of its results, so that they share a turn. Returns the time afterwards, if there were any.
     fn take_copies(&mut self) -> Option<Instant> {
         let mut taken = 0;
         while taken < LOANS_PER_TURN
@@ -130,7 +130,7 @@ impl EventLoop {
     }
 
     pub(super) fn answer_query(&mut self, query: Option<Query>) {
-        // Whoever asked may be gone.
+        // The caller may have gone.
         match query {
             Some(Query::Report(answer)) => {
                 let check_percent = self.take_damage(self.clock.now());
@@ -199,7 +199,7 @@ impl EventLoop {
         DATAGRAMS_PER_TURN
     }
 
-    /// Gives a call to the replica. A `access_check` is a check of rights that needs to see the queues.
+    /// Gives a call to the replica. An `access_check` is a check of rights that needs to see the queues.
     fn take_call(&mut self, now: Instant, submission: Submission) {
         let Submission { operation, timeout, wait, access_check, answer } = submission;
         if answer.is_closed() {

@@ -33,7 +33,7 @@ use crate::replica::{Effect, Event, Readiness, Reason, Replica, Space};
 use crate::storage::Append;
 use crate::types::Instant;
 
-/// How long the stop may take: calls go on at first, then the others go on without this replica.
+/// How long a stop can take: first the open calls finish, then the replica leaves its view.
 pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
 /// How much of that is for leaving.
 const LEAVE_TIME: Duration = Duration::from_secs(2);
@@ -55,28 +55,28 @@ pub(crate) struct EventLoop {
     pub(super) recipe: Recipe,
     pub(super) next_incarnation: NextIncarnation,
     pub(super) shared: Shared,
-    /// The room on the disk, as the replica was told last.
+    /// The last space report that the replica was given.
     pub(super) space: Option<Space>,
     /// How many writes are known to be durable, and whether storage is known to be full.
     pub(super) durable: u64,
     pub(super) full: bool,
     /// How often the replica was told that its log cannot be read back.
     pub(super) unreadable: u64,
-    /// What is to be written, in order.
+    /// The records that wait to be written, in order.
     pub(super) records: Vec<Record>,
     /// When those go to the disk at the latest.
     pub(super) write_by: Option<Instant>,
     pub(super) submissions: mpsc::Receiver<Submission>,
-    /// Who wants to know how the replica is.
+    /// Queries, such as those for the replica's status.
     pub(super) queries: mpsc::Receiver<Query>,
     pub(super) readiness: watch::Sender<Readiness>,
-    /// True once the replica is to stop.
+    /// True once the replica must stop.
     pub(super) stop: watch::Receiver<bool>,
     pub(super) service_log: ServiceLog,
     pub(super) calls: Calls,
     pub(super) effects: Vec<Effect>,
     pub(super) counters: Counters,
-    /// When the stop ends at the latest; none before it.
+    /// The deadline of the stop; none until a stop begins.
     pub(super) stopped_by: Option<Instant>,
     /// Whether the replica was told to leave.
     pub(super) leaving: bool,
@@ -90,11 +90,11 @@ impl EventLoop {
         self.socket.local().ip()
     }
 
-    /// Runs until the stop was asked for, the calls that waited then are answered or given up, and the replica has left
-    /// its view, or cannot.
+    /// Runs until a stop was requested, the open calls are answered or abandoned, and the replica has left its view or
+    /// cannot.
     ///
     /// # Errors
-    /// See [`Failure`]: nothing works then.
+    /// See [`Failure`]. All of them are fatal.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         self.settle();
         while !self.done() {
@@ -147,10 +147,10 @@ impl EventLoop {
         [leave, self.write_by, self.removed_until].into_iter().flatten().fold(replica, Instant::min)
     }
 
-    /// Waits until there is something to do. What can be counted off later stays where it is, for `take_in`.
+    /// Waits until there is something to do. Input that `take_in` reads in bounded batches is left for it.
     async fn wait(&mut self) -> Result<Option<Submission>, Failure> {
         let running = self.stopped_by.is_none();
-        // What is rare goes first, so that a flood of the others does not hide it.
+        // Rare events go first, so that a flood of frequent ones does not starve them.
         tokio::select! {
             biased;
             () = stopped(&mut self.stop), if running => self.begin_to_stop(),
@@ -179,7 +179,7 @@ impl EventLoop {
         Ok(None)
     }
 
-    /// From now on nothing is taken from callers; what waits may end.
+    /// Stops taking new calls. The open ones can finish.
     fn begin_to_stop(&mut self) {
         self.submissions.close();
         let now = self.clock.now();
@@ -188,8 +188,8 @@ impl EventLoop {
         debug!(waiting = self.calls.waiting.len(), "answering the last calls");
     }
 
-    /// Lets the replica do what follows from what was taken in, and carries it out; then lets it send, once. What is to
-    /// be written is handed to the disk before anything is sent: the disk takes longer.
+    /// Lets the replica process its input, and carries out the effects; then lets it send, once. Writes are handed to the
+    /// disk before anything is sent, because the disk takes longer.
     fn settle(&mut self) {
         let now = self.clock.now();
         self.replica.settle(now, &mut self.effects);
@@ -224,13 +224,13 @@ impl EventLoop {
     }
 }
 
-/// Whether what a replica executes has only just happened. One that catches up executes hours in seconds, and the monitor must
-/// not take that for the present traffic.
+/// Whether the replica executes operations as they happen. A replica that catches up executes hours in seconds, and the
+/// monitor must not mistake that for current traffic.
 fn keeps_pace(readiness: &Readiness) -> bool {
     matches!(readiness, Readiness::Ready | Readiness::NotReady(Reason::ChangingView, _))
 }
 
 async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // An error means that nobody is left who could ask for it.
+    // An error means that the sender is gone, which also counts as a stop.
     stop.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
 }

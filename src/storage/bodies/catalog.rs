@@ -1,4 +1,4 @@
-//! Which body is where in which file. It is built from the files' indexes at each start, so there is no manifest.
+//! The file and offset of each body. The catalog is built from the files' indexes at each start, so there is no manifest.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use super::file::{index_len, length_of};
 use crate::types::Stub;
 
-/// So many numbers share a list. A tree with a node for each body would take twice the memory.
+/// This many body numbers share a list. A tree with a node for each body would take twice the memory.
 const BUCKET: u64 = 256;
 
 /// Where a body is.
@@ -45,7 +45,8 @@ pub(super) struct Catalog {
 }
 
 impl Catalog {
-    /// Adds a file of `length` bytes whose index names these bodies. Those that it is long enough for replace their duplicates.
+    /// Adds a file of `length` bytes whose index names these bodies. Each body that lies within that length replaces its
+    /// duplicate.
     pub(super) fn add(&mut self, file: u32, stubs: &[Stub], length: u64, is_damaged: bool) {
         let numbers = || stubs.iter().map(|stub| stub.number);
         let numbers = numbers().min().unwrap_or(0)..=numbers().max().unwrap_or(0);
@@ -79,7 +80,7 @@ impl Catalog {
         places.get(places.binary_search_by_key(&stub, |place| place.stub).ok()?).copied()
     }
 
-    /// The places that it has in a file.
+    /// The locations that point into this file.
     pub(super) fn places_in(&self, file: u32) -> Vec<Location> {
         let Some(File { numbers, .. }) = self.files.get(&file) else { return Vec::new() };
         let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
@@ -93,7 +94,7 @@ impl Catalog {
         stubs.filter(|stub| numbers.contains(&stub.number))
     }
 
-    /// Forgets a place that cannot be read. False if the body has moved meanwhile, or was forgotten.
+    /// Forgets a location that cannot be read. False if the body has moved meanwhile, or was forgotten.
     pub(super) fn forget_damaged(&mut self, damaged: Location) -> bool {
         let is_known = self.find(damaged.stub) == Some(damaged);
         if is_known {
@@ -117,7 +118,8 @@ impl Catalog {
         lost.into_iter().map(|place| place.stub).collect()
     }
 
-    /// Forgets the places that pass a test in one list: the first with numbers from `from` on. Gives where the next begins.
+    /// Forgets the locations that pass a test, in the first list with numbers from `from` on. Returns where the next list
+    /// begins.
     pub(super) fn forget_near(
         &mut self,
         from: u64,

@@ -1,5 +1,5 @@
-//! Finding damage before a body is needed (docs/internals/backlog.md, B6). Comparing lengths is cheap, and done often. Reading
-//! is not: one file is read now and then, and all of them once there is a reason.
+//! Finds damage before a body is needed (docs/internals/backlog.md, B6). Comparing lengths is cheap, and is done often.
+//! Reading is expensive: one file is read now and then, and all of them once there is a reason.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,7 +26,7 @@ impl Shared {
         self.check = Check { read: 0, total: left.values().sum(), left };
     }
 
-    /// What has damaged one file has seldom spared all others.
+    /// Also begins a check of all files: whatever damaged one file has probably damaged others.
     pub(super) fn note_damage(&mut self, stubs: impl IntoIterator<Item = Stub>) {
         self.damaged.extend(stubs);
         if self.check.left.is_empty() {
@@ -64,7 +64,7 @@ impl BodyFiles {
     /// Finds the files that have shrunk or vanished.
     ///
     /// # Errors
-    /// If the system does not tell a length.
+    /// If a file's length cannot be read.
     pub fn check_lengths(&self, disk: &impl Disk) -> io::Result<()> {
         let files: Vec<u32> = self.lock().catalog.files.keys().copied().collect();
         for number in files {

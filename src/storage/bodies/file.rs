@@ -6,8 +6,8 @@
 //! entry  number 8 | length 4 | check 8   a stub for each body, in the order of the bodies
 //! ```
 //!
-//! A start reads only the index. It is there twice, so that no single damaged sector hides all bodies. The stubs check the
-//! bodies, so a file needs no owner: any replica's file would do.
+//! A start reads only the index. It is stored twice, so that no single damaged sector hides all bodies. The stubs hold the
+//! bodies' checksums, so a file needs no owner: any replica's file would do.
 
 use std::io;
 
@@ -19,14 +19,14 @@ use crate::storage::names::UNFINISHED;
 use crate::storage::segment::{Check, check_of_contents};
 use crate::types::Stub;
 
-/// The index's check covers this, so no other format passes for this one.
+/// The index's checksum covers this, so no other format can be mistaken for this one.
 const MAGIC: &[u8; 8] = b"FTQBODY\x04";
-/// The format whose kind of check the index has.
+/// The format that selects the index's checksum algorithm.
 const FORMAT: u8 = 4;
 const ENTRY_LEN: u64 = 8 + 4 + 8;
 /// The most bodies of a file.
 pub(super) const MAX_BODIES: usize = 1 << 18;
-/// How much is written at a time, and between two syncs, in bytes. A sync of the log waits for what else is on its way.
+/// How many bytes are written at a time, and between two syncs. A sync of the log has to wait for other pending writes.
 const WRITTEN_AT_ONCE: usize = 256 << 10;
 const SYNC_EVERY: u64 = 4 << 20;
 
@@ -41,7 +41,7 @@ pub(super) fn number_of(name: &str) -> Option<(u32, bool)> {
     (name_of(number) == finished).then_some((number, finished == name))
 }
 
-/// The length of the index of so many bodies, which is also where the first body begins.
+/// The length of the index of `count` bodies, which is also where the first body begins.
 pub(super) fn index_len(count: usize) -> u64 {
     4 + count as u64 * ENTRY_LEN + 16 + 4
 }

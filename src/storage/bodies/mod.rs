@@ -33,10 +33,10 @@ use crate::types::Stub;
 
 /// The folder of these files in a data directory.
 pub(crate) const BODIES: &str = "bodies";
-/// Bodies that follow each other in a file are read together, up to so many bytes.
+/// Adjacent bodies in a file are read together, up to this many bytes.
 const READ_AT_ONCE: u32 = 1 << 20;
 
-/// A replica's body files. Clones share them, so several threads can read and write, each with a [`Disk`] of its own.
+/// A replica's body files. Clones share them, so several threads can read and write, each with its own [`Disk`].
 #[derive(Clone, Debug, Default)]
 pub struct BodyFiles {
     shared: Arc<Mutex<Shared>>,
@@ -44,7 +44,7 @@ pub struct BodyFiles {
     tidying: Arc<Mutex<()>>,
 }
 
-/// Nobody waits for a disk while it holds this.
+/// No thread waits for the disk while it holds the lock on this.
 #[derive(Debug, Default)]
 struct Shared {
     catalog: Catalog,
@@ -110,7 +110,7 @@ impl BodyFiles {
     /// Writes bodies to a new file, durably. Together they must have less than 2 GiB.
     ///
     /// # Errors
-    /// [`Error::Failed`]. [`Append::Full`] if there is no room.
+    /// [`Error::Failed`]. [`Append::Full`] if there is no space.
     pub fn store(&self, disk: &mut impl Disk, bodies: &[(Stub, Bytes)]) -> Result<Append, Error> {
         for bodies in bodies.chunks(MAX_BODIES) {
             let number = self.next_file();
@@ -153,7 +153,7 @@ impl BodyFiles {
         Ok(bodies)
     }
 
-    /// A body was not where it was looked for. A merge may have moved it, or only its neighbour is unreadable.
+    /// Retries a body that could not be read. A merge may have moved it, or only its neighbour may be unreadable.
     fn read_again(&self, disk: &impl Disk, stub: Stub) -> io::Result<Option<Bytes>> {
         loop {
             let Some(place) = self.lock().catalog.find(stub) else { return Ok(None) };
@@ -186,7 +186,7 @@ fn is_followed((one, next): (Location, Location)) -> bool {
         && one.offset / READ_AT_ONCE == next.offset / READ_AT_ONCE
 }
 
-/// The bodies at places that follow each other. None for each that is not there as its stub says.
+/// Reads the bodies at adjacent locations. None for each that is missing or does not match its stub.
 fn read_run(disk: &impl Disk, run: &[Location]) -> io::Result<Vec<Option<Bytes>>> {
     let Some(first) = run.first() else { return Ok(Vec::new()) };
     let length = run.iter().map(|place| place.stub.length as usize).sum();

@@ -18,7 +18,7 @@ pub struct SpillLimits {
     /// Beyond this, the oldest move to a file.
     above: u64,
     file_length: u64,
-    /// Beyond this, the reading fails if the disk has no room for them.
+    /// Beyond this, reading fails if the disk has no space for them.
     most: u64,
 }
 
@@ -48,7 +48,8 @@ pub struct Spilling<S, D> {
     files: BodyFiles,
     disk: D,
     limits: SpillLimits,
-    /// Why bodies were dropped that no file has. The queues are still right, but the state must replace no log.
+    /// The error that caused bodies to be dropped without a file. The queues are still right, but the state must not replace
+    /// a log.
     failure: Option<io::ErrorKind>,
 }
 
@@ -70,7 +71,7 @@ impl<S: LooseBodies, D: Disk> Spilling<S, D> {
     fn spill(&mut self) {
         while self.state.loose_bytes() > self.limits.above {
             let mut bodies = self.state.oldest_loose(self.limits.file_length);
-            // Written again, they would take the room that their deletion has made.
+            // Writing discarded bodies again would take the space that their deletion has freed.
             let is_discarded =
                 |(stub, _): &mut (Stub, _)| self.files.lock().discarded.contains(stub);
             bodies.extract_if(.., is_discarded).for_each(|(stub, _)| self.state.drop_loose(stub));

@@ -11,9 +11,9 @@ use crate::storage::disk::Disk;
 use crate::storage::error::Error;
 use crate::storage::log::Append;
 
-/// A file with less than this part of the usual length is small.
+/// A file with less than 1/`SMALL` of the usual length is small.
 const SMALL: u64 = 8;
-/// So many small files are worth a merge.
+/// This many small files are worth a merge.
 const MANY_SMALL: usize = 8;
 
 /// How files are merged.
@@ -21,7 +21,7 @@ const MANY_SMALL: usize = 8;
 pub struct Tidying {
     /// How many bytes of bodies a merged file has, about. A merge takes that much memory.
     pub file_length: u64,
-    /// Whether an eighth of garbage is worth a merge, instead of half. That is for a disk that is short of room.
+    /// Whether a file is merged once an eighth of it is garbage, instead of half. This is for a disk that is short of space.
     pub is_eager: bool,
     /// Whether damaged files stay. While a body is missing, they may have the last trace of it.
     pub keeps_damaged: bool,
@@ -79,7 +79,8 @@ impl BodyFiles {
         }
     }
 
-    /// Deletes the files that are no longer needed, and merges a few of the emptiest into one. Says whether more may follow.
+    /// Deletes the files that are no longer needed, and merges a few of the emptiest into one. Returns whether more may
+    /// follow.
     ///
     /// # Errors
     /// [`Error::Failed`].

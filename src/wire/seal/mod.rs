@@ -1,4 +1,4 @@
-//! Seals: only holders of the cluster's secret can read a datagram or make one, and each counts once.
+//! Seals: only holders of the cluster's secret can read or make a datagram, and each datagram is accepted once.
 //!
 //! ```text
 //! version 1 | key id 1 | cluster id 8 | sender 1 | incarnation 8 | counter 8 | ciphertext | tag 16
@@ -9,29 +9,29 @@
 //! secure as long as no nonce is used twice under one key, and a key seals far fewer than 2^32 datagrams. Both hold
 //! without randomness:
 //!
-//! * The key comes from the cluster's secret by HKDF-SHA256 (RFC 5869), whose info names sender, incarnation and
-//!   counter / 2^22. Different infos give independent keys, so no two senders share one, nor two lives of one
-//!   sender, and one key seals at most 2^22 datagrams. The cluster's id is in the salt: clusters that were given the
-//!   same secret by mistake share no key either.
+//! * The key comes from the cluster's secret by HKDF-SHA256 (RFC 5869), whose info names sender, incarnation and counter /
+//!   2^22. Different infos give independent keys, so no two senders share one, nor two incarnations of one sender, and one
+//!   key seals at most 2^22 datagrams. The cluster's id is in the salt: clusters that were given the same secret by mistake
+//!   share no key either.
 //! * The nonce is the counter, which never repeats within an incarnation; and an incarnation never repeats, because
 //!   it rises (durably, before anything is sent) with every start. **Two running replicas with one id, or a replica
 //!   put back to an old copy of its disk whose clock also went back, would break this**: the rule for incarnations
 //!   (docs/internals/protocol.md, D1) is a rule of secrecy, too.
 //!
-//! The receiver takes each counter once (see [`Window`]), and remembers the highest incarnation of each sender. It
-//! believes nothing before the tag verified: forged datagrams move no window, raise no incarnation, and neither put
-//! a key into the cache nor drive one out. What a flood of them costs is one key derivation each, for each secret.
+//! The receiver accepts each counter once (see [`Window`]), and remembers the highest incarnation of each sender. It trusts
+//! nothing until the tag is verified: forged datagrams move no window, raise no incarnation, and neither add a key to the
+//! cache nor evict one. Each of them costs one key derivation for each secret.
 //!
-//! While the cluster's secret is replaced there are two: the first seals, and both are tried. Counters and windows go on
-//! across the change, so no nonce repeats and no datagram counts twice, even if an old secret comes back.
+//! While the cluster's secret is replaced there are two: the first seals, and both are tried for opening. Counters and
+//! windows continue across the change, so no nonce repeats and no datagram counts twice, even if an old secret comes back.
 //!
-//! Two replicas may have been given one id. So a later incarnation from another address counts only once the present
-//! one is no longer there. Addresses are compared and never trusted: anybody can write one into a datagram.
+//! Two replicas may have been given one id. So a later incarnation from another address counts only once the current one is
+//! gone. Addresses are compared but never trusted: anybody can forge a source address.
 //!
-//! What a seal does not say, and what the replica must therefore ask of the view: that a datagram is fresh to a
-//! receiver that has just started (its window is empty, so it can be fed a recording of what its peers once sent,
-//! until the first datagram of a peer's present life arrives), and that it was meant for this receiver (one
-//! sealed datagram may be sent to all). Nor does it hide who sends how much to whom.
+//! A seal leaves two guarantees to the view. It does not prove that a datagram is fresh to a receiver that has just started:
+//! its window is empty, so recorded datagrams can be replayed to it until the first one from the peer's current incarnation
+//! arrives. And it does not prove that a datagram was meant for this receiver: one sealed datagram can be sent to all. Nor
+//! does a seal hide who sends how much to whom.
 
 mod window;
 
@@ -49,10 +49,10 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::types::{Incarnation, Level, MAX_SLOTS, Member, ReplicaId};
 
 /// The versions of the datagram format that are opened. Version 7 can carry operations of `Queues`, and version 8 has the
-/// chunks of transfers. A replica of the release before opens all but the last.
+/// chunks of transfers. A replica of the previous release opens all but the last.
 const VERSIONS: [u8; 3] = [FIRST_VERSION, 7, 8];
 const FIRST_VERSION: u8 = 6;
-/// What stands in the version's place in a notice (see `notice.rs`): replicas that know none drop it unread.
+/// The version byte of a notice (see `notice.rs`). Replicas that do not know notices drop it unread.
 pub(super) const NOTICE: u8 = FIRST_VERSION | 0x80;
 
 const PREFIX_LEN: usize = 1 + 1 + 8 + 1 + 8 + 8;
@@ -87,13 +87,13 @@ pub struct ClusterKey {
     key_id: u8,
     cluster: ClusterId,
     root: hkdf::Prk,
-    /// Of a second secret, which only opens.
+    /// The root of a second secret, which is used only for opening.
     second: Option<hkdf::Prk>,
 }
 
 impl ClusterKey {
-    /// The key of a cluster from its secret: at least 32 bytes of a random source (HKDF does not make a weak
-    /// password strong). `key_id` tells the secrets of one cluster apart when they are changed.
+    /// The key of a cluster from its secret: at least 32 random bytes (HKDF does not make a weak password strong). `key_id`
+    /// tells the secrets of one cluster apart when they are changed.
     pub fn new(key_id: u8, secret: &[u8], cluster: ClusterId) -> Self {
         Self { key_id, cluster, root: root_of(secret, cluster), second: None }
     }
@@ -109,7 +109,7 @@ impl ClusterKey {
         derive(&self.root, sender, incarnation, key_number)
     }
 
-    /// Tries each secret. Gives the body, and the key that opened it.
+    /// Tries each secret. Returns the body, and the key that opened it.
     fn decrypt(
         &self,
         fields: &Prefix,
@@ -146,7 +146,7 @@ fn derive(
     LessSafeKey::new(UnboundKey::from(key))
 }
 
-/// What stands in clear at the head of a datagram.
+/// The unencrypted head of a datagram.
 #[derive(Clone, Copy)]
 struct Prefix {
     version: u8,
@@ -203,7 +203,7 @@ pub struct Sealer {
 }
 
 impl Sealer {
-    /// The sealer of `sender` in this life. **At most one may ever be made for a sender and an incarnation**: two
+    /// The sealer of `sender` in this incarnation. **At most one may ever be made for a sender and an incarnation**: two
     /// would use one nonce twice.
     pub fn new(cluster_key: &ClusterKey, sender: ReplicaId, incarnation: Incarnation) -> Self {
         Self {
@@ -231,12 +231,12 @@ impl Sealer {
         self.prefix.sender
     }
 
-    /// In which life.
+    /// The sender's incarnation.
     pub fn incarnation(&self) -> Incarnation {
         self.prefix.incarnation
     }
 
-    /// Seals further datagrams so that replicas of the release before open them, too, or so that they do not.
+    /// Chooses the version of further datagrams: the newest one if `new`, otherwise one that the previous release opens too.
     pub fn speak_new(&mut self, new: bool) {
         let [_, old, newest] = VERSIONS;
         self.prefix.version = if new { newest } else { old };
@@ -247,7 +247,7 @@ impl Sealer {
         self.prefix.counter
     }
 
-    /// The datagram of a body: as much longer than it as a seal takes.
+    /// Seals a body. The datagram is `SEAL_LEN` bytes longer.
     pub fn seal(&mut self, body: &[u8]) -> Bytes {
         let mut datagram = Vec::with_capacity(body.len() + SEAL_LEN);
         self.begin(&mut datagram);
@@ -256,8 +256,8 @@ impl Sealer {
         Bytes::from(datagram)
     }
 
-    /// Appends the beginning of the next datagram. Its body follows, and then exactly one [`Self::finish`]: a second one would use
-    /// the nonce again.
+    /// Appends the beginning of the next datagram. Its body follows, and then exactly one [`Self::finish`]: a second one
+    /// would use the nonce again.
     pub(super) fn begin(&mut self, out: &mut Vec<u8>) {
         let previous = self.prefix.key_number();
         self.prefix.counter += 1;
@@ -279,7 +279,7 @@ impl Sealer {
         out.extend_from_slice(tag.as_ref());
     }
 
-    /// The same for a notice.
+    /// Seals the body of a notice.
     pub(super) fn seal_notice(&mut self, body: &[u8]) -> Bytes {
         let version = std::mem::replace(&mut self.prefix.version, NOTICE);
         let notice = self.seal(body);
@@ -288,12 +288,12 @@ impl Sealer {
     }
 }
 
-/// The inside of a datagram whose seal holds.
+/// The contents of an authentic datagram.
 #[derive(Debug)]
 pub struct Opened {
     /// Who sealed it.
     pub sender: ReplicaId,
-    /// In which of its lives.
+    /// The sender's incarnation.
     pub incarnation: Incarnation,
     /// The level of operations that its sender knows at least, by the datagram's version.
     pub level: Level,
@@ -311,12 +311,12 @@ pub struct Opener {
     peers: Vec<Option<Peer>>,
     /// The memory of the last body, which is used again once that is dropped.
     buffer: BytesMut,
-    /// For the planted bug: datagrams that came before are opened again.
+    /// For the planted bug: replayed datagrams are accepted.
     #[cfg(feature = "planted-bugs")]
     pub accept_replays: bool,
 }
 
-/// The inside of a notice whose seal holds.
+/// The contents of an authentic notice.
 pub(super) struct OpenedNotice {
     pub(super) sender: ReplicaId,
     pub(super) incarnation: Incarnation,
@@ -333,11 +333,11 @@ struct Peer {
     address: IpAddr,
     /// What was seen of this incarnation.
     window: Window,
-    /// The same for its notices about paths. The parts of a datagram have later counters than the datagram, and must not push it
-    /// out of `window`.
+    /// The same for its notices about paths. The parts of a datagram have later counters than the datagram, and must not
+    /// push it out of `window`.
     notices: Window,
-    /// The keys of this incarnation last used, the one of number n at n % 2. The window is shorter than a key's
-    /// life, so it never wants more than two neighbours at a time.
+    /// The last used keys of this incarnation, with key number n at index n % 2. The window spans fewer counters than a key
+    /// does, so at most two adjacent keys are needed at a time.
     keys: [Option<KeptKey>; 2],
 }
 
@@ -383,11 +383,11 @@ impl Opener {
         Some((peer.incarnation, peer.address))
     }
 
-    /// The inside of a datagram, once for each datagram. `from` is where it came from; `is_there` says whether the
-    /// present incarnation of a sender is surely still there.
+    /// Opens a datagram, at most once. `from` is its source address. `is_there` says whether the current incarnation of a
+    /// sender is certainly still running.
     ///
     /// # Errors
-    /// Says why it is to be dropped; then nothing has changed.
+    /// Why it must be dropped. Nothing has changed then.
     pub fn open(
         &mut self,
         datagram: &[u8],
@@ -418,10 +418,10 @@ impl Opener {
                 }
             };
 
-        // The tag verified: from here on the datagram is its sender's, and may change what is known of it.
+        // The tag is verified: from here on the datagram is authentic, and can change what is known about its sender.
         let Prefix { sender, incarnation, counter, .. } = fields;
         if let Some(present) = peer.as_ref().filter(|peer| peer.incarnation < incarnation) {
-            // A later tenure is no rival: the cluster gave it the place.
+            // A later generation is no rival: the cluster gave it the slot.
             let is_same_generation = present.incarnation.generation() == incarnation.generation();
             if is_same_generation && present.address != from && is_there(sender) {
                 return Err(Dropped::IdInUse(Rival { id: sender, incarnation, number: counter }));
@@ -438,7 +438,7 @@ impl Opener {
         Ok(Opened { sender, incarnation, level, body })
     }
 
-    /// The inside of a notice. It changes nothing of what is known of its sender, and is opened each time that it comes.
+    /// Opens a notice. That changes nothing that is known about its sender, so a replayed notice opens again.
     pub(super) fn open_notice(&self, datagram: &[u8]) -> Result<OpenedNotice, Dropped> {
         let (prefix, sealed) = split(datagram).map_err(Dropped::Malformed)?;
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
@@ -448,8 +448,8 @@ impl Opener {
         Ok(OpenedNotice { sender, incarnation, number, body })
     }
 
-    /// Lets an opened notice with this counter count once, and only if it is from the present incarnation of its sender. Returns
-    /// whether it counts. It does not before the first ordinary datagram of that incarnation.
+    /// Accepts an opened notice with this counter once, and only from the current incarnation of its sender. Returns whether
+    /// it is accepted, which it is not before the first ordinary datagram of that incarnation.
     ///
     /// # Errors
     /// When it came before, or is from an earlier incarnation.
@@ -473,7 +473,8 @@ impl Opener {
         }
     }
 
-    /// Whether it may be for this replica from another one of its cluster, if it says the truth.
+    /// Checks that the prefix, which is not authenticated yet, has a known version and names another replica of this
+    /// cluster.
     fn check_address(
         &self,
         prefix: &Prefix,
@@ -507,7 +508,7 @@ impl Peer {
         }
     }
 
-    /// Whether the datagram may be one that was not here before.
+    /// Rejects a datagram that is replayed, too late, or from an old incarnation.
     fn check_unseen(&self, prefix: &Prefix) -> Result<(), Dropped> {
         match prefix.incarnation.cmp(&self.incarnation) {
             Ordering::Less => Err(Dropped::OldIncarnation),

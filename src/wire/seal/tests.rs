@@ -1,4 +1,4 @@
-//! A datagram counts once, from its sender, whole; anything else changes nothing.
+//! A datagram is accepted once, and only if it is authentic and unchanged. Any other one changes no state.
 
 use std::net::Ipv4Addr;
 
@@ -34,7 +34,7 @@ fn sealer_at(counter: u64) -> Sealer {
     sealer
 }
 
-/// Opens a datagram that came from where all do.
+/// Opens a datagram from the usual address.
 fn open(opener: &mut Opener, datagram: &[u8]) -> Result<Opened, Dropped> {
     opener.open(datagram, HERE, |_| true)
 }
@@ -135,7 +135,7 @@ fn a_new_life_ends_the_old_one() {
         assert_eq!(dropped(&mut opener, datagram), Dropped::OldIncarnation);
     }
     assert_eq!(dropped(&mut opener, &born), Dropped::Replayed);
-    // Its counters start anew, and another sender's life is its own affair.
+    // Its counters start again, and other senders are not affected.
     assert!(open(&mut opener, &new.seal(b"5")).is_ok());
     assert!(open(&mut opener, &sealer(ReplicaId(2), INCARNATION).seal(b"6")).is_ok());
 }
@@ -154,16 +154,16 @@ fn a_later_incarnation_elsewhere_waits_until_the_present_one_is_gone() {
         assert_eq!(dropped, Dropped::IdInUse(rival));
         assert!(knowledge(&opener) == before, "a refused datagram changed something");
     }
-    // Forged ones say nothing of anybody.
+    // A forged datagram is not reported as a rival.
     let mut forged = refused.to_vec();
     forged[PREFIX_LEN] ^= 1;
     assert_eq!(opener.open(&forged, ELSEWHERE, there).unwrap_err(), Dropped::BadTag);
 
-    // The present one may move. Where it is now, its next incarnation is known for it.
+    // The current incarnation can move. A later one from its new address is accepted as its successor.
     assert!(opener.open(&present.seal(b"3"), ELSEWHERE, there).is_ok());
     assert_eq!(opener.present(SENDER), Some((INCARNATION, ELSEWHERE)));
     assert!(opener.open(&refused, ELSEWHERE, there).is_ok());
-    // One that is gone is in nobody's way.
+    // An incarnation that is gone does not block a later one.
     let mut last = sealer(SENDER, Incarnation(9));
     assert!(opener.open(&last.seal(b"4"), HERE, there).is_err());
     assert!(opener.open(&last.seal(b"5"), HERE, gone).is_ok());
@@ -270,7 +270,7 @@ fn no_byte_of_a_datagram_may_be_missing_or_added() {
     assert!(open(&mut opener, &largest).is_ok());
 }
 
-/// Forged prefixes of every kind: later lives, counters far ahead, other keys' numbers.
+/// Forged prefixes of every kind: later incarnations, counters far ahead, other keys' numbers.
 #[test]
 fn a_flood_of_junk_moves_no_window_and_evicts_no_key() {
     let mut random = Random::new(2);
@@ -319,10 +319,10 @@ fn keys_change_in_passing() {
     }
     assert!(open(&mut opener, &sealer_at(2 * KEY_LIFETIME).seal(b"body")).is_ok());
     assert_eq!(kept_keys(&opener), [Some(2), Some(1)]);
-    // A receiver that heard nothing for several keys' lives catches up.
+    // A receiver that missed several keys catches up.
     assert!(open(&mut opener, &sealer_at(9 * KEY_LIFETIME + 5).seal(b"body")).is_ok());
     assert_eq!(kept_keys(&opener), [Some(2), Some(9)]);
-    // A new life begins with its own keys, not with numbers that happen to be the same.
+    // A new incarnation starts with its own keys, even if their numbers are the same.
     assert!(open(&mut opener, &self::sealer(SENDER, Incarnation(8)).seal(b"body")).is_ok());
     assert_eq!(kept_keys(&opener), [Some(0), None]);
 }
@@ -341,7 +341,7 @@ fn a_secret_is_replaced_in_three_steps_and_then_opens_nothing() {
         assert_eq!(dropped(&mut opener, &before), Dropped::Replayed);
         open(&mut opener, &sealer.seal(b"both have taken the step")).unwrap();
     }
-    // Not even by a key that the opener has kept.
+    // Another secret does not open, even if the opener had cached its key.
     opener.rekey(&cluster_key());
     assert_eq!(dropped(&mut opener, &sealer.seal(b"")), Dropped::BadTag);
 }

@@ -1,4 +1,4 @@
-//! Which datagrams of one incarnation of a sender were here before.
+//! The replay window: which datagrams of one incarnation of a sender have arrived before.
 
 /// How many counters below the highest one are remembered. Datagrams overtaken by more than this many others are
 /// dropped as late; at 1,400 bytes each these are more than 5 MB in flight.

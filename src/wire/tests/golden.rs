@@ -1,5 +1,5 @@
-//! The format, byte by byte. Replicas of two versions of the program talk to each other while a cluster is upgraded:
-//! whoever changes what is here must raise the format's version.
+//! The format, byte by byte. Replicas of two versions of the program talk to each other while a cluster is upgraded, so any
+//! change here must raise the format's version.
 
 use super::*;
 use crate::test_tools::{hex, unhex};

@@ -102,7 +102,7 @@ fn a_header_that_breaks_a_limit_is_malformed() {
     assert!(matches!(open(&mut pair.opener, &datagram), Err(Dropped::MalformedBody(_))));
 }
 
-/// What no receiver takes, no sender makes: it would be sent again and again.
+/// A sender must not write what no receiver accepts: it would be resent forever.
 #[test]
 fn a_chunk_that_breaks_a_limit_is_not_written() {
     let names = |count| vec![name(0, 1, 1); count];
@@ -164,7 +164,7 @@ fn a_chunk_that_breaks_a_limit_is_not_written() {
     }
 }
 
-/// What is told of views and logs contradicts itself.
+/// Chunks whose views and logs contradict themselves.
 #[test]
 fn a_log_that_cannot_be_is_malformed() {
     let mut pair = Pair::new();
@@ -236,7 +236,7 @@ fn junk_never_panics_and_has_one_meaning() {
     assert!(accepted > 1_000, "the mutations are too wild to test anything: {accepted}");
 }
 
-/// The same through the seal: nothing of a datagram that was changed on its way gets in.
+/// The same through the seal: a datagram that was changed in transit is dropped as a whole.
 #[test]
 fn changed_datagrams_are_dropped() {
     let mut random = Random::new(3);

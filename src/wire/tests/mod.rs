@@ -1,4 +1,4 @@
-//! Datagrams there and back: packed, sealed, opened, and refused where they break a rule.
+//! Round trips of datagrams: packed, sealed, opened, and refused if they break a rule.
 
 mod golden;
 mod hostile;
@@ -51,7 +51,7 @@ impl Pair {
     }
 }
 
-/// The bytes of a datagram's inside.
+/// The bytes of a datagram's body.
 fn body(header: &Header, chunks: &[Chunk]) -> Vec<u8> {
     let mut body = Vec::new();
     encode::header(header, &mut body);
@@ -328,7 +328,7 @@ fn a_replayed_datagram_is_dropped() {
     assert_eq!(open(&mut pair.opener, &datagrams[0]), Err(Dropped::Replayed));
 }
 
-/// A payload stays in the log for long, and the datagram it came in with it, unless it is copied.
+/// A payload stays in the log for a long time. Unless it is copied, it pins the datagram that it came in.
 #[test]
 fn a_payload_does_not_hold_on_to_its_datagram() {
     let mut random = Random::new(3);

@@ -42,7 +42,7 @@ fn a_message_its_number_and_an_ack_share_a_datagram_at_the_greatest_numbers() {
     for max_datagram in [MIN_MAX_DATAGRAM, 1_400, 8_900, MAX_DATAGRAM] {
         let chunks = |payload| [longest_data(payload), longest_sequence(), longest_ack()];
         let payload = max_payload(max_datagram);
-        // Full to the last byte: `max_payload` gives nothing away.
+        // Full to the last byte: `max_payload` wastes nothing.
         assert_eq!(lengths(&longest_header(), &chunks(payload), max_datagram), [max_datagram]);
         if max_datagram < MAX_DATAGRAM {
             assert_eq!(lengths(&longest_header(), &chunks(payload + 1), max_datagram).len(), 2);
@@ -151,7 +151,7 @@ fn datagrams_are_filled_in_order() {
             let (these, others) = rest.split_at(packed.len());
             assert_eq!(packed, these);
             rest = others;
-            // The next one had no room here: in this order there is no way with fewer datagrams.
+            // The next chunk did not fit here, so this order cannot be packed into fewer datagrams.
             if let Some(next) = rest.first() {
                 let with_next = body(&header, &[these, std::slice::from_ref(next)].concat());
                 assert!(with_next.len() + seal::SEAL_LEN > MIN_MAX_DATAGRAM);
