@@ -34,10 +34,10 @@ impl<T> Blocks<T> {
     }
 
     /// The element at this index.
-    pub(crate) fn get(&self, place: usize) -> Option<&T> {
-        match place.checked_sub(self.head.len()) {
-            None => self.head.get(place),
-            Some(place) => self.rest.get(place / Self::BLOCK)?.get(place % Self::BLOCK),
+    pub(crate) fn get(&self, index: usize) -> Option<&T> {
+        match index.checked_sub(self.head.len()) {
+            None => self.head.get(index),
+            Some(index) => self.rest.get(index / Self::BLOCK)?.get(index % Self::BLOCK),
         }
     }
 
@@ -47,15 +47,15 @@ impl<T> Blocks<T> {
     }
 
     /// Splits off the elements from this index on. The index is at most the length.
-    pub(crate) fn split_off(&mut self, place: usize) -> Self {
-        let Some(place) = place.checked_sub(self.head.len()) else {
-            let (head, rest) = (self.head.split_off(place), std::mem::take(&mut self.rest));
+    pub(crate) fn split_off(&mut self, index: usize) -> Self {
+        let Some(index) = index.checked_sub(self.head.len()) else {
+            let (head, rest) = (self.head.split_off(index), std::mem::take(&mut self.rest));
             shrink(&mut self.head);
             return Self { head, rest };
         };
-        let mut rest = self.rest.split_off(place / Self::BLOCK);
+        let mut rest = self.rest.split_off(index / Self::BLOCK);
         let mut before = rest.pop_front().unwrap_or_default();
-        let head = before.split_off(place % Self::BLOCK);
+        let head = before.split_off(index % Self::BLOCK);
         // The part that is split off gets new buffers. The part that stays would keep the capacity of the whole.
         shrink(&mut self.rest);
         shrink(&mut before);
@@ -165,8 +165,8 @@ mod tests {
         for _ in 0..300 {
             let kind = random.below(4);
             if random.below(4) == 0 {
-                let place = random.index(model.len() + 1);
-                let (end, model_end) = (blocks.split_off(place), model.split_off(place));
+                let index = random.index(model.len() + 1);
+                let (end, model_end) = (blocks.split_off(index), model.split_off(index));
                 assert!(end.iter().eq(&model_end) && blocks.iter().eq(&model));
                 assert_eq!(end.len(), model_end.len());
                 assert_bounds(&end);
@@ -185,8 +185,8 @@ mod tests {
                     }
                 }
                 assert_eq!(blocks.len(), model.len());
-                let place = usize::try_from(random.below(model.len() as u64 + 2)).unwrap();
-                assert_eq!(blocks.get(place), model.get(place));
+                let index = usize::try_from(random.below(model.len() as u64 + 2)).unwrap();
+                assert_eq!(blocks.get(index), model.get(index));
             }
             assert!(blocks.iter().eq(&model));
             assert_bounds(&blocks);

@@ -87,7 +87,7 @@ impl<'a> Reader<'a> {
     /// A varint in its shortest form.
     pub(crate) fn varint(&mut self) -> Result<u64, Malformed> {
         let mut value = 0;
-        for shift in (0..MAX_VARINT_LEN).map(|place| place * 7) {
+        for shift in (0..MAX_VARINT_LEN).map(|position| position * 7) {
             let byte = self.u8()?;
             let bits = u64::from(byte & 0x7f);
             if (bits << shift) >> shift != bits {

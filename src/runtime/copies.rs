@@ -50,7 +50,7 @@ pub(super) enum CopyResult {
 /// The event loop's side of the thread, which ends when this is dropped.
 pub(super) struct CopyThread {
     jobs: Sender<(Job, Option<OwnedSemaphorePermit>)>,
-    loans: Arc<Semaphore>,
+    read_permits: Arc<Semaphore>,
     done: mpsc::Receiver<CopyResult>,
     /// Whether there may be files of a copy.
     has_files: bool,
@@ -70,13 +70,13 @@ impl CopyThread {
         thread::Builder::new()
             .name("copies".to_owned())
             .spawn(move || given.iter().try_for_each(|(job, _permit)| worker.work(job)))?;
-        Ok(Self { jobs, loans: Arc::new(Semaphore::new(WAITING)), done, has_files: true })
+        Ok(Self { jobs, read_permits: Arc::new(Semaphore::new(WAITING)), done, has_files: true })
     }
 
     /// Submits a job. A read request is dropped if too many wait; the replica bounds the other jobs itself.
     pub(super) fn give(&mut self, job: Job) {
         self.has_files |= matches!(job, Job::Keep { .. });
-        let permit = Arc::clone(&self.loans).try_acquire_owned().ok();
+        let permit = Arc::clone(&self.read_permits).try_acquire_owned().ok();
         if permit.is_some() || !matches!(job, Job::ServeCopy { .. } | Job::ServeBody { .. }) {
             // If the thread has ended, `done` panics.
             self.jobs.send((job, permit)).ok();

@@ -39,18 +39,17 @@ impl EventLoop {
                 == Some(ExitReason::Removed { configuration: list.number })
         {
             list.in_force = true;
-            list.slots.retain(|place| place.wanted);
-            list.slots.iter_mut().for_each(|place| place.votes = true);
+            list.slots.retain(|slot| slot.wanted);
+            list.slots.iter_mut().for_each(|slot| slot.votes = true);
         }
     }
 
     /// Adds the endpoints of the present replicas to the refusal of a removed one.
     pub(super) fn name_endpoints(&self, refusal: &mut Refusal) {
         if let Refusal::Unavailable { reason: Unavailable::Removed, detail, .. } = refusal {
-            let places = self.replica.report(self.clock.now()).configuration.slots;
-            let others =
-                places.into_iter().filter(|it| it.wanted && it.id != self.recipe.config.id);
-            let endpoints: Vec<_> = others.filter_map(|place| place.endpoint).collect();
+            let slots = self.replica.report(self.clock.now()).configuration.slots;
+            let others = slots.into_iter().filter(|it| it.wanted && it.id != self.recipe.config.id);
+            let endpoints: Vec<_> = others.filter_map(|slot| slot.endpoint).collect();
             if !endpoints.is_empty() {
                 *detail += &format!("; the cluster is at {}", endpoints.join(","));
             }

@@ -156,13 +156,13 @@ impl Links {
 
     /// The link to a peer. It is opened again if the peer has moved.
     fn link(&mut self, to: ReplicaId, target: SocketAddr) -> io::Result<&mut Link> {
-        let place = &mut self.links[to.index()];
-        if place.as_ref().is_some_and(|link| link.target != target) {
-            *place = None;
+        let slot = &mut self.links[to.index()];
+        if slot.as_ref().is_some_and(|link| link.target != target) {
+            *slot = None;
         }
-        match place {
+        match slot {
             Some(link) => Ok(link),
-            None => Ok(place.insert(Link::open(self.from, to, target, &self.report)?)),
+            None => Ok(slot.insert(Link::open(self.from, to, target, &self.report)?)),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 
-use super::disk::{Folder, patiently};
+use super::disk::{Folder, retry_unreadable};
 use super::error::{Error, is_full};
 
 /// The lock file.
@@ -85,7 +85,7 @@ impl DataDirectory {
             let detail = format!("it has {length} bytes, more than the {limit} that it may have");
             return Err(Error::Damaged { path, detail });
         }
-        patiently(|| fs::read(&path)).map(Some).map_err(failed)
+        retry_unreadable(|| fs::read(&path)).map(Some).map_err(failed)
     }
 
     /// Replaces a file atomically and durably: after a power cut it holds the old or the new contents, and the new ones once

@@ -136,12 +136,12 @@ impl Disk for Folder {
     }
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        patiently(|| self.read_once(name))
+        retry_unreadable(|| self.read_once(name))
     }
 
     fn read_at(&self, name: &str, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         let file = File::open(self.path.join(name))?;
-        patiently(|| read_once_at(&file, offset, length))
+        retry_unreadable(|| read_once_at(&file, offset, length))
     }
 
     fn length(&self, name: &str) -> io::Result<u64> {
@@ -206,7 +206,7 @@ pub(super) fn is_unreadable(error: &io::Error) -> bool {
 }
 
 /// Reads, and retries a few times after EIO.
-pub(super) fn patiently<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+pub(super) fn retry_unreadable<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     for _ in 0..READ_AGAIN {
         match read() {
             Err(error) if is_unreadable(&error) => thread::sleep(READ_AGAIN_AFTER),
@@ -243,13 +243,13 @@ mod tests {
     #[test]
     fn what_can_be_read_again_is_read() {
         let mut left = 2;
-        let read = patiently(|| {
+        let read = retry_unreadable(|| {
             left -= 1;
             if left > 0 { Err(unreadable()) } else { Ok(7) }
         });
         assert_eq!(read.unwrap(), 7);
         let mut tries = 0;
-        let absent: io::Result<()> = patiently(|| {
+        let absent: io::Result<()> = retry_unreadable(|| {
             tries += 1;
             Err(io::ErrorKind::NotFound.into())
         });

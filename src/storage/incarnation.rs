@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn lives_rise_whatever_the_clock_says() {
+    fn incarnations_rise_whatever_the_clock_says() {
         let temporary = tempfile::tempdir().unwrap();
         let directory = DataDirectory::open(temporary.path()).unwrap();
         let next = |now| begin(&directory, &owner(), now).unwrap().0;
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_that_is_put_back_leads_to_another_life() {
+    fn a_restored_copy_of_the_file_leads_to_another_incarnation() {
         let temporary = tempfile::tempdir().unwrap();
         let directory = DataDirectory::open(temporary.path()).unwrap();
         // The clock was ahead once.
@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tenure_lasts_whatever_the_clock_says() {
+    fn a_generation_lasts_whatever_the_clock_says() {
         let temporary = tempfile::tempdir().unwrap();
         let directory = DataDirectory::open(temporary.path()).unwrap();
         assert_eq!(begin(&directory, &owner(), u64::MAX).unwrap().generation(), 0);

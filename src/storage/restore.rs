@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_begins_its_next_life_with_what_was_restored() {
+    fn the_next_incarnation_begins_with_what_was_restored() {
         let temporary = tempfile::tempdir().unwrap();
         let path = temporary.path().join("deep/r1");
         restore(&path, &owner(), 70, &replacement()).unwrap();

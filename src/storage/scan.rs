@@ -307,6 +307,6 @@ fn durable_later(at: Position, file: &mut Buffered<'_, impl Disk>) -> Result<boo
 
 fn slice(bytes: &[u8], from: u64, to: u64) -> &[u8] {
     let length = bytes.len();
-    let place = |offset: u64| usize::try_from(offset).unwrap_or(length).min(length);
-    bytes.get(place(from)..place(to).max(place(from))).unwrap_or_default()
+    let index = |offset: u64| usize::try_from(offset).unwrap_or(length).min(length);
+    bytes.get(index(from)..index(to).max(index(from))).unwrap_or_default()
 }

@@ -155,7 +155,7 @@ pub(super) fn finish_batch(
     chain: Check,
     batch: &mut [u8],
 ) -> Check {
-    let (room, records) = batch.split_at_mut(BATCH_HEADER_LEN);
+    let (reserved, records) = batch.split_at_mut(BATCH_HEADER_LEN);
     let mut header = Vec::with_capacity(BATCH_HEADER_LEN);
     let mut writer = Writer::new(&mut header);
     writer.bytes(&BATCH_MAGIC);
@@ -166,7 +166,7 @@ pub(super) fn finish_batch(
     writer.bytes(&check_of_contents(format, &[records]));
     let check = check_of_header(at, &header);
     header.extend_from_slice(&check);
-    room.copy_from_slice(&header);
+    reserved.copy_from_slice(&header);
     check
 }
 

@@ -96,10 +96,12 @@ const _: () = assert!(COPY_LEN < SEQUENCE_LEN + ACK_LEN);
 const _: () = assert!(NUMBER_LEN + VIEW_NUMBER_LEN + 1 < SEQUENCE_LEN + ACK_LEN);
 
 // Any chunk but DATA fits one datagram, and a payload can fill at least three quarters of one.
-const ROOM: usize = MIN_MAX_DATAGRAM - SEAL_LEN - HEADER_LEN;
-const _: () = assert!(NACK_LEN <= ROOM && HEARTBEAT_LEN <= ROOM && NEW_VIEW_LEN <= ROOM);
-const _: () = assert!(PROMISE_LEN <= ROOM && SUMMARY_LEN <= ROOM && KNOWN_LEN <= ROOM);
-const _: () = assert!(CONFIGURATION_LEN <= ROOM);
+const CHUNK_SPACE: usize = MIN_MAX_DATAGRAM - SEAL_LEN - HEADER_LEN;
+const _: () =
+    assert!(NACK_LEN <= CHUNK_SPACE && HEARTBEAT_LEN <= CHUNK_SPACE && NEW_VIEW_LEN <= CHUNK_SPACE);
+const _: () =
+    assert!(PROMISE_LEN <= CHUNK_SPACE && SUMMARY_LEN <= CHUNK_SPACE && KNOWN_LEN <= CHUNK_SPACE);
+const _: () = assert!(CONFIGURATION_LEN <= CHUNK_SPACE);
 const _: () = assert!(max_payload(MIN_MAX_DATAGRAM) >= MIN_MAX_DATAGRAM * 3 / 4);
 // Counts take one byte.
 const _: () =

@@ -300,10 +300,10 @@ fn batch(
 
 fn commit(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<JobOp, Malformed> {
     let acks = list_of_numbers(reader, MAX_IDS)?;
-    let (mut pushes, mut room) = (Vec::new(), MAX_ITEMS);
+    let (mut pushes, mut items_left) = (Vec::new(), MAX_ITEMS);
     for _ in 0..reader.count(MAX_NAMES)? {
-        let batch = batch(reader, room, message)?;
-        room -= batch.items.len();
+        let batch = batch(reader, items_left, message)?;
+        items_left -= batch.items.len();
         pushes.push(batch);
     }
     at_least_one(acks.len() + pushes.len())?;

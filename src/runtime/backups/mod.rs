@@ -49,7 +49,7 @@ const PART_OVERHEAD: u64 = 25;
 /// Makes backups of a replica that runs in this process, one at a time. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Backups {
-    place: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     source: Arc<Source>,
 }
 
@@ -82,7 +82,7 @@ impl Backups {
     pub(crate) fn new(path: &Path, cluster: String, replica: ReplicaId) -> Self {
         let owner = Owner { cluster, replica };
         let source = Source { disk: Folder::new(path), owner, timeout: TIMEOUT };
-        Self { place: Arc::new(Semaphore::new(1)), source: Arc::new(source) }
+        Self { permits: Arc::new(Semaphore::new(1)), source: Arc::new(source) }
     }
 
     /// The same with a timeout of zero for the log to record what is delivered.
@@ -97,7 +97,7 @@ impl Backups {
 
     /// The right to make a backup; none while one is being made.
     pub(crate) fn take_place(&self) -> Option<BackupPermit> {
-        let permit = Arc::clone(&self.place).try_acquire_owned().ok()?;
+        let permit = Arc::clone(&self.permits).try_acquire_owned().ok()?;
         Some(BackupPermit { permit, source: Arc::clone(&self.source) })
     }
 }
@@ -396,8 +396,8 @@ impl PieceWriter<'_> {
 
 impl io::Write for PieceWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let room = PIECE - self.piece.len();
-        let taken = bytes.len().min(room);
+        let space_left = PIECE - self.piece.len();
+        let taken = bytes.len().min(space_left);
         self.piece.extend_from_slice(&bytes[..taken]);
         if self.piece.len() == PIECE {
             self.hand_over()?;

@@ -146,7 +146,7 @@ fn a_log_that_does_not_say_so_or_is_damaged_is_told() {
 }
 
 #[test]
-fn whoever_hangs_up_in_the_middle_makes_room_for_another() {
+fn a_caller_that_hangs_up_midway_releases_the_permit() {
     let mut running = Running::new();
     running.deliver();
     let backups = running.backups();

@@ -151,7 +151,7 @@ async fn what_came_during_a_sync_shares_the_next_one() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_told_once_and_tried_until_there_is_room() {
+async fn a_full_disk_is_reported_once_and_retried_until_there_is_space() {
     let store = TestStore::default();
     store.fill(true);
     let mut disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
@@ -167,8 +167,8 @@ async fn a_full_disk_is_told_once_and_tried_until_there_is_room() {
     tokio::time::timeout(LONG, tried).await.unwrap();
     assert!(!disk.progress.has_changed().unwrap(), "it was told again");
     store.fill(false);
-    let room = until(&mut disk, |progress| !progress.full).await;
-    assert_eq!(room.writes, 3);
+    let resumed = until(&mut disk, |progress| !progress.full).await;
+    assert_eq!(resumed.writes, 3);
     disk.end().await.unwrap();
     assert!(store.state().snapshots.is_empty(), "a snapshot could fill the disk again");
 }
@@ -195,7 +195,7 @@ async fn a_snapshot_that_overtook_waiting_writes_is_made_again() {
 
 /// Otherwise the replica's first heartbeats claim space that it lacks.
 #[tokio::test]
-async fn the_room_is_known_from_the_start() {
+async fn the_free_space_is_known_from_the_start() {
     let store = TestStore::default();
     store.state().space.free = 7;
     let mut disk = DiskThread::start(store, Durability::Fsync).unwrap();
@@ -204,7 +204,7 @@ async fn the_room_is_known_from_the_start() {
 
 /// An idle thread would check only once a second.
 #[tokio::test]
-async fn room_that_another_thread_has_taken_is_told_at_once() {
+async fn space_that_another_thread_has_used_is_reported_at_once() {
     let store = TestStore::default();
     let mut disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
     let files = async {
@@ -234,8 +234,8 @@ async fn a_disk_that_is_full_only_at_the_sync_is_a_full_disk() {
     };
     tokio::time::timeout(LONG, tried).await.unwrap();
     store.state().full_at_sync = false;
-    let room = until(&mut disk, |progress| !progress.full).await;
-    assert_eq!(room.writes, 2);
+    let resumed = until(&mut disk, |progress| !progress.full).await;
+    assert_eq!(resumed.writes, 2);
     disk.end().await.unwrap();
     let done = store.done();
     let (tries, rest): (Vec<_>, Vec<_>) =
@@ -245,7 +245,7 @@ async fn a_disk_that_is_full_only_at_the_sync_is_a_full_disk() {
 
 /// The mark must stay: without it, acked writes that never reached the disk would seem to be there.
 #[tokio::test]
-async fn async_that_ends_without_room_leaves_its_mark() {
+async fn async_that_ends_without_space_leaves_its_mark() {
     let store = TestStore::default();
     store.state().full_at_sync = true;
     let mut disk = DiskThread::start(store.clone(), Durability::Async).unwrap();
@@ -259,7 +259,7 @@ async fn async_that_ends_without_room_leaves_its_mark() {
 
 /// Nothing can be acked ahead of the disk before the mark is durable. A disk without space for the mark counts as full.
 #[tokio::test]
-async fn async_without_room_for_its_mark_waits_for_some() {
+async fn async_without_space_for_its_mark_waits_for_some() {
     let store = TestStore::default();
     store.fill(true);
     let mut disk = DiskThread::start(store.clone(), Durability::Async).unwrap();

@@ -18,7 +18,7 @@ const DATAGRAMS_PER_TURN: usize = 256;
 /// How many calls are taken in one turn at most.
 const CALLS_PER_TURN: usize = 1_024;
 /// How many results of the thread for copies are taken in one turn at most.
-const LOANS_PER_TURN: usize = 16;
+const COPY_RESULTS_PER_TURN: usize = 16;
 /// This many answers can wait for space with their bodies, each up to 1 MiB.
 const WAITING_ANSWERS: usize = 8;
 
@@ -120,7 +120,7 @@ impl EventLoop {
     /// The same for more of its results, so that they share a turn. Returns the time afterwards, if there were any.
     fn take_copies(&mut self) -> Option<Instant> {
         let mut taken = 0;
-        while taken < LOANS_PER_TURN
+        while taken < COPY_RESULTS_PER_TURN
             && let Some(done) = self.copies.try_done()
         {
             self.take_copy(done);

@@ -38,7 +38,7 @@ pub(super) struct File {
 #[derive(Debug, Default)]
 pub(super) struct Catalog {
     /// By number / [`BUCKET`], each list in the order of the stubs.
-    places: BTreeMap<u64, Vec<Location>>,
+    locations: BTreeMap<u64, Vec<Location>>,
     pub(super) files: BTreeMap<u32, File>,
     /// The bytes of all bodies that it points to.
     pub(super) bytes: u64,
@@ -57,40 +57,45 @@ impl Catalog {
         let mut offset = index_len(stubs.len());
         for neighbours in stubs.chunk_by(|one, next| one.number / BUCKET == next.number / BUCKET) {
             let bucket = neighbours.first().map_or(0, |first| first.number / BUCKET);
-            let mut places = self.places.remove(&bucket).unwrap_or_default();
-            places.reserve_exact(neighbours.len());
+            let mut locations = self.locations.remove(&bucket).unwrap_or_default();
+            locations.reserve_exact(neighbours.len());
             for &stub in neighbours {
                 let new =
                     Location { stub, file, offset: u32::try_from(offset).unwrap_or(u32::MAX) };
                 offset += u64::from(stub.length);
-                let at = places.partition_point(|place| place.stub < stub);
-                match places.get_mut(at).filter(|place| place.stub == stub) {
+                let at = locations.partition_point(|location| location.stub < stub);
+                match locations.get_mut(at).filter(|location| location.stub == stub) {
                     _ if new.end() > length => self.release(new),
-                    Some(place) => self.release(std::mem::replace(place, new)),
-                    None => places.insert(at, new),
+                    Some(location) => self.release(std::mem::replace(location, new)),
+                    None => locations.insert(at, new),
                 }
             }
-            places.shrink_to_fit();
-            self.places.insert(bucket, places);
+            locations.shrink_to_fit();
+            self.locations.insert(bucket, locations);
         }
     }
 
     pub(super) fn find(&self, stub: Stub) -> Option<Location> {
-        let places = self.places.get(&(stub.number / BUCKET))?;
-        places.get(places.binary_search_by_key(&stub, |place| place.stub).ok()?).copied()
+        let locations = self.locations.get(&(stub.number / BUCKET))?;
+        locations
+            .get(locations.binary_search_by_key(&stub, |location| location.stub).ok()?)
+            .copied()
     }
 
     /// The locations that point into this file.
-    pub(super) fn places_in(&self, file: u32) -> Vec<Location> {
+    pub(super) fn locations_in(&self, file: u32) -> Vec<Location> {
         let Some(File { numbers, .. }) = self.files.get(&file) else { return Vec::new() };
-        let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
-        near.flat_map(|(_, places)| places).filter(|place| place.file == file).copied().collect()
+        let near = self.locations.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
+        near.flat_map(|(_, locations)| locations)
+            .filter(|location| location.file == file)
+            .copied()
+            .collect()
     }
 
     /// The bodies with these numbers.
     pub(super) fn stubs_among(&self, numbers: &RangeInclusive<u64>) -> impl Iterator<Item = Stub> {
-        let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
-        let stubs = near.flat_map(|(_, places)| places).map(|place| place.stub);
+        let near = self.locations.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
+        let stubs = near.flat_map(|(_, locations)| locations).map(|location| location.stub);
         stubs.filter(|stub| numbers.contains(&stub.number))
     }
 
@@ -98,7 +103,7 @@ impl Catalog {
     pub(super) fn forget_damaged(&mut self, damaged: Location) -> bool {
         let is_known = self.find(damaged.stub) == Some(damaged);
         if is_known {
-            self.forget_near(damaged.stub.number, |place| place == damaged);
+            self.forget_near(damaged.stub.number, |location| location == damaged);
             self.files.entry(damaged.file).and_modify(|file| file.is_damaged = true);
         }
         is_known
@@ -108,14 +113,14 @@ impl Catalog {
     pub(super) fn cut(&mut self, number: u32, length: u64) -> Vec<Stub> {
         let Some(file) = self.files.get_mut(&number) else { return Vec::new() };
         (file.length, file.is_damaged) = (length, true);
-        let mut lost = self.places_in(number);
-        lost.retain(|place| place.end() > length);
+        let mut lost = self.locations_in(number);
+        lost.retain(|location| location.end() > length);
         for near in lost.chunk_by(|one, next| one.stub.number / BUCKET == next.stub.number / BUCKET)
         {
             let from = near.first().map_or(0, |first| first.stub.number);
-            self.forget_near(from, |place| place.file == number && place.end() > length);
+            self.forget_near(from, |location| location.file == number && location.end() > length);
         }
-        lost.into_iter().map(|place| place.stub).collect()
+        lost.into_iter().map(|location| location.stub).collect()
     }
 
     /// Forgets the locations that pass a test, in the first list with numbers from `from` on. Returns where the next list
@@ -125,19 +130,19 @@ impl Catalog {
         from: u64,
         goes: impl Fn(Location) -> bool,
     ) -> Option<u64> {
-        let (&bucket, places) = self.places.range_mut(from / BUCKET..).next()?;
-        let gone: Vec<Location> = places.extract_if(.., |place| goes(*place)).collect();
-        places.shrink_to_fit();
-        if places.is_empty() {
-            self.places.remove(&bucket);
+        let (&bucket, locations) = self.locations.range_mut(from / BUCKET..).next()?;
+        let gone: Vec<Location> = locations.extract_if(.., |location| goes(*location)).collect();
+        locations.shrink_to_fit();
+        if locations.is_empty() {
+            self.locations.remove(&bucket);
         }
-        gone.into_iter().for_each(|place| self.release(place));
+        gone.into_iter().for_each(|location| self.release(location));
         (bucket + 1).checked_mul(BUCKET)
     }
 
-    fn release(&mut self, place: Location) {
-        let length = u64::from(place.stub.length);
+    fn release(&mut self, location: Location) {
+        let length = u64::from(location.stub.length);
         self.bytes -= length;
-        self.files.entry(place.file).and_modify(|file| file.needed -= length);
+        self.files.entry(location.file).and_modify(|file| file.needed -= length);
     }
 }

@@ -107,9 +107,9 @@ impl BodyFiles {
     }
 
     fn verify(&self, disk: &impl Disk, file: u32) -> io::Result<()> {
-        let places = self.lock().catalog.places_in(file);
-        for run in places.chunk_by(|one, next| is_followed((*one, *next))) {
-            self.read(disk, &run.iter().map(|place| place.stub).collect::<Vec<_>>())?;
+        let locations = self.lock().catalog.locations_in(file);
+        for run in locations.chunk_by(|one, next| is_followed((*one, *next))) {
+            self.read(disk, &run.iter().map(|location| location.stub).collect::<Vec<_>>())?;
         }
         Ok(())
     }

@@ -136,18 +136,22 @@ impl BodyFiles {
     /// # Errors
     /// If the system fails for another reason than damage, such as too many open files.
     pub fn read(&self, disk: &impl Disk, stubs: &[Stub]) -> io::Result<Vec<Option<Bytes>>> {
-        let places: Vec<Option<Location>> = {
+        let locations: Vec<Option<Location>> = {
             let shared = self.lock();
             stubs.iter().map(|stub| shared.catalog.find(*stub)).collect()
         };
         let mut bodies = Vec::with_capacity(stubs.len());
-        for run in places.chunk_by(|one, next| one.zip(*next).is_some_and(is_followed)) {
+        for run in locations.chunk_by(|one, next| one.zip(*next).is_some_and(is_followed)) {
             let run: Vec<Location> = run.iter().flatten().copied().collect();
             if run.is_empty() {
                 bodies.push(None);
             }
-            for (place, body) in run.iter().zip(read_run(disk, &run)?) {
-                bodies.push(if body.is_some() { body } else { self.read_again(disk, place.stub)? });
+            for (location, body) in run.iter().zip(read_run(disk, &run)?) {
+                bodies.push(if body.is_some() {
+                    body
+                } else {
+                    self.read_again(disk, location.stub)?
+                });
             }
         }
         Ok(bodies)
@@ -156,12 +160,12 @@ impl BodyFiles {
     /// Retries a body that could not be read. A merge may have moved it, or only its neighbour may be unreadable.
     fn read_again(&self, disk: &impl Disk, stub: Stub) -> io::Result<Option<Bytes>> {
         loop {
-            let Some(place) = self.lock().catalog.find(stub) else { return Ok(None) };
-            if let Some(Some(body)) = read_run(disk, &[place])?.pop() {
+            let Some(location) = self.lock().catalog.find(stub) else { return Ok(None) };
+            if let Some(Some(body)) = read_run(disk, &[location])?.pop() {
                 return Ok(Some(body));
             }
             let mut shared = self.lock();
-            if shared.catalog.forget_damaged(place) {
+            if shared.catalog.forget_damaged(location) {
                 shared.note_damage([stub]);
             }
         }
@@ -189,7 +193,7 @@ fn is_followed((one, next): (Location, Location)) -> bool {
 /// Reads the bodies at adjacent locations. None for each that is missing or does not match its stub.
 fn read_run(disk: &impl Disk, run: &[Location]) -> io::Result<Vec<Option<Bytes>>> {
     let Some(first) = run.first() else { return Ok(Vec::new()) };
-    let length = run.iter().map(|place| place.stub.length as usize).sum();
+    let length = run.iter().map(|location| location.stub.length as usize).sum();
     let mut bytes = match disk.read_at(&name_of(first.file), first.offset.into(), length) {
         Ok(bytes) => Bytes::from(bytes),
         Err(error) if is_unreadable(&error) || error.kind() == io::ErrorKind::NotFound => {

@@ -91,8 +91,8 @@ impl BodyFiles {
         if inputs.is_empty() {
             return Ok(false);
         }
-        let places = inputs.iter().flat_map(|file| self.lock().catalog.places_in(*file));
-        let mut stubs: Vec<_> = places.map(|place| place.stub).collect();
+        let locations = inputs.iter().flat_map(|file| self.lock().catalog.locations_in(*file));
+        let mut stubs: Vec<_> = locations.map(|location| location.stub).collect();
         stubs.sort_unstable();
         let read = self.read(disk, &stubs);
         let read = read.map_err(|source| Error::of_reading(disk.path(""), source))?;

@@ -535,8 +535,8 @@ impl Peer {
     /// Keeps the key of an authentic datagram of this incarnation.
     fn keep_key(&mut self, prefix: &Prefix, key: LessSafeKey) {
         let [even, odd] = &mut self.keys;
-        let place = if prefix.key_number().is_multiple_of(2) { even } else { odd };
-        *place = Some(KeptKey { number: prefix.key_number(), key });
+        let cached = if prefix.key_number().is_multiple_of(2) { even } else { odd };
+        *cached = Some(KeptKey { number: prefix.key_number(), key });
     }
 }
 

@@ -124,7 +124,7 @@ fn whatever_the_order_each_opens_at_most_once() {
 }
 
 #[test]
-fn a_new_life_ends_the_old_one() {
+fn a_new_incarnation_ends_the_old_one() {
     let mut opener = opener();
     let (mut old, mut new) = (sealer(SENDER, INCARNATION), sealer(SENDER, Incarnation(8)));
     let (first, second, late) = (old.seal(b"1"), old.seal(b"2"), old.seal(b"3"));
