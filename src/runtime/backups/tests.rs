@@ -10,12 +10,12 @@ use crate::storage::{Append, BackupReader, SEGMENT_LENGTH, Storage};
 use crate::types::{Incarnation, LocalSeq, MessageName, Seq, ViewNumber};
 
 const VIEW: ViewNumber = ViewNumber { round: 1, proposer: ReplicaId(0) };
-/// Several times what may wait for a caller: the items have nine bytes.
+/// Enough to fill the caller's channel several times: an item takes nine bytes.
 const ITEMS: i64 = 800_000;
 /// How many operations a message has.
 const PACKED: usize = 1_000;
 
-/// A replica's log: a queue and its items are pushed; and what is delivered says a record of its own.
+/// A replica's log, with a queue and its pushed items. Their delivery is a separate record.
 struct Running {
     data: TempDir,
     storage: Storage<Folder>,
@@ -146,7 +146,7 @@ fn a_log_that_does_not_say_so_or_is_damaged_is_told() {
 }
 
 #[test]
-fn whoever_hangs_up_in_the_middle_makes_room_for_another() {
+fn a_caller_that_hangs_up_midway_releases_the_permit() {
     let mut running = Running::new();
     running.deliver();
     let backups = running.backups();

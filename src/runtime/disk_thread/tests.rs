@@ -14,7 +14,7 @@ struct State {
     full: bool,
     fails_to_write: bool,
     fails_to_sync: bool,
-    /// There is no room, and only a sync finds out.
+    /// There is no space, and only a sync finds out.
     full_at_sync: bool,
     unreadable: bool,
     /// For each snapshot that was wanted, whether the last writes were durable by then.
@@ -109,11 +109,11 @@ fn promise() -> Vec<Record> {
     vec![Record::Promise(ViewNumber { round: 1, proposer: ReplicaId(0) })]
 }
 
-/// Waits for a progress that is as wanted.
+/// Waits until the progress meets a condition.
 async fn until(disk: &mut DiskThread, wanted: impl Fn(&Progress) -> bool) -> Progress {
     let waiting = async {
         loop {
-            // In this order: what a thread says before it ends is not missed.
+            // In this order, so that the thread's last report is not missed.
             let ended = disk.has_ended();
             let progress = disk.progress();
             if wanted(&progress) {
@@ -151,7 +151,7 @@ async fn what_came_during_a_sync_shares_the_next_one() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_told_once_and_tried_until_there_is_room() {
+async fn a_full_disk_is_reported_once_and_retried_until_there_is_space() {
     let store = TestStore::default();
     store.fill(true);
     let mut disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
@@ -167,8 +167,8 @@ async fn a_full_disk_is_told_once_and_tried_until_there_is_room() {
     tokio::time::timeout(LONG, tried).await.unwrap();
     assert!(!disk.progress.has_changed().unwrap(), "it was told again");
     store.fill(false);
-    let room = until(&mut disk, |progress| !progress.full).await;
-    assert_eq!(room.writes, 3);
+    let resumed = until(&mut disk, |progress| !progress.full).await;
+    assert_eq!(resumed.writes, 3);
     disk.end().await.unwrap();
     assert!(store.state().snapshots.is_empty(), "a snapshot could fill the disk again");
 }
@@ -193,18 +193,18 @@ async fn a_snapshot_that_overtook_waiting_writes_is_made_again() {
     assert_eq!(store.state().snapshots, [false, true]);
 }
 
-/// Otherwise the replica's first heartbeats claim room that it lacks.
+/// Otherwise the replica's first heartbeats claim space that it lacks.
 #[tokio::test]
-async fn the_room_is_known_from_the_start() {
+async fn the_free_space_is_known_from_the_start() {
     let store = TestStore::default();
     store.state().space.free = 7;
     let mut disk = DiskThread::start(store, Durability::Fsync).unwrap();
     assert_eq!(disk.progress().space.map(|space| space.free), Some(7));
 }
 
-/// An idle thread would take a second for each look.
+/// An idle thread would check only once a second.
 #[tokio::test]
-async fn room_that_another_thread_has_taken_is_told_at_once() {
+async fn space_that_another_thread_has_used_is_reported_at_once() {
     let store = TestStore::default();
     let mut disk = DiskThread::start(store.clone(), Durability::Fsync).unwrap();
     let files = async {
@@ -217,7 +217,8 @@ async fn room_that_another_thread_has_taken_is_told_at_once() {
     tokio::time::timeout(LONG, files).await.unwrap();
 }
 
-/// Nothing is told to be durable, nor written twice; and what comes meanwhile shares the sync that finds room.
+/// Nothing is reported as durable, and nothing is written twice. Writes that arrive meanwhile share the first successful
+/// sync.
 #[tokio::test]
 async fn a_disk_that_is_full_only_at_the_sync_is_a_full_disk() {
     let store = TestStore::default();
@@ -233,8 +234,8 @@ async fn a_disk_that_is_full_only_at_the_sync_is_a_full_disk() {
     };
     tokio::time::timeout(LONG, tried).await.unwrap();
     store.state().full_at_sync = false;
-    let room = until(&mut disk, |progress| !progress.full).await;
-    assert_eq!(room.writes, 2);
+    let resumed = until(&mut disk, |progress| !progress.full).await;
+    assert_eq!(resumed.writes, 2);
     disk.end().await.unwrap();
     let done = store.done();
     let (tries, rest): (Vec<_>, Vec<_>) =
@@ -242,9 +243,9 @@ async fn a_disk_that_is_full_only_at_the_sync_is_a_full_disk() {
     assert_eq!((tries.len() >= 2, rest), (true, vec!["append 2", "sync"]));
 }
 
-/// What was acked ahead of the disk and never got there is not passed off as being there, by a mark that goes.
+/// The mark must stay: without it, acked writes that never reached the disk would seem to be there.
 #[tokio::test]
-async fn async_that_ends_without_room_leaves_its_mark() {
+async fn async_that_ends_without_space_leaves_its_mark() {
     let store = TestStore::default();
     store.state().full_at_sync = true;
     let mut disk = DiskThread::start(store.clone(), Durability::Async).unwrap();
@@ -256,9 +257,9 @@ async fn async_that_ends_without_room_leaves_its_mark() {
     assert!(!store.done().contains(&"mark false".to_owned()));
 }
 
-/// Nothing may be acked ahead of the disk before that is noted on it; a disk without room for the note is a full one.
+/// Nothing can be acked ahead of the disk before the mark is durable. A disk without space for the mark counts as full.
 #[tokio::test]
-async fn async_without_room_for_its_mark_waits_for_some() {
+async fn async_without_space_for_its_mark_waits_for_some() {
     let store = TestStore::default();
     store.fill(true);
     let mut disk = DiskThread::start(store.clone(), Durability::Async).unwrap();
@@ -360,7 +361,7 @@ async fn a_replacement_stands_for_what_waited_before_it() {
     let done: Vec<_> = done.iter().map(String::as_str).filter(|what| *what != "full").collect();
     let together = ["replace", "append 1", "sync"].as_slice();
     let apart = ["replace", "sync", "append 1", "sync"].as_slice();
-    // Or the room was there before the replacement was.
+    // Or the space was there before the replacement was.
     let late = ["append 2", "sync", "replace", "append 1", "sync"].as_slice();
     assert!([together, apart, late].contains(&done.as_slice()), "{done:?}");
 }

@@ -1,4 +1,4 @@
-//! Which body is where in which file. It is built from the files' indexes at each start, so there is no manifest.
+//! The file and offset of each body. The catalog is built from the files' indexes at each start, so there is no manifest.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use super::file::{index_len, length_of};
 use crate::types::Stub;
 
-/// So many numbers share a list. A tree with a node for each body would take twice the memory.
+/// This many body numbers share a list. A tree with a node for each body would take twice the memory.
 const BUCKET: u64 = 256;
 
 /// Where a body is.
@@ -38,14 +38,15 @@ pub(super) struct File {
 #[derive(Debug, Default)]
 pub(super) struct Catalog {
     /// By number / [`BUCKET`], each list in the order of the stubs.
-    places: BTreeMap<u64, Vec<Location>>,
+    locations: BTreeMap<u64, Vec<Location>>,
     pub(super) files: BTreeMap<u32, File>,
     /// The bytes of all bodies that it points to.
     pub(super) bytes: u64,
 }
 
 impl Catalog {
-    /// Adds a file of `length` bytes whose index names these bodies. Those that it is long enough for replace their duplicates.
+    /// Adds a file of `length` bytes whose index names these bodies. Each body that lies within that length replaces its
+    /// duplicate.
     pub(super) fn add(&mut self, file: u32, stubs: &[Stub], length: u64, is_damaged: bool) {
         let numbers = || stubs.iter().map(|stub| stub.number);
         let numbers = numbers().min().unwrap_or(0)..=numbers().max().unwrap_or(0);
@@ -56,48 +57,53 @@ impl Catalog {
         let mut offset = index_len(stubs.len());
         for neighbours in stubs.chunk_by(|one, next| one.number / BUCKET == next.number / BUCKET) {
             let bucket = neighbours.first().map_or(0, |first| first.number / BUCKET);
-            let mut places = self.places.remove(&bucket).unwrap_or_default();
-            places.reserve_exact(neighbours.len());
+            let mut locations = self.locations.remove(&bucket).unwrap_or_default();
+            locations.reserve_exact(neighbours.len());
             for &stub in neighbours {
                 let new =
                     Location { stub, file, offset: u32::try_from(offset).unwrap_or(u32::MAX) };
                 offset += u64::from(stub.length);
-                let at = places.partition_point(|place| place.stub < stub);
-                match places.get_mut(at).filter(|place| place.stub == stub) {
+                let at = locations.partition_point(|location| location.stub < stub);
+                match locations.get_mut(at).filter(|location| location.stub == stub) {
                     _ if new.end() > length => self.release(new),
-                    Some(place) => self.release(std::mem::replace(place, new)),
-                    None => places.insert(at, new),
+                    Some(location) => self.release(std::mem::replace(location, new)),
+                    None => locations.insert(at, new),
                 }
             }
-            places.shrink_to_fit();
-            self.places.insert(bucket, places);
+            locations.shrink_to_fit();
+            self.locations.insert(bucket, locations);
         }
     }
 
     pub(super) fn find(&self, stub: Stub) -> Option<Location> {
-        let places = self.places.get(&(stub.number / BUCKET))?;
-        places.get(places.binary_search_by_key(&stub, |place| place.stub).ok()?).copied()
+        let locations = self.locations.get(&(stub.number / BUCKET))?;
+        locations
+            .get(locations.binary_search_by_key(&stub, |location| location.stub).ok()?)
+            .copied()
     }
 
-    /// The places that it has in a file.
-    pub(super) fn places_in(&self, file: u32) -> Vec<Location> {
+    /// The locations that point into this file.
+    pub(super) fn locations_in(&self, file: u32) -> Vec<Location> {
         let Some(File { numbers, .. }) = self.files.get(&file) else { return Vec::new() };
-        let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
-        near.flat_map(|(_, places)| places).filter(|place| place.file == file).copied().collect()
+        let near = self.locations.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
+        near.flat_map(|(_, locations)| locations)
+            .filter(|location| location.file == file)
+            .copied()
+            .collect()
     }
 
     /// The bodies with these numbers.
     pub(super) fn stubs_among(&self, numbers: &RangeInclusive<u64>) -> impl Iterator<Item = Stub> {
-        let near = self.places.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
-        let stubs = near.flat_map(|(_, places)| places).map(|place| place.stub);
+        let near = self.locations.range(numbers.start() / BUCKET..=numbers.end() / BUCKET);
+        let stubs = near.flat_map(|(_, locations)| locations).map(|location| location.stub);
         stubs.filter(|stub| numbers.contains(&stub.number))
     }
 
-    /// Forgets a place that cannot be read. False if the body has moved meanwhile, or was forgotten.
+    /// Forgets a location that cannot be read. False if the body has moved meanwhile, or was forgotten.
     pub(super) fn forget_damaged(&mut self, damaged: Location) -> bool {
         let is_known = self.find(damaged.stub) == Some(damaged);
         if is_known {
-            self.forget_near(damaged.stub.number, |place| place == damaged);
+            self.forget_near(damaged.stub.number, |location| location == damaged);
             self.files.entry(damaged.file).and_modify(|file| file.is_damaged = true);
         }
         is_known
@@ -107,35 +113,36 @@ impl Catalog {
     pub(super) fn cut(&mut self, number: u32, length: u64) -> Vec<Stub> {
         let Some(file) = self.files.get_mut(&number) else { return Vec::new() };
         (file.length, file.is_damaged) = (length, true);
-        let mut lost = self.places_in(number);
-        lost.retain(|place| place.end() > length);
+        let mut lost = self.locations_in(number);
+        lost.retain(|location| location.end() > length);
         for near in lost.chunk_by(|one, next| one.stub.number / BUCKET == next.stub.number / BUCKET)
         {
             let from = near.first().map_or(0, |first| first.stub.number);
-            self.forget_near(from, |place| place.file == number && place.end() > length);
+            self.forget_near(from, |location| location.file == number && location.end() > length);
         }
-        lost.into_iter().map(|place| place.stub).collect()
+        lost.into_iter().map(|location| location.stub).collect()
     }
 
-    /// Forgets the places that pass a test in one list: the first with numbers from `from` on. Gives where the next begins.
+    /// Forgets the locations that pass a test, in the first list with numbers from `from` on. Returns where the next list
+    /// begins.
     pub(super) fn forget_near(
         &mut self,
         from: u64,
         goes: impl Fn(Location) -> bool,
     ) -> Option<u64> {
-        let (&bucket, places) = self.places.range_mut(from / BUCKET..).next()?;
-        let gone: Vec<Location> = places.extract_if(.., |place| goes(*place)).collect();
-        places.shrink_to_fit();
-        if places.is_empty() {
-            self.places.remove(&bucket);
+        let (&bucket, locations) = self.locations.range_mut(from / BUCKET..).next()?;
+        let gone: Vec<Location> = locations.extract_if(.., |location| goes(*location)).collect();
+        locations.shrink_to_fit();
+        if locations.is_empty() {
+            self.locations.remove(&bucket);
         }
-        gone.into_iter().for_each(|place| self.release(place));
+        gone.into_iter().for_each(|location| self.release(location));
         (bucket + 1).checked_mul(BUCKET)
     }
 
-    fn release(&mut self, place: Location) {
-        let length = u64::from(place.stub.length);
+    fn release(&mut self, location: Location) {
+        let length = u64::from(location.stub.length);
         self.bytes -= length;
-        self.files.entry(place.file).and_modify(|file| file.needed -= length);
+        self.files.entry(location.file).and_modify(|file| file.needed -= length);
     }
 }
