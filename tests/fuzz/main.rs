@@ -1,6 +1,6 @@
-//! Bytes from outside against the decoders and a live core. Each target takes any bytes; here they are the corpus, its
-//! mutations and random ones, the same in each run. `.fuzz/` has the same targets for a fuzzer that looks at coverage:
-//! what it finds worth keeping goes into `corpus/`.
+//! Feeds untrusted bytes to the decoders and a live core. Each target takes any bytes. Here they are the corpus, its mutations
+//! and random bytes, the same in each run. `.fuzz/` has the same targets for a coverage-guided fuzzer. Its finds go into
+//! `corpus/` if they are worth keeping.
 
 mod run;
 mod targets;
@@ -28,7 +28,7 @@ fn what_is_packed_is_unpacked() {
 #[test]
 fn what_was_changed_is_not_opened() {
     let reached = run(&Run { target: "seal", feed: seal::feed, random: 8_000, longest: 120 });
-    // A body that is malformed has a good seal: the target for datagrams reaches it.
+    // A malformed body with a valid seal is covered by the target for datagrams.
     let by_seal: Vec<_> =
         Dropped::NAMES.into_iter().filter(|name| *name != "malformed_body").collect();
     reached.must_reach(&by_seal);
@@ -40,7 +40,7 @@ fn operations_have_one_encoding_and_little_memory() {
         .must_reach(&["read", "refused"]);
 }
 
-/// The deep code is reached: all but what takes thousands of messages, or a member that was not heard for long.
+/// All deep paths are reached, except those that need thousands of messages or a member that was silent for long.
 #[test]
 fn a_member_that_lies_breaks_nothing() {
     run(&Run { target: "liar", feed: liar::feed, random: 6_000, longest: 4_000 }).must_reach(&[

@@ -12,9 +12,9 @@ use crate::test_tools::{Random, hex};
 pub(crate) struct Run {
     /// Its name; its corpus is in the folder of that name.
     pub(crate) target: &'static str,
-    /// Takes one input; panics where something is wrong with what became of it.
+    /// Takes one input, and panics if a check fails.
     pub(crate) feed: fn(&[u8]) -> Reached,
-    /// How many inputs beside the corpus.
+    /// How many inputs it gets in addition to the corpus.
     pub(crate) random: usize,
     /// The longest random input, in bytes.
     pub(crate) longest: usize,
@@ -24,7 +24,7 @@ pub(crate) struct Run {
 pub(crate) struct Summary(BTreeSet<&'static str>);
 
 impl Summary {
-    /// Each of these was reached: otherwise the inputs test less than they seem to.
+    /// Asserts that each of these paths was reached. Otherwise the inputs test less than they seem to.
     pub(crate) fn must_reach(&self, paths: &[&'static str]) {
         let missed: Vec<_> = paths.iter().filter(|path| !self.0.contains(*path)).collect();
         assert!(missed.is_empty(), "no input reached {missed:?}");

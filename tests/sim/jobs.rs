@@ -11,7 +11,7 @@ use crate::workers::QUEUES;
 /// What a schedule's item has for a body.
 pub(crate) const SCHEDULED: &[u8] = b"scheduled";
 
-/// One of a few names, in so many of a thousand cases.
+/// One of a few names, with this probability in thousandths.
 fn name(random: &mut Random, per_mille: u64, names: &[&str]) -> Option<std::sync::Arc<str>> {
     random.per_mille(per_mille).then(|| random.pick(names).into())
 }

@@ -26,8 +26,7 @@ use crate::hunt::from_environment;
 use crate::options::{Options, SECOND};
 use crate::world::World;
 
-/// Where nothing is lost nothing is asked for or sent twice; where a fifth is lost the load takes at most three times
-/// as long.
+/// Without losses, nothing is asked for or sent twice. If a fifth is lost, the load takes at most three times as long.
 #[test]
 fn losses_cost_little() {
     for replicas in [3, 5] {
@@ -43,8 +42,8 @@ fn losses_cost_little() {
     }
 }
 
-/// Each heartbeat wakes all other replicas, so an idle cluster sends half of them. Where datagrams are lost it sends all, and
-/// takes nobody for silent.
+/// Each heartbeat wakes all other replicas, so an idle cluster sends half of them. If datagrams are lost it sends all, and
+/// suspects no replica of silence.
 #[test]
 fn an_idle_cluster_saves_heartbeats_unless_some_are_lost() {
     const SECONDS: u64 = 600;
@@ -61,7 +60,7 @@ fn an_idle_cluster_saves_heartbeats_unless_some_are_lost() {
     assert!(views.max(views_beside_losses) <= 9, "{views} and {views_beside_losses} views");
 }
 
-/// Repeats the run of `FTQ_SEED`, twice, and sees that both are the same; without one, the runs of some seeds.
+/// Runs `FTQ_SEED` twice, and checks that both runs are the same. Without that variable, it does so for a few seeds.
 /// `FTQ_JOBS=1` gives their jobs options, as `hunt::jobs` does.
 #[test]
 fn replay() {

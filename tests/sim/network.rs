@@ -148,7 +148,7 @@ fn corrupted(random: &mut Random, datagram: &Bytes) -> Bytes {
         0 => bytes.truncate(random.below(bytes.len() as u64) as usize),
         1 => bytes.push(random.next() as u8),
         _ => {
-            // Distinct places: what is flipped stays flipped.
+            // Distinct positions, so that no bit is flipped back.
             let first = random.below(bytes.len() as u64) as usize;
             for place in (first..bytes.len()).step_by(7).take(random.between(1, 4) as usize) {
                 bytes[place] ^= 1 << random.below(8);

@@ -1,5 +1,5 @@
-//! Probes: how often a run took each path. Those that happen seldom must be taken by some seed of every CI run, or the
-//! checks that stand on them mean nothing.
+//! Probes count how often a run took each path. Some seed of every CI run must take each rare one, or the checks that depend on
+//! it prove nothing.
 
 use std::collections::BTreeMap;
 
@@ -86,7 +86,7 @@ impl Probes {
         self.add(name, 1);
     }
 
-    /// So many more; none makes the probe known all the same.
+    /// Adds a count. Even 0 registers the probe.
     pub(crate) fn add(&mut self, name: &'static str, count: u64) {
         *self.0.entry(name).or_default() += count;
     }
@@ -106,7 +106,7 @@ impl Probes {
         self.0.iter().map(|(name, count)| (*name, *count))
     }
 
-    /// Those that were to be reached and were not.
+    /// The probes that had to be reached and were not.
     pub(crate) fn missed(&self) -> Vec<&'static str> {
         self.each()
             .filter(|(name, count)| *count == 0 && !NEVER.contains(name))
@@ -114,7 +114,7 @@ impl Probes {
             .collect()
     }
 
-    /// Those that never are to be reached and were.
+    /// The probes that must never be reached and were.
     pub(crate) fn forbidden(&self) -> Vec<&'static str> {
         NEVER.into_iter().filter(|name| self.of(name) > 0).collect()
     }

@@ -86,7 +86,7 @@ fn open(disk: &SimDisk) -> Result<(Storage<SimDisk>, Snapshot), StorageError> {
     Ok((storage, state))
 }
 
-/// A snapshot of all that is whole; gives whether there was anything.
+/// Makes a snapshot of all complete segments. None if there is nothing new.
 fn snapshot(storage: &mut Storage<SimDisk>, disk: &SimDisk) -> Result<Option<Made>, StorageError> {
     let name = format!("snapshot-{:020}", storage.segment());
     if storage.segment() == 1 || disk.list().unwrap().contains(&name) {
@@ -111,7 +111,7 @@ fn parts(state: &Snapshot) -> Vec<Vec<u8>> {
     parts
 }
 
-/// How many of these records, at least so many, come to this state.
+/// How many of these records result in this state, given a lower bound.
 fn coming_to(state: &Snapshot, records: &[Record], least: usize) -> Option<usize> {
     let wanted = parts(state);
     let mut present = Snapshot::default();
@@ -125,7 +125,7 @@ fn coming_to(state: &Snapshot, records: &[Record], least: usize) -> Option<usize
     Some(count)
 }
 
-/// Lives that write, sync and crash: at any operation of the disk, in the midst of the recovery too, and while it is full.
+/// Incarnations write, sync and crash: at any operation of the disk, during recovery too, and while the disk is full.
 #[test]
 fn what_was_synced_is_read_back_after_any_crash() {
     let mut seen = Seen::default();
@@ -165,7 +165,7 @@ fn what_was_synced_is_read_back_after_any_crash() {
     assert!(snapshots > 100 && snapshots_cut_short > 100 && no_space > 20, "{seen:?}");
 }
 
-/// What the lives met.
+/// What happened to the incarnations.
 #[derive(Default, Debug)]
 struct Seen {
     lost: usize,
@@ -186,8 +186,8 @@ fn end(disk: &SimDisk, random: &mut Random) {
     }
 }
 
-/// A life: writes and syncs until it ends or the disk fails; what a write that failed left may be read too. Gives how many
-/// records are surely durable.
+/// One incarnation: writes and syncs until it ends or the disk fails. What a failed write left may be read too. Returns how many
+/// records are certainly durable.
 fn live(
     mut storage: Storage<SimDisk>,
     disk: &SimDisk,
@@ -240,8 +240,8 @@ fn live(
     synced
 }
 
-/// Some file systems take what is written, and say only at the sync that there was no room for it. By then it is gone. It is
-/// written again once there is room, before all that follows; nothing was said to be durable meanwhile.
+/// Some file systems accept a write, and report a full disk only at the sync. By then the data is gone. It is written again once
+/// there is space, before all that follows. Nothing is reported as durable meanwhile.
 #[test]
 fn what_finds_no_room_at_the_sync_is_written_again() {
     for seed in 1..=300 {
@@ -270,8 +270,8 @@ fn what_finds_no_room_at_the_sync_is_written_again() {
     }
 }
 
-/// The next segment finds no room while it begins, and the power goes later: what was undone does not come back and make
-/// damage of a torn tail.
+/// The disk is full while the next segment begins, and the power fails later. What was undone must not come back and turn a torn
+/// tail into damage.
 #[test]
 fn a_segment_that_found_no_room_stays_away() {
     for seed in 1..=300 {
@@ -337,7 +337,7 @@ fn a_lost_sector_is_found() {
     assert!(found > 100, "{found} were found");
 }
 
-/// A bit that changed in what was synced is found, wherever it is: nothing else than what was written is ever read.
+/// A flipped bit in synced data is found, wherever it is. Only what was written is ever read.
 #[test]
 fn a_changed_bit_is_found() {
     let mut found = 0;

@@ -1,13 +1,13 @@
 //! Stories: situations as scripts with golden traces, from which a reader can learn the protocol.
 //!
 //! A file in `stories/` has a situation in words, commands, a line `---`, and the trace that they give.
-//! `UPDATE=1 cargo test --test sim stories` writes the traces anew; look at the difference before you keep it.
+//! `UPDATE=1 cargo test --test sim stories` writes the traces again; look at the difference before you keep it.
 //!
 //! Every link takes 1 ms, a sync none, clocks agree. Commands, times in milliseconds:
 //!
 //! ```text
 //! replicas N
-//! memory BYTES                 what each replica may keep of past entries: with little, who was away must copy
+//! memory BYTES                 what each replica may keep of past entries: with little, a replica that was away must copy
 //! call MS rX create LABEL | push QUEUE ITEM | pop QUEUE | top QUEUE | size QUEUE
 //! load MS rX QUEUE COUNT       so many pushes, one each millisecond
 //! work MS rX push QUEUE COUNT  so many jobs are pushed, at once
@@ -24,7 +24,7 @@
 //! leave MS rX                  it is told to stop
 //! wipe MS rX                   its process ends, and starts with an empty disk
 //! sync MS rX DURATION          its syncs take so long from then on
-//! hang MS rX                   its disk does nothing any more: no sync ends
+//! hang MS rX                   its disk hangs: no sync ends
 //! unhang MS rX                 its disk works again
 //! copy MS rX                   a copy is made of its disk
 //! put-back MS rX               its process ends, and starts with the copy
@@ -38,9 +38,9 @@
 //! earlier rX                    it is of an earlier version, and cannot read what workers ask
 //! answered MS                  by then all calls so far must have been executed and answered, and workers have jobs
 //! members MS COUNT             then so many replicas must be in a view of so many
-//! from MS                      the trace begins: at 900, where nothing is said
+//! from MS                      the trace begins; by default at 900
 //! calls-only                   the trace does not have what replicas send and write
-//! until MS                     the trace ends; what is to be checked later is checked all the same
+//! until MS                     the trace ends; later checks still run
 //! ```
 
 use std::fmt::Write as _;
@@ -72,7 +72,7 @@ pub(crate) enum Fate {
     Late(u64),
 }
 
-/// The machine in each place of a list.
+/// The machine in each slot of a list.
 pub(crate) type Places = [Option<u8>; MAX_SLOTS];
 
 /// What else a script does.
@@ -95,13 +95,13 @@ pub(crate) enum Told {
     Join(usize, Places),
     InForce(Places),
     Ended(usize),
-    /// A call of a producer or worker, by its place among those.
+    /// A call of a producer or worker, by its index among those calls.
     Work(usize),
     /// The workers that wait there are gone.
     Gone(usize),
-    /// All calls so far are to have been executed and answered, and workers to have jobs.
+    /// All calls so far must have been executed and answered, and workers must have jobs.
     Answered,
-    /// So many replicas are to be in a view of so many.
+    /// This many replicas must be in a view of this size.
     Members(usize),
 }
 
@@ -115,7 +115,7 @@ pub(crate) struct Story {
     trace: String,
 }
 
-/// What a script has somebody ask of a replica: one of the seven calls, or one of producers and workers with how long it waits.
+/// A call in a script: one of the seven calls, or a call of a producer or worker with its wait.
 #[derive(Default)]
 pub(crate) struct Asked {
     pub(crate) calls: Vec<(u64, usize, IntegerOp)>,
@@ -144,7 +144,7 @@ impl Story {
         Some(rule.fate)
     }
 
-    /// A datagram is sent. Heartbeats are left out: they tell nothing but that all is well.
+    /// Traces a datagram. Heartbeats are omitted: they only say that all is well.
     pub(crate) fn sent(
         &mut self,
         now: u64,

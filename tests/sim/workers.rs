@@ -31,7 +31,7 @@ pub(crate) struct WorkCall {
     pub(crate) work: JobOp,
     pub(crate) name: Option<RequestName>,
     pub(crate) invoked: u64,
-    /// When its replica sent the operation, as far as it says: leases last as long from then on.
+    /// When its replica sent the operation, if it reports that. Leases last at least their duration from then on.
     pub(crate) sent: u64,
     pub(crate) returned: u64,
     pub(crate) timeout: u64,
@@ -53,12 +53,12 @@ impl WorkCall {
     }
 }
 
-/// Who asks what a story says.
+/// The caller of a story's calls.
 const NOBODY: usize = usize::MAX;
 
-/// What somebody does next.
+/// What a producer or worker does next.
 enum Next {
-    /// Push other items, or the same again while that may not have worked.
+    /// Push other items, or the same again while the outcome is unknown.
     Push(Option<JobOp>),
     Receive,
     /// Say what became of these leases.
@@ -127,7 +127,7 @@ impl Workers {
         self.actors.len()
     }
 
-    /// Nobody who goes on by himself.
+    /// No producers or workers that act by themselves.
     pub(crate) fn of_story(replicas: usize) -> Self {
         Self { actors: Vec::new(), ..Self::new(0, replicas, 0, None) }
     }
@@ -168,12 +168,12 @@ impl Workers {
         self.actors.iter().all(|actor| matches!(actor.next, Next::Rest))
     }
 
-    /// Whether somebody is a worker that asks for no jobs for now.
+    /// Whether this caller is a worker that asks for no jobs for now.
     pub(crate) fn is_away(&self, index: usize) -> bool {
         self.are_away && matches!(self.actors[index].next, Next::Receive)
     }
 
-    /// Somebody's next call, as an index into `calls`. `healed`: the faults are gone, and these replicas are whole.
+    /// A caller's next call, as an index into `calls`. `healed`: the faults have ended, and these replicas are healthy.
     pub(crate) fn invoke(
         &mut self,
         (now, time_of_day): (u64, u64),
@@ -186,7 +186,7 @@ impl Workers {
         let mut name = None;
         let work = match &actor.next {
             Next::Rest => return None,
-            // Beside a replica that is broken for good, the level of these calls may never be reached.
+            // While a replica is permanently broken, the level of these calls may never be reached.
             Next::Push(_) if self.has_options && healed.is_some() => {
                 actor.next = Next::Rest;
                 return None;
@@ -251,7 +251,7 @@ impl Workers {
         Some(self.add(index, node, (work, name), now, (timeout, wait)))
     }
 
-    /// A call has ended. Gives after how long its caller goes on, if that one does by himself.
+    /// A call has ended. Returns the pause before its caller's next call, unless a story drives that caller.
     pub(crate) fn end(
         &mut self,
         now: u64,
@@ -329,7 +329,7 @@ fn push_long(random: &mut Random, now: u64, backlog: Backlog) -> JobOp {
             _ => random.between(250, 1_000),
         };
         let mut body = random.next().to_le_bytes().repeat(length as usize / 8 + 1);
-        // No two parts of a body are the same, so that a fragment in the wrong place shows.
+        // No two parts of a body are the same, so that a fragment at the wrong offset shows.
         body.iter_mut().step_by(64).for_each(|byte| *byte = random.next() as u8);
         Content::new(now, vec![("k", "v")], &body[..length as usize])
     };

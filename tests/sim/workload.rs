@@ -1,5 +1,5 @@
-//! Simulated clients: each asks some operations at a time, at any replica, and waits for the answers; where its requests
-//! have names it may ask again.
+//! Simulated clients. Each sends several operations at a time, to any replica, and waits for the answers. It may retry named
+//! requests.
 
 use ftqueue::testing::{Executed, IntegerOp, Rejection, Reply, RequestName};
 
@@ -34,12 +34,12 @@ impl Outcome {
     }
 }
 
-/// What a client asks for once more, by the name that it used before.
+/// What a client sends again, under a name that it used before.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Again {
     /// The same, since it was not answered: the client waits for it.
     Unanswered,
-    /// The same, whatever came of it: nobody waits for it.
+    /// The same, whatever its outcome was. No caller waits for it.
     Besides,
     /// Something else.
     Other,
@@ -48,7 +48,7 @@ pub(crate) enum Again {
 /// One call: a request, or one of its tries. Times are the simulation's, in nanoseconds.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
-    /// Who waits for it: one of a client's callers, each of which waits for one call; `usize::MAX` for nobody.
+    /// Which of a client's callers waits for it, or `usize::MAX` for none. Each caller waits for one call.
     pub(crate) caller: usize,
     pub(crate) node: usize,
     pub(crate) action: IntegerOp,
@@ -59,7 +59,7 @@ pub(crate) struct Call {
     pub(crate) outcome: Outcome,
 }
 
-/// A client that names its requests. When it is refused as forgotten, or gives up its first request, it begins anew.
+/// A client that names its requests. If it is refused as forgotten, or gives up its first request, it begins again.
 #[derive(Clone, Default)]
 struct Client {
     incarnation: u64,
@@ -72,7 +72,7 @@ struct Client {
 /// All clients.
 pub(crate) struct Workload {
     random: Random,
-    /// The chance of tries, so that runs without any do not change with them.
+    /// Retries have their own random numbers, so that they change no other draw.
     retry_random: Random,
     replicas: usize,
     queues: i64,
@@ -132,7 +132,7 @@ impl Workload {
         self.add(usize::MAX, node, action, None, 0, 3_600 * SECOND)
     }
 
-    /// Another try of a call, at one of these replicas; none where there were enough calls and nobody waits for it.
+    /// Another try of a call, at one of these replicas. None if there were enough calls and no caller waits for it.
     pub(crate) fn ask_again(
         &mut self,
         now: u64,
@@ -156,7 +156,7 @@ impl Workload {
         Some(self.add(caller, node, action, name, now, timeout))
     }
 
-    /// How a client that tries again waits: often not for long.
+    /// The timeout of a client that retries, which is often short.
     fn timeout(&mut self, otherwise: u64) -> u64 {
         if self.retry_random.per_mille(200) {
             self.retry_random.below(100 * MILLISECOND) + 1
@@ -191,7 +191,7 @@ impl Workload {
         Some(RequestName { client: name.into(), number: client.last })
     }
 
-    /// A named call has ended, and its caller does not try it again: its client goes on, or begins anew.
+    /// A named call has ended, and its caller does not retry it. Its client goes on, or begins again.
     pub(crate) fn settle(&mut self, index: usize) {
         let Call { caller, name: Some(name), outcome, .. } = &self.calls[index] else {
             return;
@@ -202,7 +202,7 @@ impl Workload {
             Outcome::Executed(Executed { result: Err(Rejection::RequestForgotten { .. }), .. })
         );
         if !name.client.ends_with(&format!(".{}", client.incarnation)) {
-            // It is of an earlier life.
+            // It is from before the client began again.
         } else if forgotten || name.number == 1 && !matches!(outcome, Outcome::Executed(_)) {
             *client = Client { incarnation: client.incarnation + 1, last: 0, begun: false };
         } else if name.number == 1 {
@@ -210,10 +210,10 @@ impl Workload {
         }
     }
 
-    /// What was executed after so many operations is lost: as if nobody had been told of it.
+    /// Forgets the answers after this many operations: an accepted loss took them back.
     pub(crate) fn lose_answers_after(&mut self, operations: u64) {
         for call in &mut self.calls {
-            // A repeated answer takes a place of its own, which may be lost, too.
+            // A repeated answer has its own position in the order, which may be lost too.
             if matches!(&call.outcome, Outcome::Executed(executed) if executed.duplicate || executed.sequence > operations)
             {
                 call.outcome = Outcome::Unknown;
@@ -221,13 +221,13 @@ impl Workload {
         }
     }
 
-    /// Whether a call that has no answer is to be tried again; for good where it must be answered in the end.
+    /// Whether an unanswered call is retried. With `for_good` its caller never gives up, because it must be answered in the end.
     pub(crate) fn tries_again(&mut self, index: usize, for_good: bool) -> bool {
         let named = self.calls[index].name.is_some();
         self.retries && named && (for_good || !self.retry_random.per_mille(50))
     }
 
-    /// Whether a client asks once more by a call's name, and after how long.
+    /// Whether a client uses a call's name again, and after how long.
     pub(crate) fn besides(&mut self, index: usize, again: Again) -> Option<u64> {
         let often = match again {
             Again::Unanswered => 1_000,
@@ -242,7 +242,7 @@ impl Workload {
 
     fn draw_action(&mut self) -> IntegerOp {
         let random = &mut self.random;
-        // One more than there are: some calls name a queue that is not there.
+        // One more than exist, so that some calls name an unknown queue.
         let queue = random.between(1, self.queues as u64 + 1) as i64;
         let item = self.calls.len() as i64 - 1_000;
         match random.below(100) {

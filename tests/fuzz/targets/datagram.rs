@@ -1,12 +1,12 @@
-//! The inside of a datagram whose seal holds.
+//! The plaintext of an authentic datagram.
 
 use allocation_counter::measure;
 use ftqueue::testing::{MAX_CHUNKS, MAX_DATAGRAM, pack};
 
 use super::{HERE, Reached, open, pair};
 
-/// The most memory that reading a datagram may take at a time: a fixed room for chunks, and ten times its bytes (a
-/// range of messages has 4 bytes at least on the wire, and 40 in memory).
+/// The most memory that reading a datagram may take at a time: a fixed amount for chunks, and ten times its bytes. A range of
+/// messages has at least 4 bytes on the wire, and 40 in memory.
 fn bound(datagram: usize) -> u64 {
     (MAX_CHUNKS * 64 * 2 + datagram * 10) as u64
 }

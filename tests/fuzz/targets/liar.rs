@@ -1,9 +1,8 @@
-//! A member with a good key that says anything, among replicas that keep the rules.
+//! A member that has a valid key and sends anything, among replicas that keep the rules.
 //!
-//! What is promised, whatever it says: no replica panics, is kept awake, takes back or changes what it delivered,
-//! delivers what it was not told to be held by a majority, takes other bytes for a body than were pushed, or sends more than
-//! a bounded number of datagrams at a time.
-//! What is not: that replicas agree, or go on. A member is trusted not to lie.
+//! Whatever it sends, no replica panics, spins, or takes back or changes what it delivered. None delivers an entry without being
+//! told that a majority holds it, accepts other bytes for a body than were pushed, or sends more than a bounded number of
+//! datagrams at a time. Agreement and progress are not promised: for those, a member is trusted not to lie.
 
 use std::time::Duration;
 
@@ -19,8 +18,8 @@ use super::town::Town;
 /// The most steps of an input.
 const STEPS: usize = 200;
 
-/// The most memory that all replicas and what is in flight between them may take, in bytes: far more than they need,
-/// far less than what a number taken for a size would make of it.
+/// The most memory that all replicas and the datagrams in flight may take, in bytes. It is far more than they need, and far less
+/// than an unchecked length would allocate.
 const MEMORY: u64 = 4 << 20;
 
 /// The bytes choose what happens.

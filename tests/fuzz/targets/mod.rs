@@ -1,4 +1,4 @@
-//! The targets: any bytes go in; a panic says that something came out that should not.
+//! The targets. Each takes any bytes, and panics if a check fails.
 
 pub(crate) mod chunks;
 pub(crate) mod datagram;
@@ -30,7 +30,7 @@ fn key() -> ClusterKey {
     ClusterKey::new(1, &[7; 32], ClusterId::from_name("fuzzed"))
 }
 
-/// Opens a datagram that came from where all do.
+/// Opens a datagram from the usual source address.
 fn open(opener: &mut Opener, datagram: &[u8]) -> Result<Datagram, Dropped> {
     ftqueue::testing::open(opener, datagram, HERE, |_| false)
 }

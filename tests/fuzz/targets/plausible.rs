@@ -1,5 +1,4 @@
-//! Headers and chunks that keep the rules of the wire, mostly with numbers that matter to the receiver: what lies deep
-//! in the replica is reached only by those.
+//! Well-formed headers and chunks, mostly with numbers that matter to the receiver. Only those reach the replica's deep paths.
 
 use arbitrary::Unstructured;
 use ftqueue::testing::work::{Content, JobOp};
@@ -20,7 +19,7 @@ pub(crate) struct Plausible {
     pub(crate) incarnations: Vec<Incarnation>,
     /// Its view, or the highest that it promised.
     pub(crate) view: ViewNumber,
-    /// Who lies.
+    /// The replica that lies.
     pub(crate) liar: ReplicaId,
     /// Numbers near which others matter: entry numbers and local ones.
     pub(crate) marks: Vec<u64>,
@@ -424,7 +423,7 @@ pub(crate) fn long_push(filling: u8) -> Operation {
     Operation::new(JobOp::Push { queue: "long".into(), items }, None)
 }
 
-/// An operation: on queues that there may be.
+/// An operation on queues that may exist.
 pub(crate) fn operation(input: &mut Unstructured<'_>) -> Operation {
     let kind = byte(input);
     let (label, queue, item) = (i64::from(kind / 64), i64::from(kind / 64), i64::from(kind));

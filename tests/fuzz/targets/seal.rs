@@ -16,7 +16,7 @@ const PREFIX: [(usize, usize); 6] = [(0, 1), (1, 1), (2, 8), (10, 1), (11, 8), (
 
 /// What a sender sealed, in the order of its counter.
 struct Sealed {
-    /// So many that the window has left the first behind.
+    /// Enough datagrams that the first has left the replay window.
     known: Vec<Bytes>,
     /// One of each length of body.
     fresh: Vec<Bytes>,
@@ -28,7 +28,7 @@ static SEALED: LazyLock<Sealed> = LazyLock::new(|| {
     Sealed { known, fresh: (0..=64).map(|length| sealer.seal(&vec![7; length])).collect() }
 });
 
-/// Opens what came from where all datagrams do.
+/// Opens a datagram from the usual source address.
 fn unseal(opener: &mut Opener, datagram: &[u8]) -> Result<Opened, Dropped> {
     opener.open(datagram, HERE, |_| true)
 }
@@ -85,8 +85,8 @@ fn change(input: &mut Unstructured<'_>, sealed: &[u8]) -> Result<Vec<u8>> {
     Ok(changed)
 }
 
-/// To a receiver of another cluster, of another key, with fewer replicas, or that is itself the sender, an authentic
-/// datagram says nothing.
+/// An authentic datagram is dropped by a receiver of another cluster, with another key or with fewer replicas, and by its own
+/// sender.
 fn foreign(sealed: &[u8], reached: &mut Reached) {
     let other = |key_id, cluster| ClusterKey::new(key_id, &[7; 32], ClusterId::from_name(cluster));
     for mut opener in [
@@ -98,7 +98,7 @@ fn foreign(sealed: &[u8], reached: &mut Reached) {
     ] {
         reached.insert(unseal(&mut opener, sealed).expect_err("not for this receiver").name());
     }
-    // A later incarnation elsewhere is none of a sender that is there.
+    // A later incarnation at another address does not replace a sender that is still heard.
     let mut opener = Opener::new(&key(), ReplicaId(0), REPLICAS);
     let mut later = Sealer::new(&key(), super::SENDER, Incarnation(super::INCARNATION.0 + 1));
     let elsewhere = IpAddr::from([192, 0, 2, 2]);

@@ -21,7 +21,7 @@ use super::{HERE, Reached, key};
 /// The most datagrams that a replica sends at a time, whatever it was told: 64 resends of a millisecond's budget, its
 /// own window of messages to each other replica, and what it repeats.
 const MOST_SENT: usize = 160;
-/// How long a call waits.
+/// The timeout of a call.
 const TIMEOUT: Duration = Duration::from_millis(400);
 /// How many datagrams are kept to be replayed or changed.
 const KEPT: usize = 32;
@@ -53,7 +53,7 @@ struct Node {
 pub(super) struct Town {
     now: Instant,
     nodes: Vec<Node>,
-    /// Datagrams in flight: from whom, to whom.
+    /// Datagrams in flight, with sender and receiver.
     network: VecDeque<(usize, usize, Bytes)>,
     /// Where the liar speaks from.
     liar_at: IpAddr,
@@ -65,7 +65,7 @@ pub(super) struct Town {
 }
 
 impl Town {
-    /// Of so many replicas that have just started, the last of which lies.
+    /// A cluster of replicas that have just started. The last one lies.
     pub(super) fn new(replicas: usize) -> Self {
         let start = |id: u8| {
             let config = Config::new(ReplicaId(id), replicas).expect("an odd number");
@@ -143,7 +143,7 @@ impl Town {
         self.nodes.len()
     }
 
-    /// The one that lies.
+    /// The replica that lies.
     pub(super) fn liar(&self) -> ReplicaId {
         self.sealer.sender()
     }
@@ -234,12 +234,12 @@ impl Town {
         self.turn(node);
     }
 
-    /// Time passes; what is in flight arrives, and what follows from it.
+    /// Advances time. Datagrams in flight arrive, and so do the answers to them.
     pub(super) fn pass(&mut self, time: Duration) {
         self.now = self.now + time;
         (0..self.size()).for_each(|node| self.turn(node));
-        // Answers to answers end by themselves, or the replicas chatter. Five replicas that are told many lies at once ask
-        // each other for what is not there, three times before they wait longer: 2,283 datagrams were seen.
+        // Answers to answers must end, or the replicas chatter. Five replicas that are told many lies at once ask each other for
+        // what does not exist, three times before they back off: 2,283 datagrams were seen.
         for _ in 0..5_000 {
             let Some((from, to, bytes)) = self.network.pop_front() else { return };
             self.now = self.now + Duration::from_micros(5);
@@ -249,11 +249,11 @@ impl Town {
         panic!("the replicas do not come to rest");
     }
 
-    /// A replica gets to its events, as the runtime has it.
+    /// A replica handles its events, as in the runtime.
     fn turn(&mut self, index: usize) {
         let (now, node) = (self.now, &mut self.nodes[index]);
         if node.replica.unreadable().is_some() {
-            // Its process has ended: a member that lies can have others execute what nobody can read.
+            // Its process has ended: a member that lies can make others deliver what no replica can read.
             self.reached.insert("ended by what it cannot read");
             return node.inbox.clear();
         }
@@ -311,7 +311,7 @@ impl Town {
     }
 }
 
-/// Carries out a replica's effects; gives what became durable.
+/// Carries out a replica's effects. Returns what became durable.
 fn carry_out(
     node: &mut Node,
     effects: &mut Vec<Effect>,
@@ -372,7 +372,7 @@ fn carry_out(
     synced
 }
 
-/// What may not be, whatever a member says.
+/// The invariants that hold whatever a member sends.
 fn judge(index: usize, node: &mut Node, now: Instant) {
     let replica = &node.replica;
     let (through, digest) = (replica.delivered_through().0, replica.service().queues().digest());
@@ -384,8 +384,8 @@ fn judge(index: usize, node: &mut Node, now: Instant) {
     );
     node.delivered = (through, (!replica.is_within_message()).then_some(digest));
 
-    // That a majority holds what is delivered is not among these: a member that lies can make a view of its own, and
-    // tell a replica outside of it that anything was delivered.
+    // This does not check that a majority holds what is delivered. A member that lies can make a view of its own, and tell a
+    // replica outside it that anything was delivered.
     assert!(replica.promised() >= node.promised, "r{index} takes a promise back");
     node.promised = replica.promised();
 
@@ -398,7 +398,7 @@ fn judge(index: usize, node: &mut Node, now: Instant) {
     assert!(node.late_wakes < 3, "r{index} wants to be woken in the past");
 }
 
-/// Where a replica is.
+/// The address of a replica.
 fn address(index: usize) -> IpAddr {
     IpAddr::from([192, 0, 2, u8::try_from(index).expect("few")])
 }

@@ -1,5 +1,5 @@
-//! What callers were told, against the order that the replicas agreed on: a sequential model replays the order, and
-//! every answer must be the one that its sequence has there.
+//! Checks answers against the order that the replicas agreed on. A sequential model replays the order, and every answer must
+//! match the model's at its sequence.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -27,12 +27,12 @@ pub(super) fn answer_of(executed: &Executed) -> Result<Answer, Rejection> {
     }
 }
 
-/// One place in the order.
+/// One position in the order.
 struct Place {
     asked: Command,
     name: Option<RequestName>,
     result: Result<Reply, Rejection>,
-    /// What was executed elsewhere, and is only answered again here.
+    /// For a duplicate: the sequence at which it was executed.
     repeats: Option<u64>,
 }
 
@@ -226,7 +226,7 @@ fn take_together(one: &mut history::Call, other: history::Call) {
     }
 }
 
-/// Checks all calls of a run, those of `Queues` too, against the agreed order. Gives how often rare things happened.
+/// Checks all calls of a run, those of `Queues` too, against the agreed order. Returns how often rare things happened.
 pub(crate) fn check_answers(
     calls: &[Call],
     work: &[WorkCall],
@@ -308,8 +308,7 @@ pub(crate) fn check_answers(
     table.seen
 }
 
-/// Distinct items: each that was answered is pushed once, however often it was asked, and what was refused leaves no
-/// trace.
+/// Items are distinct. Each answered push adds its item once, however often it was tried. A refused one leaves no trace.
 fn check_pushes(calls: &[Call], places: &[Place], table: &Table) {
     let mut pushed: BTreeMap<i64, usize> = BTreeMap::new();
     for place in places {
@@ -320,7 +319,7 @@ fn check_pushes(calls: &[Call], places: &[Place], table: &Table) {
             *pushed.entry(item).or_default() += 1;
         }
     }
-    // How often at least and at most, by all that was told of each.
+    // How often each item was pushed at least and at most, judging by all its answers.
     let mut told: BTreeMap<i64, (usize, usize)> = BTreeMap::new();
     for call in calls {
         let IntegerOp::Push { item, .. } = call.action else {

@@ -13,7 +13,7 @@ use crate::disk::SimDisk;
 /// What must be kept, and what injected damage excuses.
 pub(crate) struct Bodies {
     limits: Limits,
-    /// What the agreed order comes to. It has no files, so it keeps all live bodies.
+    /// The state that results from the agreed order. It has no files, so it keeps all live bodies.
     state: Snapshot,
     /// All that were ever live in it.
     seen: BTreeSet<Stub>,
@@ -112,7 +112,7 @@ impl Bodies {
     }
 }
 
-/// Those of some bodies that a start would not find in the body files of a disk. It changes the disk as a start does.
+/// Which of these bodies a start would not find in a disk's body files. It changes the disk as a start does.
 fn in_no_file(disk: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
     let mut folder = disk.bodies();
     let files = BodyFiles::open(&mut folder).expect("the disk works");
@@ -123,8 +123,8 @@ fn in_no_file(disk: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
     stubs.iter().zip(read).filter_map(lacks).collect()
 }
 
-/// Those of some bodies that a file of a disk had before damage, and has no more. Another file may still have one, but a running
-/// replica knows only one place for each body.
+/// Which of these bodies a file lost to damage. Another file may still have one, but a running replica knows only one location
+/// for each body.
 pub(crate) fn harmed_between(before: &SimDisk, after: &SimDisk, stubs: &[Stub]) -> Vec<Stub> {
     let names = before.bodies().list().expect("the disk works");
     let not_in = |disk: &SimDisk, name: &String| {
@@ -147,8 +147,8 @@ pub(crate) fn harmed_between(before: &SimDisk, after: &SimDisk, stubs: &[Stub]) 
     names.iter().filter(may_differ).flat_map(harmed).collect()
 }
 
-/// Those of some live bodies that the worst crash would leave neither in the files nor in the log of a replica's disk. Also
-/// gives the last body that the log has reached. The agreed order has so many `entries`.
+/// Which of these live bodies the worst crash would leave neither in the files nor in the log of a replica's disk. Also returns
+/// the last body that the log has reached. `entries` is the length of the agreed order.
 pub(crate) fn on_no_disk(
     (node, disk): (usize, &SimDisk),
     limits: Limits,

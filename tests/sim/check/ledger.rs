@@ -1,4 +1,4 @@
-//! The one order that all replicas must agree on, as it comes to be: what any replica has ever delivered.
+//! The one order that all replicas must agree on: everything that any replica has delivered so far.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use super::voters::{Holder, holders_of, is_majority, meets, quorum_of};
 /// The first byte of a message that asks for another list.
 const CONFIGURE: u8 = 48;
 
-/// The delivered entries: the first replica that delivers a number says which entry it is, all others must agree, in
-/// any of their lives.
+/// The delivered entries. The first replica that delivers a number defines its entry. All others must agree, in every
+/// incarnation.
 pub(crate) struct Ledger {
     entries: Vec<Entry>,
-    /// The last message of each origin's life in the order.
+    /// The last message in the order from each incarnation of each origin.
     last_local: BTreeMap<(ReplicaId, Incarnation), u64>,
     /// The queues' digest by delivered number.
     digests: BTreeMap<u64, u64>,
@@ -54,7 +54,7 @@ impl Ledger {
         self.quorum.voters
     }
 
-    /// The configuration that the order comes to.
+    /// The configuration that results from the order.
     pub(crate) fn configuration(&self) -> &Configuration {
         &self.configuration
     }
@@ -64,7 +64,7 @@ impl Ledger {
         &self.entries
     }
 
-    /// The entries that are new were delivered now.
+    /// Records the present time for the entries that are new.
     pub(crate) fn note_time(&mut self, now: u64) {
         self.times.resize(self.entries.len(), now);
     }
@@ -74,13 +74,13 @@ impl Ledger {
         self.times[entry.seq.0 as usize - 1]
     }
 
-    /// How many numbers were delivered by anybody.
+    /// How many entries any replica has delivered.
     pub(crate) fn last(&self) -> u64 {
         self.entries.len() as u64
     }
 
-    /// A replica has delivered what is past `before` up to `through`, by its log: a majority of the voters holds it
-    /// durably, and the state is everybody's. It has no digest while it is within a message.
+    /// Checks the entries after `before` up to `through` that a replica has delivered. A majority of the voters must hold them
+    /// durably, and its state must equal that of the others. It has no digest while it is within a message.
     pub(crate) fn delivered(
         &mut self,
         node: usize,
@@ -98,7 +98,7 @@ impl Ledger {
                 assert_eq!(known, entry, "r{node} delivers another #{number}");
             }
         }
-        // They were all committed in the last view among them. Its beginning needs the voters before, too.
+        // They were all committed in the last view among them. Its first entry needs the previous voters too.
         for entry in &self.entries[known..] {
             let begins = entry.name().is_none()
                 && Some(entry.view) == self.entries.last().map(|last| last.view);
@@ -122,8 +122,7 @@ impl Ledger {
         }
     }
 
-    /// A replica takes part again whose disk was lost: all that was delivered is still held by a majority, now that what the
-    /// disk held does not count any more.
+    /// A replica whose disk was lost takes part again. A majority must still hold all that was delivered, without the lost disk.
     pub(crate) fn check_all_held(&self, logs: &[Holder<'_>]) {
         self.check_held(logs, (0, u64::MAX));
     }
@@ -140,7 +139,7 @@ impl Ledger {
         }
     }
 
-    /// What is not in this log is lost, on an operator's word. Gives how many operations are left.
+    /// An operator accepts the loss of all that this log lacks. Returns how many operations are left.
     pub(crate) fn lose_what_is_not_in(&mut self, log: &DiskLog) -> u64 {
         let left = self
             .entries

@@ -11,7 +11,7 @@ use ftqueue::testing::{
 #[derive(Clone)]
 enum Written {
     Record(Record),
-    /// In the place of all before; with the entries for which it stands.
+    /// Replaces all earlier writes. It has the entries that it covers.
     Replacement(Arc<Replacement>, Rc<[Entry]>),
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct DiskLog {
 }
 
 impl DiskLog {
-    /// What others delivered takes the place of the log: these entries.
+    /// Replaces the log with these entries, which others delivered.
     pub(crate) fn replace(&mut self, replacement: Arc<Replacement>, entries: Rc<[Entry]>) {
         assert_eq!(replacement.last.0, entries.len() as u64, "these are its entries");
         let count = self.records.len() + 1;
@@ -38,7 +38,7 @@ impl DiskLog {
         self.records.push(Written::Replacement(replacement, entries));
     }
 
-    /// All that was written takes its own place: what was durable is that before this is.
+    /// The log is rewritten. Until the rewrite is durable, what was durable before it still counts.
     pub(crate) fn rewrite(&mut self, replacement: Arc<Replacement>) {
         assert_eq!(replacement.last.0, self.last(), "all of it is rewritten");
         let entries = self.entries.iter().map(|(entry, _)| entry.clone()).collect();
@@ -51,7 +51,7 @@ impl DiskLog {
         self.lost = Some(Box::new(lost));
     }
 
-    /// Whether what the disk held is not made up for yet.
+    /// Whether the disk was lost and has not recovered yet.
     pub(crate) fn is_lost(&self) -> bool {
         self.lost.is_some()
     }
@@ -64,7 +64,7 @@ impl DiskLog {
         first
     }
 
-    /// What could be read of the lost disk, up to this entry, is all that it holds; and it is sound.
+    /// The lost disk is sound again, and holds only what could be read: the entries up to this one.
     pub(crate) fn accept(&mut self, end: (ViewNumber, Seq), replacement: Arc<Replacement>) {
         let lost = self.lost.take().expect("what is sound is not accepted");
         let entries = lost.entries_up_to(end).or_else(|| self.entries_up_to(end));
@@ -140,7 +140,7 @@ impl DiskLog {
         self.lost = lost;
     }
 
-    /// What the first `count` records come to.
+    /// The result of the first `count` records.
     pub(crate) fn fold(&self, count: usize, empty: impl Fn() -> Snapshot) -> Snapshot {
         let mut state = empty();
         for written in &self.records[..count] {
@@ -201,8 +201,8 @@ impl DiskLog {
             || self.lost.as_ref().is_some_and(|lost| lost.holds(entry))
     }
 
-    /// Whether it is durable here that promises of a replica before this life do not count. Whom a view names is another
-    /// matter; and what was copied says what it says, once it is durable.
+    /// Whether this log fences the earlier incarnations of a member: by a durable fence or replacement, or by a view that names
+    /// the member, even if that entry is not durable yet.
     pub(crate) fn is_fenced(&self, member: Member) -> bool {
         let named = |written: &Written| match written {
             Written::Record(Record::Append(entry)) => match &entry.body {
@@ -219,7 +219,7 @@ impl DiskLog {
         self.records[..self.durable].iter().any(fenced) || self.records.iter().any(named)
     }
 
-    /// Whether the disk is known durably to be sound.
+    /// Whether a durable record says that the disk is sound.
     pub(crate) fn is_sound(&self) -> bool {
         let mut state = DiskState::New;
         for written in &self.records[..self.durable] {

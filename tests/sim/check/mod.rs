@@ -1,4 +1,4 @@
-//! What must hold, looked at from outside the replicas, after every step and at the end.
+//! The invariants, checked from outside the replicas after every step and at the end.
 
 mod answers;
 mod bodies;

@@ -43,7 +43,7 @@ struct Watched {
     handed: BTreeMap<u64, u64>,
     /// From `Level::RATES` on: when each was first executed.
     handed_at: Vec<u64>,
-    /// Items that have lost their place in the order of ids.
+    /// Items that have lost their position in the order of ids.
     retried: BTreeSet<u64>,
     /// By group and priority: the items of idle groups that waited when it was last served.
     passed_over: BTreeMap<(Group, i32), Vec<(Group, u64)>>,
@@ -184,7 +184,7 @@ impl Promises {
         }
     }
 
-    /// No new lease exceeds a limit. Gives the lists.
+    /// No new lease exceeds a limit. Returns the lists.
     fn check_leases(&mut self, before: &[Vec<Listed>; 2]) -> [Vec<Listed>; 2] {
         let lists = self.lists();
         for ((before, after), watched) in before.iter().zip(&lists).zip(&self.queues) {

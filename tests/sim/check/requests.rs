@@ -1,5 +1,5 @@
-//! What must come of named requests: the table of requests, written again in the simplest way, and what holds of every
-//! name whatever a table says.
+//! Checks named requests: a simple second implementation of the table of requests, and the rules that hold for every name
+//! whatever a table says.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -29,15 +29,15 @@ struct Client {
 pub(super) struct Table {
     limits: Limits,
     clients: HashMap<Box<str>, Client>,
-    /// When the client was last used that was forgotten last.
+    /// The last use of the client that was forgotten most recently.
     forgotten_use: u64,
     /// Where each name was executed.
     executed: HashMap<Box<str>, BTreeMap<u64, u64>>,
-    /// The clients that were forgotten as a whole, and at which sequence; and those of them that began again: their names
-    /// may count again.
+    /// The clients that were forgotten entirely, with the sequence at which that happened; and those of them that began again,
+    /// whose names may count a second time.
     forgotten: BTreeMap<Box<str>, u64>,
     begun_again: BTreeSet<Box<str>>,
-    /// How often each thing happened that is rare.
+    /// How often each rare case happened.
     pub(super) seen: BTreeMap<&'static str, u64>,
 }
 
@@ -94,8 +94,8 @@ impl Table {
         Due::Execute
     }
 
-    /// A request is executed: for the first time, or else its client was forgotten since and begins again: with what was
-    /// asked after that.
+    /// A request is executed. Either this is the first time, or its client was forgotten since and begins again with a request
+    /// that was sent after that.
     pub(super) fn executes(&mut self, name: &RequestName, operation: &Operation, sequence: u64) {
         let Command::Integer(action) = operation.command else { panic!("{operation:?}") };
         if name.number == 1
@@ -145,8 +145,8 @@ impl Table {
         self.begun_again.contains(&name.client)
     }
 
-    /// Every name that was answered was executed, once, and all its answers are that one's; what came by it is no more
-    /// than what was asked and not refused.
+    /// Every answered name was executed once, and all its answers are those of that execution. What was executed under a name was
+    /// asked under it, and not refused.
     pub(super) fn check(&self, calls: &[Call], places: &HashMap<Asked<'_>, usize>) {
         let mut answers: HashMap<(&str, u64), (usize, u64)> = HashMap::new();
         let mut asked: HashMap<Asked<'_>, usize> = HashMap::new();
@@ -179,7 +179,7 @@ impl Table {
 /// What was asked by a name: client, number, action.
 pub(super) type Asked<'a> = (&'a str, u64, IntegerOp);
 
-/// Whether a name was refused: it is not what came of its execution.
+/// Whether the answer refuses a name, instead of being the result of its execution.
 pub(super) fn is_refusal<T>(result: Result<T, Rejection>) -> bool {
     matches!(result, Err(Rejection::RequestReused | Rejection::RequestForgotten { .. }))
 }

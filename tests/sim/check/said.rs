@@ -1,4 +1,4 @@
-//! What replicas were heard to say that they hold durably. Who lost that can be told so by those who heard; by nobody else.
+//! What replicas were heard to say that they hold durably. Only a replica that heard it can tell the speaker that it lost it.
 
 use ftqueue::testing::{Chunk, Datagram, ViewNumber};
 
@@ -7,7 +7,7 @@ use ftqueue::testing::{Chunk, Datagram, ViewNumber};
 pub(crate) struct Said {
     /// The highest view that it was in, and how far it acked in that.
     acked: Option<(ViewNumber, u64)>,
-    /// The highest view that it promised or proposed, in its last life that did.
+    /// The highest view that it promised or proposed, in the last incarnation that did so.
     promised: Option<(u64, ViewNumber)>,
 }
 
@@ -31,13 +31,13 @@ impl Said {
         said
     }
 
-    /// It says that, too.
+    /// Adds what it has said since.
     pub(crate) fn add(&mut self, other: Self) {
         self.acked = self.acked.max(other.acked);
         self.promised = self.promised.max(other.promised);
     }
 
-    /// Whether one that has promised no more, and whose log ends with this view and number, lacks what it said.
+    /// Whether a replica with this promise, and a log that ends with this view and number, lacks what it said it had.
     pub(crate) fn is_more_than(&self, promised: ViewNumber, end: (ViewNumber, u64)) -> bool {
         let lacks_promise = self.promised.is_some_and(|(_, said)| promised < said);
         let lacks_acked = self.acked.is_some_and(|(view, through)| {

@@ -1,4 +1,4 @@
-//! What replicas say to each other, judged by the rules: whose turn a number is, what may be acked.
+//! Checks what replicas send to each other: whose turn a number is, and what may be acked.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(crate) struct Spy {
     openers: Vec<Opener>,
     numbered: BTreeMap<(ViewNumber, u64), MessageName>,
     by_name: BTreeMap<(ViewNumber, MessageName), u64>,
-    /// The last message of each origin's life that has a number, and the last that was sent.
+    /// For each incarnation of each origin: the last message that has a number, and the last that was sent.
     last_numbered: BTreeMap<(ReplicaId, Incarnation), u64>,
     last_sent: BTreeMap<(ReplicaId, Incarnation), u64>,
     /// The latest view in which a number was given out, and the last one.
@@ -26,10 +26,10 @@ pub(crate) struct Spy {
     bounds: Bounds,
 }
 
-/// How far things may go in a run.
+/// The limits of a run.
 #[derive(Clone, Copy)]
 pub(crate) struct Bounds {
-    /// How far a number may be past the delivered one of who gives it out.
+    /// How far a number may be past the last one that its sequencer has delivered.
     pub(crate) undelivered: u64,
     /// How far a number may be past the one that all members hold durably.
     pub(crate) unstable: u64,
@@ -39,7 +39,7 @@ pub(crate) struct Bounds {
     pub(crate) resends_per_ms: u64,
     /// How many calls may wait to be multicast.
     pub(crate) waiting: usize,
-    /// How far a replica may be behind and be taken into a view: what it fetches in a few round trips.
+    /// How far a replica may be behind and still be added to a view: what it fetches in a few round trips.
     pub(crate) join: u64,
 }
 
@@ -50,7 +50,7 @@ impl Bounds {
                 undelivered: 4,
                 unstable: 8,
                 unnumbered: 1,
-                // Entries are fetched at this rate by round trip, and within the time that all are to be level again.
+                // Entries are fetched at this rate per round trip, and within the time in which all must have caught up.
                 resends_per_ms: 4,
                 waiting: 24,
                 join: 64,
@@ -99,7 +99,7 @@ impl Spy {
         }
     }
 
-    /// A replica's next life is not after those before.
+    /// A replica's next incarnation is not above the earlier ones.
     pub(crate) fn forget_incarnation(&mut self, sender: usize, id: ReplicaId) {
         self.openers[sender] = opener(&self.key, id.index());
     }
@@ -157,7 +157,7 @@ impl Spy {
         datagram
     }
 
-    /// A message is in a log, so it has a number, said or not: who gave it out may have crashed before.
+    /// A message in a log has a number, even if none was sent: its sequencer may have crashed first.
     pub(crate) fn appended(&mut self, name: MessageName) {
         let numbered = self.last_numbered.entry((name.origin, name.incarnation)).or_default();
         *numbered = (*numbered).max(name.local.0);
@@ -179,7 +179,7 @@ impl Spy {
         );
     }
 
-    /// The first to say a number is the member whose turn it is; nobody says another thing later.
+    /// The member whose turn it is must be the first to send a number. No replica may contradict it later.
     fn check_turn(&mut self, sender: &Sender<'_>, view: &View, seq: u64, name: MessageName) {
         let (node, delivered) = (sender.node, sender.delivered);
         match self.numbered.get(&(view.number, seq)) {

@@ -44,18 +44,18 @@ pub(super) fn check_times(operation: &Operation, delivered: u64, options: &Optio
     }
 }
 
-/// The operations of each named receive, in order: sequence, acks, and what came of it.
+/// The operations of each named receive, in order: sequence, acks and result.
 pub(super) type Receives<'a> =
     HashMap<&'a str, Vec<(u64, &'a [u64], &'a Result<Reply, Rejection>)>>;
 
-/// What a call must be answered whose last operation had this result. Judges the operations of a receive on the way.
+/// The answer that a call must get if its last operation had this result. Also checks the operations of a receive.
 pub(super) fn answer_due(
     call: &WorkCall,
     (sequence, result): (u64, &Result<Reply, Rejection>),
     receives: &Receives<'_>,
 ) -> Result<Reply, Rejection> {
     let JobOp::Receive { extras, .. } = &call.work else { return result.clone() };
-    // During an upgrade it goes without riders.
+    // During an upgrade, a receive is sent without its extras.
     let Some([first, later @ ..]) =
         extras.worker.as_deref().and_then(|name| receives.get(name)).map(Vec::as_slice)
     else {

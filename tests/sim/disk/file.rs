@@ -7,7 +7,7 @@ use crate::random::Random;
 
 /// What a disk keeps or loses as a whole.
 pub(super) const SECTOR: usize = 512;
-/// What Linux says of what cannot be read.
+/// The error that Linux returns for an unreadable sector.
 const EIO: i32 = 5;
 
 #[derive(Clone, Default, Debug)]
@@ -65,7 +65,7 @@ impl File {
         self.lengths.clear();
     }
 
-    /// A sync found no room. What it was to write is gone: the file reads as the disk has it, and looks clean.
+    /// A sync found no space. What it should have written is gone: the file reads as the disk has it, and looks clean.
     pub(super) fn dropped(&mut self) {
         for number in std::mem::take(&mut self.dirty) {
             let (from, to) = (number * SECTOR, ((number + 1) * SECTOR).min(self.present.len()));
@@ -77,7 +77,7 @@ impl File {
         }
     }
 
-    /// What a crash leaves. Says whether anything was lost.
+    /// Keeps only what a crash leaves. Returns whether anything was lost.
     pub(super) fn crash(&mut self, random: &mut Random) -> bool {
         let any = |random: &mut Random, count: usize| random.below(count as u64) as usize;
         let place = any(random, self.lengths.len() + 1);

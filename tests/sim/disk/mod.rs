@@ -20,14 +20,14 @@ use crate::random::Random;
 const BODIES: &str = "bodies/";
 const COPY: &str = "copy/";
 
-/// A folder on a disk, shared by the storage that uses it and the world that breaks it. All folders share the room, and fail
-/// and crash together.
+/// A folder on a disk, shared by the storage that uses it and the world that breaks it. All folders share the space, and fail and
+/// crash together.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct SimDisk {
     state: Rc<RefCell<State>>,
     /// What the paths of its files begin with; nothing for the folder of the log.
     folder: &'static str,
-    /// A bug to see caught: what the user of the folder forgets to do.
+    /// A planted bug: what the user of the folder forgets to do.
     forgets: Option<PlantedBug>,
 }
 
@@ -39,15 +39,15 @@ struct State {
     names: BTreeSet<String>,
     /// Files that were removed, until that is durable.
     removed: BTreeMap<String, File>,
-    /// How many bytes there is room for; none for plenty.
+    /// The capacity in bytes; none for unlimited.
     capacity: Option<u64>,
-    /// Whether a write is taken all the same, and the next sync finds out that there is no room, as with NFS.
+    /// Whether a write to a full disk succeeds and only the next sync fails, as with NFS.
     full_at_sync: bool,
-    /// After so many operations more all fail; none for never.
+    /// After this many further operations, all fail; none for never.
     fails_in: Option<u64>,
-    /// The next write of more than nothing goes elsewhere: where, of the files that there are then.
+    /// The next write that is not empty is misdirected. This chooses where it lands, among the files that exist then.
     misdirects: Option<Random>,
-    /// Whether one went elsewhere, and nobody has asked yet.
+    /// Whether a write was misdirected since the last query.
     misdirected: bool,
 }
 
@@ -97,7 +97,7 @@ impl SimDisk {
         Self { state: Rc::new(RefCell::new(State::of(files))), forgets: None, ..self.clone() }
     }
 
-    /// Its size and what is free of that, in bytes; none if there is plenty.
+    /// Its size and free space, in bytes; none if it is unlimited.
     pub(crate) fn room(&self) -> Option<(u64, u64)> {
         let state = self.state.borrow();
         state.capacity.zip(state.room().map(|room| room as u64))
@@ -124,7 +124,7 @@ impl SimDisk {
         if self.folder.is_empty() { name.into() } else { [self.folder, name].concat().into() }
     }
 
-    /// The power goes. Gives whether anything was lost.
+    /// Cuts the power. Returns whether anything was lost.
     pub(crate) fn crash(&self, random: &mut Random) -> bool {
         let mut state = self.state.borrow_mut();
         let state = &mut *state;
@@ -144,18 +144,17 @@ impl SimDisk {
         lost
     }
 
-    /// The next write to the log goes elsewhere, as a disk may that loses its way: what was there is overwritten, and where the bytes
-    /// belong there is nothing.
+    /// Misdirects the next write to the log. It overwrites other data, and nothing arrives where the bytes belong.
     pub(crate) fn misdirect(&self, random: Random) {
         self.state.borrow_mut().misdirects = Some(random);
     }
 
-    /// Whether the next write will go elsewhere.
+    /// Whether the next write will be misdirected.
     pub(crate) fn misdirects(&self) -> bool {
         self.state.borrow().misdirects.is_some()
     }
 
-    /// Whether a write went elsewhere since this was asked last.
+    /// Whether a write was misdirected since the last query.
     pub(crate) fn has_misdirected(&self) -> bool {
         std::mem::take(&mut self.state.borrow_mut().misdirected)
     }
@@ -189,19 +188,19 @@ impl SimDisk {
         }
     }
 
-    /// There is room for so many bytes from now on, or for plenty.
+    /// Sets the space in bytes, or makes it unlimited.
     pub(crate) fn limit(&self, capacity: Option<u64>) {
         let mut state = self.state.borrow_mut();
         let used = state.used();
         state.capacity = capacity.map(|free| used + free);
     }
 
-    /// That there is no room is found out by syncs from now on, or by writes.
+    /// Sets whether syncs or writes report a full disk.
     pub(crate) fn find_out_at_sync(&self, late: bool) {
         self.state.borrow_mut().full_at_sync = late;
     }
 
-    /// Whatever changes the disk fails from now on, after so many operations more.
+    /// After this many further operations, everything that changes the disk fails.
     pub(crate) fn fail_after(&self, operations: u64) {
         self.state.borrow_mut().fails_in = Some(operations);
     }
@@ -211,7 +210,7 @@ impl SimDisk {
         self.state.borrow_mut().fails_in = None;
     }
 
-    /// Flips a bit in the folder; gives the file's path and the place.
+    /// Flips a bit in the folder. Returns the file's path and the position.
     pub(crate) fn flip(&self, random: &mut Random) -> Option<(String, usize)> {
         let mut state = self.state.borrow_mut();
         let names: Vec<_> = state.files.keys().filter(|path| self.has(path)).cloned().collect();
@@ -228,7 +227,7 @@ impl SimDisk {
         Some((name, place))
     }
 
-    /// Makes zeros of a sector; gives whether it had anything else.
+    /// Zeroes a sector. Returns whether that changed it.
     pub(crate) fn zero(&self, name: &str, sector: usize) -> bool {
         let mut state = self.state.borrow_mut();
         let file = state.files.get_mut(name).expect("a file");
@@ -265,8 +264,8 @@ impl State {
         self.files.get_mut(name).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))
     }
 
-    /// Writes these bytes where they do not belong, if that is what happens next: over a part of some file, from a sector's
-    /// beginning on; or nowhere. Says whether it did.
+    /// If the next write must be misdirected, writes these bytes over a part of some file from the start of a sector, or nowhere.
+    /// Returns whether it did.
     fn elsewhere(&mut self, bytes: &[u8]) -> bool {
         let Some(mut random) = self.misdirects.take().filter(|_| !bytes.is_empty()) else {
             return false;

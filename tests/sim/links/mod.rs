@@ -85,14 +85,14 @@ fn nine_on_slow_links(planted: Planted) {
     carries(&mut rig, 10 * SECOND, 0.09);
 }
 
-/// As beside a TCP transfer that keeps the links' queues full.
+/// As during a TCP transfer that keeps the links' queues full.
 fn foreign_queue(planted: Planted) {
     let mut rig = loaded(MEDIUM, 24, planted);
     rig.links.foreign_queue = 10 * MILLISECOND;
     carries(&mut rig, 5 * SECOND, 4.0);
 }
 
-/// What a replica has asked for fits its buffer while it stands still.
+/// What a replica has asked for fits its buffer while it is paused.
 fn pauses(planted: Planted) {
     let mut rig = loaded(FAST, 48, planted);
     for _ in 0..8 {

@@ -23,7 +23,7 @@ pub(crate) struct Keeping {
     pub(crate) copied_loose: u64,
     /// How long a file of bodies takes besides its sync: at least, at most.
     pub(crate) file_time: (u64, u64),
-    /// Whether storage looks at its room, and tells the replica.
+    /// Whether storage measures its free space, and tells the replica.
     pub(crate) tells_space: bool,
     /// Whether the file system says how large it is. Some answer with zeros.
     pub(crate) knows_size: bool,
@@ -44,7 +44,7 @@ pub(crate) struct Backlog {
 }
 
 impl Keeping {
-    /// All bodies stay in memory, and nobody looks at the room.
+    /// All bodies stay in memory, and free space is not measured.
     pub(super) fn ample(replicas: usize) -> Self {
         Self {
             memory: vec![AMPLE; replicas],
@@ -59,7 +59,7 @@ impl Keeping {
 }
 
 impl Options {
-    /// Nearly a third of the seeds has a backlog. It is drawn from numbers of its own, so that all else is drawn as without it.
+    /// Nearly a third of the seeds has a backlog. It has its own random numbers, so that it changes no other draw.
     pub(super) fn with_drawn_backlog(mut self) -> Self {
         let mut random = Random::new(self.seed ^ 0x6261_636b_6c6f_6700);
         (self.keeping.tells_space, self.keeping.knows_size) = (true, random.per_mille(600));
@@ -110,7 +110,7 @@ impl Options {
     /// Damaged body files and small disks, within so much time.
     fn add_faults_of_bodies(&mut self, random: &mut Random, lasts: u64) {
         let replicas = self.replicas;
-        // Beside a replica that is broken for good, nobody can tell that a damaged body is lost.
+        // While a replica is permanently broken, no replica can tell that a damaged body is lost.
         if self.broken.is_empty() && random.per_mille(300) {
             for _ in 0..random.pick(&[1, 4, 16]) {
                 let node = random.below(replicas as u64) as usize;

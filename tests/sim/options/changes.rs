@@ -36,7 +36,7 @@ impl Options {
         // The operator decides which machines die for good.
         self.broken.clear();
         for (_, _, fault) in &mut self.faults {
-            // Only a witness finds these out, and the operator may destroy it.
+            // Only a replica that knows better detects these, and the operator may destroy it.
             if let Fault::LoseDisk { how: how @ (Loss::OldCopy | Loss::Misdirected), .. } = fault {
                 *how = Loss::Wiped;
             }

@@ -34,7 +34,7 @@ impl Cut {
 /// What breaks at a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Fault {
-    /// Its process ends, after so many effects more, or at once; it comes back.
+    /// Its process ends, at once or after this many further effects. It restarts.
     Crash {
         power: bool,
         down_for: u64,
@@ -42,7 +42,7 @@ pub(crate) enum Fault {
     },
     /// It is told to stop, and comes back.
     Leave,
-    /// It does nothing.
+    /// It pauses.
     Pause {
         duration: u64,
     },
@@ -50,16 +50,16 @@ pub(crate) enum Fault {
     Jump {
         by: u64,
     },
-    /// Its disk has room for so many bytes more; and for plenty again.
+    /// Its disk has space for only this many more bytes, and later for plenty again.
     Full {
         room: u64,
     },
     Room,
-    /// Some bits of its body files are others, or cannot be read any more.
+    /// Some bits of its body files flip, or become unreadable.
     DamageBodies,
     /// Its disk fails.
     DiskFails,
-    /// Its disk does nothing any more, until it starts anew or the faults end.
+    /// Its disk hangs until the replica restarts or the faults end.
     DiskHangs,
     /// Its disk takes so long for a sync from now on: at least, at most.
     DiskSlows {
@@ -75,11 +75,11 @@ pub(crate) enum Fault {
     LoseMajority,
     /// A copy of its disk is made, to be put back later.
     CopyDisk,
-    /// Nothing reaches it any more that has messages or entries: as where a tunnel is on the way that drops what is long.
+    /// It receives no datagram with messages or entries, as behind a tunnel that drops long ones.
     Unteachable,
-    /// Nothing of it gets out that has messages or entries.
+    /// Its datagrams with messages or entries are lost.
     Withholds,
-    /// It stands still again and again, and runs for a moment in between.
+    /// It pauses again and again, and runs for a moment in between.
     Stutters {
         stands: u64,
         runs: u64,
@@ -91,15 +91,15 @@ pub(crate) enum Fault {
 pub(crate) enum Loss {
     /// It is empty.
     Wiped,
-    /// It is empty, and the clock goes back, too: the next life is not after those before.
+    /// It is empty, and the clock goes back too: the next incarnation is not above the earlier ones.
     WipedAndClock,
-    /// Some bits on it are others.
+    /// Some of its bits flip.
     Rotten,
     /// The copy that was made of it is put back.
     OldCopy,
-    /// Some bits of it are others, or cannot be read any more, and its replica goes on for a while.
+    /// Some of its bits flip or become unreadable, and its replica runs on for a while.
     Decayed,
-    /// The next write goes elsewhere, and its replica goes on for a while.
+    /// The next write is misdirected, and its replica runs on for a while.
     Misdirected,
 }
 
@@ -115,17 +115,17 @@ pub(crate) enum Broken {
     Deaf,
     /// Some do not hear it.
     Partly,
-    /// It hears all but messages and entries.
+    /// It receives everything except messages and entries.
     Unteachable,
-    /// All of it is heard but messages and entries.
+    /// Everything from it arrives except messages and entries.
     Withholds,
-    /// It goes on to stand still again and again.
+    /// It keeps stuttering.
     Stutters {
         stands: u64,
         runs: u64,
     },
-    /// Its disk does nothing any more.
+    /// Its disk hangs.
     Hung,
-    /// Its disk takes as long as ever, and longer than those of the others.
+    /// Its disk stays slow, and slower than those of the others.
     Slow,
 }

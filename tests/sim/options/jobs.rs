@@ -11,7 +11,7 @@ const DAY: i64 = 86_400_000;
 /// How far a clock that counts as right is off at most, in milliseconds.
 pub(crate) const RIGHT_WITHIN: u64 = 20;
 
-/// What a run with such jobs has besides.
+/// The additional options of a run with such jobs.
 #[derive(Clone, Debug)]
 pub(crate) struct Jobs {
     /// The true time when the run begins, in milliseconds since 1970.
@@ -19,7 +19,7 @@ pub(crate) struct Jobs {
     pub(crate) clocks: Vec<WallClock>,
     /// Whether more than a minority of the clocks is wrong. Nothing is promised about times then.
     pub(crate) is_wild: bool,
-    /// How late a timer can be while nothing is amiss.
+    /// How late a timer can be without faults.
     pub(crate) late_most: u64,
 }
 

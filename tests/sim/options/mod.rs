@@ -1,4 +1,4 @@
-//! What one run is made of, all of it drawn from the seed: a swarm, so that each run has some faults and lacks others.
+//! The options of one run, all drawn from the seed. This is swarm testing: each run has some faults and lacks others.
 
 mod backlog;
 mod changes;
@@ -27,21 +27,21 @@ pub(crate) const SECOND: u64 = 1_000 * MILLISECOND;
 /// Nothing is asked before this time: a view has formed.
 pub(crate) const CALLS_FROM: u64 = 300 * MILLISECOND;
 
-/// The longest sync of a disk of which nothing else is said.
+/// The longest sync of an ordinary disk.
 pub(crate) const ORDINARY_SYNC: u64 = 100 * MILLISECOND;
 
 /// More memory than the past entries of a run take.
 pub(crate) const AMPLE_MEMORY: usize = 128 << 20;
 
-/// Within this time after it all faults are drawn.
+/// All faults are drawn within this time after `CALLS_FROM`.
 const FAULTS_WITHIN: u64 = 3 * SECOND;
 
-/// Hunts begin here. Six of seven of their runs have a quarter of the operations of others: what they find, they find in half the
-/// time, and that is as much by the seed.
+/// The seeds of hunts begin here. Six of seven of their runs have a quarter of the usual operations. Such a run takes half the
+/// time, and finds as much.
 pub(crate) const HUNTS_FROM: u64 = 1_000_000_000;
 
-/// Seeds from here on draw from every number of replicas that a cluster can have. Earlier ones never had nine, and stay as
-/// they were: some of them are known by what they once found. Each night's hunt is past this.
+/// Seeds from here on draw from every number of replicas that a cluster can have. Earlier ones never have nine, and must not
+/// change: some are known for the bugs that they found. All nightly seeds are above this.
 pub(crate) const EVERY_SIZE_FROM: u64 = 100_000_000_000_000;
 
 /// From here on, every fifth seed has slices of a few steps. Earlier ones stay as they were.
@@ -75,7 +75,7 @@ pub(crate) struct Options {
     pub(crate) changes_from: Option<usize>,
     pub(crate) clients: usize,
     pub(crate) operations: usize,
-    /// Whether it has a quarter of the operations of others, and of the time in which faults come.
+    /// Whether it has a quarter of the usual operations, and of the usual time for faults.
     pub(crate) short: bool,
     pub(crate) queues: i64,
     /// The least and the most time on the wire.
@@ -85,7 +85,7 @@ pub(crate) struct Options {
     pub(crate) links: Vec<Vec<LinkFaults>>,
     pub(crate) cuts: Vec<Cut>,
     pub(crate) paths: Paths,
-    /// How long a replica takes to get to its events.
+    /// How long a replica takes to handle its events.
     pub(crate) wake: Vec<(u64, u64)>,
     /// After how many steps of work on the queues a replica pauses, if not the default, and how long a step takes.
     pub(crate) slice: Option<u64>,
@@ -96,11 +96,11 @@ pub(crate) struct Options {
     pub(crate) drift: Vec<i64>,
     /// Pauses of a replica: how often per second of its time, in thousandths, and how long at most.
     pub(crate) pause: (u64, u64),
-    /// Small windows, so that bounds are met.
+    /// Small windows, so that their limits are reached.
     pub(crate) small_windows: bool,
-    /// How many calls have a deadline that may come, in thousandths.
+    /// How many calls have a deadline that may expire, in thousandths.
     pub(crate) impatient: u64,
-    /// How many calls a client has under way.
+    /// How many calls a client has in flight.
     pub(crate) pipeline: usize,
     /// What breaks when.
     pub(crate) faults: Vec<(u64, usize, Fault)>,
@@ -121,23 +121,23 @@ pub(crate) struct Options {
     pub(crate) ballast: u64,
     /// How long a segment of the log is, in bytes: short, so that runs have many, and snapshots.
     pub(crate) segment: u64,
-    /// Which replicas' disks find out only at a sync that there is no room.
+    /// Which replicas' disks report that they are full only at a sync.
     pub(crate) full_at_sync: Vec<bool>,
-    /// How much memory past entries may take at each replica, in bytes: where it is little, who was away copies what others
-    /// hold.
+    /// How much memory past entries may take at each replica, in bytes. If it is little, a replica that was away must copy
+    /// another one's storage.
     pub(crate) log_memory: Vec<usize>,
-    /// Whether clients whose calls have names try again what was not answered, and at times what was.
+    /// Whether clients with named requests retry unanswered calls, and sometimes answered ones.
     pub(crate) retries: bool,
     /// How much the state machine may hold: a small table of requests forgets.
     pub(crate) limits: Limits,
-    /// How often producers push to queues of work; 0 where nobody uses those.
+    /// How often producers push to work queues; 0 if the run uses none.
     pub(crate) pushes: usize,
     /// How they leave a backlog of long bodies, if they do.
     pub(crate) backlog: Option<Backlog>,
     pub(crate) keeping: Keeping,
     /// Whether the jobs have times, priorities, groups and keys.
     pub(crate) jobs: Option<Jobs>,
-    /// Which replicas are like those of an earlier version: they cannot read what is asked of queues of work.
+    /// Which replicas act as an earlier version, which cannot read the operations of work queues.
     pub(crate) earlier: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
     pub(crate) not_upgraded: Vec<usize>,
@@ -257,7 +257,7 @@ impl Options {
             .with_drawn_backlog()
     }
 
-    /// The same with all faults before the load ends: what breaks later breaks nothing, and many callers are done soon.
+    /// The same, with all faults before the load ends. A later fault would test nothing, and many callers finish soon.
     fn with_faults_under_load(mut self) -> Self {
         let lasts = match self.clients * self.pipeline {
             ..=32 => FAULTS_WITHIN,
@@ -299,14 +299,14 @@ impl Options {
         self
     }
 
-    /// The faults end at this time at the latest: whatever breaks has broken, and lasted, by then. What comes after would be
-    /// more of the same, and half of all the steps of runs with few clients.
+    /// The latest time at which the faults end. By then each has begun and lasted. A longer run would add nothing new, and would
+    /// double the steps of runs with few clients.
     pub(crate) fn faults_until(&self) -> u64 {
         let latest = if self.short { 4 * SECOND } else { 7 * SECOND };
         self.ends_early().map_or(latest, |end| end.min(latest))
     }
 
-    /// In half of the runs the faults end soon after the last of them: who is broken for good is so while others still
+    /// In half of the runs the faults end soon after the last one begins. A replica then breaks permanently while others still
     /// recover.
     pub(crate) fn ends_early(&self) -> Option<u64> {
         let mut random = Random::new(self.seed ^ 0x756e_7469_6c00_0000);
@@ -319,7 +319,7 @@ impl Options {
         random.per_mille(500).then(|| last + random.below(soon))
     }
 
-    /// Whether nothing happens but what the ring makes good by itself: no view may change then.
+    /// Whether the ring can repair all faults of this run by itself. The view must not change then.
     pub(crate) fn is_calm(&self) -> bool {
         let mild = |link: &LinkFaults| link.loss <= 50 && link.burst == 0 && link.clog == 0;
         self.faults.is_empty()
@@ -330,7 +330,7 @@ impl Options {
             && self.links.iter().flatten().all(mild)
     }
 
-    /// Whether a disk loses what only others can tell that it held.
+    /// Whether a disk loses data in a way that only other replicas can detect.
     pub(crate) fn others_must_remember(&self) -> bool {
         must_be_remembered(&self.faults)
     }
@@ -383,7 +383,7 @@ impl Options {
         }
     }
 
-    /// The same with producers and workers beside fewer callers of the seven.
+    /// The same with producers and workers, and with fewer callers of the seven calls.
     pub(crate) fn with_workers(mut self) -> Self {
         if self.backlog.is_some() {
             return self;
@@ -470,8 +470,8 @@ fn full_at_sync(seed: u64, replicas: usize) -> Vec<bool> {
     (0..replicas).map(|_| random.per_mille(500)).collect()
 }
 
-/// A third of all runs has little of it, at all replicas or at some: who was away can fetch what it lacks from some of the
-/// others only, then.
+/// A third of all runs has little of it, at all replicas or at some. A replica that was away can then fetch what it lacks from
+/// only some of the others.
 fn log_memory(seed: u64, replicas: usize) -> Vec<usize> {
     let mut random = Random::new(seed ^ 0x6d65_6d6f_7279_0000);
     let (little, everywhere) = (seed.is_multiple_of(3), random.per_mille(500));
@@ -480,8 +480,8 @@ fn log_memory(seed: u64, replicas: usize) -> Vec<usize> {
     (0..replicas).map(|_| of_one()).collect()
 }
 
-/// Whether a disk loses what only others can tell that it held: an old copy is put back, or a write went elsewhere that
-/// nothing follows. Those must go on to remember: none of them may crash.
+/// Whether a disk loses data in a way that only other replicas can detect: an old copy is put back, or the last write was
+/// misdirected. The others must remember what it held, so none of them may crash.
 fn must_be_remembered(faults: &[(u64, usize, Fault)]) -> bool {
     faults.iter().any(|(_, _, fault)| match fault {
         Fault::LoseDisk { how, .. } => matches!(how, Loss::OldCopy | Loss::Misdirected),

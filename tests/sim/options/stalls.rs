@@ -1,25 +1,25 @@
-//! Disks that take seconds, or do nothing any more, and replicas that promise and cannot be taught, or cannot teach: in a few runs, for these
-//! take long. From numbers of their own, so that all else is drawn as if there were none.
+//! Disks that take seconds or hang, and replicas that promise but cannot receive or send entries. Few runs have these faults,
+//! because they take long. They have their own random numbers, so that they change no other draw.
 
 use super::{Broken, CALLS_FROM, Fault, HUNTS_FROM, MILLISECOND, Options, SECOND};
 use crate::random::Random;
 
-/// What a run's disks stall with.
+/// The stalls of a run.
 #[derive(Default)]
 pub(super) struct Stalls {
     pub(super) faults: Vec<(u64, usize, Fault)>,
-    /// What stays broken, where it is not what else was drawn.
+    /// What stays broken, if it overrides the ordinary draw.
     broken: Option<Vec<(usize, Broken)>>,
-    /// How long a client thinks at most, where it is not what else was drawn: there is load while disks stall.
+    /// How long a client thinks at most, if it overrides the ordinary draw: there must be load while disks stall.
     think: Option<u64>,
 }
 
 impl Stalls {
-    /// Of a run in which replicas may crash, or in which they must not, beside these disks that are lost.
+    /// Draws them for a run, given whether its replicas may crash and which disks it loses.
     pub(super) fn draw(seed: u64, replicas: usize, lost_disks: &[(u64, usize, Fault)]) -> Self {
         let may_crash = !super::must_be_remembered(lost_disks);
         let mut random = Random::new(seed ^ 0x7374_616c_6c73_0000);
-        // More of them in hunts, for they find the most.
+        // Hunts have more of them, because they find the most bugs.
         let kind = random.below(if seed < HUNTS_FROM { 60 } else { 30 });
         let node = random.below(replicas as u64) as usize;
         let think = Some(random.pick(&[20 * MILLISECOND, 60 * MILLISECOND]));
@@ -33,7 +33,7 @@ impl Stalls {
                     (3 * SECOND, 3 * SECOND),
                     (5 * SECOND, 5 * SECOND),
                 ]);
-                // One alone need not be taken in: it would hold up the others.
+                // A single slow replica need not be added to the view: it would hold up the others.
                 let broken = match random.below(3) {
                     _ if replicas == 1 => None,
                     0 => Some((node, Broken::Slow)),
@@ -54,7 +54,7 @@ impl Stalls {
                 Self { faults, broken: broken.map(|broken| vec![broken]), think }
             }
             1 if replicas > 1 && may_crash => {
-                // As many others go down as can, and it hangs about when there is a view without them, which needs it.
+                // As many others as possible go down. It hangs at about the time when a view without them needs it.
                 let at = CALLS_FROM + random.below(SECOND);
                 let down_for = random.pick(&[MILLISECOND, 200 * MILLISECOND, 1_500 * MILLISECOND]);
                 let crash = Fault::Crash { power: true, down_for, after: 0 };
@@ -69,8 +69,8 @@ impl Stalls {
                 Self { faults: vec![(at, node, Fault::DiskHangs)], think, ..Self::default() }
             }
             3 if replicas > 1 => {
-                // It crashes, to have something to learn. Others' disks may be slower than it is; of three replicas each of
-                // the others is needed, of more a slow one need not be taken in where the others are fast.
+                // It crashes, so that it must catch up. Other disks may be slower than its own. With three replicas both others
+                // are needed. With more, a slow one need not be added to the view if the rest are fast.
                 let at = CALLS_FROM + random.below(SECOND);
                 let crash = Fault::Crash { power: false, down_for: SECOND, after: 0 };
                 let mut faults = vec![(at, node, crash), (at, node, Fault::Unteachable)];
@@ -96,7 +96,7 @@ impl Stalls {
             }
             5 if replicas > 1 => {
                 let at = CALLS_FROM + random.below(SECOND);
-                // The last is as much as is borne, or a little more.
+                // The last is at the limit of what is tolerated, or a little above.
                 let (stands, runs) = random.pick(&[(100, 10), (150, 30), (250, 30), (80, 80)]);
                 let (stands, runs) = (stands * MILLISECOND, runs * MILLISECOND);
                 let faults = vec![(at, node, Fault::Stutters { stands, runs })];
@@ -110,9 +110,9 @@ impl Stalls {
         }
     }
 
-    /// What else was drawn, with what differs.
+    /// Applies the overrides to the ordinary draw.
     pub(super) fn into_options(self, drawn: Options) -> Options {
-        // Small windows let little through with each sync, and these are few.
+        // Small windows let little through with each sync, and there are few syncs.
         let slow = self.faults.iter().any(|(.., fault)| matches!(fault, Fault::DiskSlows { .. }));
         Options {
             small_windows: drawn.small_windows && !slow,

@@ -127,8 +127,8 @@ impl Swarm {
         faults
     }
 
-    /// Disks that are lost; from numbers of their own, so that all else is drawn as if there were none. An old copy is found
-    /// out by what others remember: where those come and go, too, it need not be.
+    /// Lost disks. They have their own random numbers, so that they change no other draw. An old copy is detected by what the
+    /// other replicas remember, so it can go unnoticed if they restart too.
     pub(super) fn lost_disks(self, seed: u64, replicas: usize) -> (Self, Vec<(u64, usize, Fault)>) {
         let mut random = Random::new(seed ^ 0x6c6f_7374_0064_6973);
         let kind = random.below(10);
@@ -165,7 +165,7 @@ impl Swarm {
         (self, faults)
     }
 
-    /// Who stays broken when the other faults end.
+    /// The replicas that stay broken when the other faults end.
     pub(super) fn broken(&self, random: &mut Random, replicas: usize) -> Vec<(usize, Broken)> {
         let most = if self.broken { (replicas - 1) / 2 } else { 0 };
         let first = random.below(replicas as u64) as usize;

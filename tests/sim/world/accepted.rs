@@ -1,5 +1,5 @@
-//! More disks are lost at once than the others can make up for, and an operator has the cluster go on with what is left of
-//! them, as docs/lost-disks.md says: those that can be read furthest first, until there is a majority.
+//! A majority of the disks is lost at once, and an operator accepts the loss as docs/lost-disks.md says: first on the disks that
+//! can be read furthest, until there is a majority.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use crate::options::{MILLISECOND, SECOND};
 
 /// The least that the clock says when an operator accepts a loss, in milliseconds.
 const CLOCK: u64 = 1 << 40;
-/// How long an operator waits for what `status` says before it does something, and again.
+/// How long an operator waits for `status` before each action.
 const OPERATOR_WAITS: u64 = 5 * SECOND;
-/// How often it may take in all: one more disk each time, but for those that find out first that they are not new.
+/// The most rounds that it may take. Each accepts one more disk, except those in which disks first learn that they are not new.
 const MOST_TRIES: u32 = 10;
 
 impl Node {
@@ -40,7 +40,7 @@ impl Node {
         }
     }
 
-    /// Takes in that what could be read is all that the disk holds.
+    /// Records that the disk holds only what could be read.
     fn accepted(&mut self, index: usize, segment: u64, end: (ViewNumber, Seq)) {
         let mut held = Held::default();
         let opened = Storage::open(self.disk.clone(), index as u64, segment, &mut held);
@@ -58,7 +58,7 @@ impl Node {
 }
 
 impl World {
-    /// A majority of all disks is lost, or all, but one of them is there, however damaged. The other faults end.
+    /// Loses a majority of the disks, or all. At least one still exists, however damaged. The other faults end.
     pub(super) fn lose_majority(&mut self) {
         let started = self.nodes.iter().all(|node| node.log.is_sound() && !node.log.is_lost());
         if self.healed_at.is_some() || !started {
@@ -92,7 +92,7 @@ impl World {
             }
             node.rotten = true;
             if self.random.per_mille(300) {
-                // As one that was to be set aside when its replica crashed: all of it can be read.
+                // Like a disk whose replica crashed before setting it aside: all of it can be read.
                 node.disk.limit(None);
                 node.disk.work();
                 let marked = node.disk.create(DISTRUSTED).and_then(|()| node.disk.sync_names());
@@ -106,7 +106,7 @@ impl World {
         }
     }
 
-    /// Once all is well again a majority may be lost once more, of which perhaps less can be read than the first time.
+    /// After the recovery a majority may be lost again, and less of it may be readable than the first time.
     fn lose_majority_again(&mut self, tries: u32) {
         if !self.is_level() {
             return self
@@ -129,7 +129,7 @@ impl World {
         self.schedule(self.now + OPERATOR_WAITS, Happening::Operator { tries: 1, again: false });
     }
 
-    /// An operator looks whether there is a majority of sound disks, and else has one more of the others go on.
+    /// An operator checks for a majority of sound disks. Without one, it accepts the loss of one more disk.
     pub(super) fn operate(&mut self, tries: u32, again: bool) {
         let (sound, lost): (Vec<_>, Vec<_>) =
             (0..self.nodes.len()).partition(|index| !self.nodes[*index].log.is_lost());
@@ -173,7 +173,7 @@ impl World {
         self.schedule(self.now + wait, Happening::Operator { tries: tries + 1, again });
     }
 
-    /// Has a replica go on with what can be read of its disk, once that was cut short perhaps.
+    /// Accepts the loss on a replica's disk. A first attempt may be interrupted.
     fn accept_loss(&mut self, index: usize, end: (ViewNumber, Seq)) {
         self.probes.hit("loss_accepted");
         let cut_short = self.random.per_mille(500).then(|| self.random.below(30));
@@ -196,8 +196,7 @@ impl World {
         node.accepted(index, self.options.segment, end);
     }
 
-    /// What is in none of the logs that make a majority is lost: nothing of it counts any more, and who was told of it was
-    /// told in vain.
+    /// Entries that are in none of the majority's logs are lost. They no longer count, and neither do their answers.
     fn lose_what_nobody_has(&mut self) {
         let there = self.nodes.iter().filter(|node| !node.log.is_lost()).map(|node| &node.log);
         let greatest = there.max_by_key(|log| log.end()).expect("there is a majority");

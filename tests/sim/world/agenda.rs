@@ -1,11 +1,11 @@
-//! What is to happen, in the order of its times; what has one time, in the order in which it was put down.
+//! Scheduled events in the order of their times. Events with the same time keep the order in which they were added.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::Happening;
 
-/// See the module. The heap moves places alone, which are small.
+/// See the module. The heap moves only indexes, which are small.
 #[derive(Default)]
 pub(super) struct Agenda {
     order: BinaryHeap<Reverse<(u64, u64, usize)>>,
@@ -15,7 +15,7 @@ pub(super) struct Agenda {
 }
 
 impl Agenda {
-    /// Puts down what happens at a time.
+    /// Schedules an event.
     pub(super) fn push(&mut self, at: u64, happening: Happening) {
         let place = self.free.pop().unwrap_or_else(|| {
             self.places.push(None);
@@ -26,15 +26,15 @@ impl Agenda {
         self.order.push(Reverse((at, self.count, place)));
     }
 
-    /// When the first of it happens.
+    /// The time of the first event.
     pub(super) fn next_at(&self) -> Option<u64> {
         self.order.peek().map(|Reverse((at, ..))| *at)
     }
 
-    /// Takes the first of it.
+    /// Takes the first event.
     ///
     /// # Panics
-    /// When there is nothing.
+    /// If there is none.
     pub(super) fn pop(&mut self) -> Happening {
         let Reverse((_, _, place)) = self.order.pop().expect("there is something");
         self.free.push(place);

@@ -25,7 +25,7 @@ pub(crate) const SCRIPTS: [(&str, Script); 10] = [
     ("one_disk_is_full", World::one_disk_is_full),
 ];
 
-/// The room of a small disk, in bytes.
+/// The capacity of a small disk, in bytes.
 const SMALL_DISK: u64 = 800 << 10;
 /// How long a step of a script can take. Space comes back with snapshots, which are five seconds apart.
 const STEP: u64 = 60 * SECOND;
@@ -71,7 +71,7 @@ impl World {
     /// Pushes are refused before any disk is full. Workers go on, and then pushes return.
     fn all_disks_are_short(&mut self) {
         self.nodes.iter().for_each(|node| node.disk.limit(Some(SMALL_DISK)));
-        // A snapshot can make room for a few more.
+        // A snapshot can free space for a few more.
         let refused = |world: &Self| world.probes.of("push_refused_for_disks") > 1_000;
         self.step_within(STEP, "pushes are refused", refused);
         self.check_none_was_full();

@@ -1,9 +1,9 @@
-//! The wall clocks of a run, and that what is due by them happens soon.
+//! The wall clocks of a run, and the check that what is due happens soon.
 
 use super::World;
 use crate::options::{MILLISECOND, RIGHT_WITHIN};
 
-/// When runs begin in which the time of day does not matter, in milliseconds since 1970.
+/// The start of runs in which the time of day does not matter, in milliseconds since 1970.
 const START: u64 = 1_800_000_000_000;
 
 impl World {
@@ -33,7 +33,7 @@ impl World {
         !self.calm || clocks.any(|clock| clock.is_wrong)
     }
 
-    /// Where nothing is amiss, no timer and no schedule stays due for long.
+    /// Without faults, no timer and no schedule stays due for long.
     pub(super) fn check_timers(&mut self, index: usize) {
         let (Some(jobs), Some(replica)) = (&self.options.jobs, &self.nodes[index].replica) else {
             return;

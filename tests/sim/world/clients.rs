@@ -86,7 +86,7 @@ impl World {
         }
         if !self.nodes[node].open.remove(&(id.0 as usize)) {
             assert!(self.healed_at.is_some(), "a call is answered once");
-            // Its replica is broken for good, and its caller has given up.
+            // Its replica is permanently broken, and its caller has given up.
             return;
         }
         let outcome = match result {
@@ -124,7 +124,7 @@ impl World {
         if caller == usize::MAX {
             self.workload.waiting -= 1;
             if !named && refused && self.healed_at.is_some() && self.whole().contains(&node) {
-                // Every replica that is whole must answer in the end.
+                // Every healthy replica must answer in the end.
                 let call = self.workload.tell(node, action);
                 self.schedule(self.now + 20 * MILLISECOND, Happening::Told { node, call });
             }

@@ -1,4 +1,4 @@
-//! Copies of what a disk holds: read for others, and what was copied of others.
+//! Copies of a replica's storage: serving them, and taking them over.
 
 use bytes::Bytes;
 use ftqueue::testing::{
@@ -9,7 +9,7 @@ use ftqueue::testing::{
 use super::{Happening, World};
 use crate::options::{MILLISECOND, SECOND};
 
-/// The pause after a copy found no room.
+/// The pause after a copy found no space.
 const PAUSE_IF_FAILED: u64 = SECOND;
 
 impl World {
@@ -22,7 +22,7 @@ impl World {
         let read = read_piece(&self.nodes[index].disk, at.snapshot, (at.segment, at.offset), most);
         let Ok(Piece { snapshot, segment, offset, length: file, last_segment, bytes }) = read
         else {
-            // The file went with a newer snapshot.
+            // A newer snapshot removed the file.
             return self.probes.hit("lent_nothing");
         };
         let at = CopyPosition { snapshot, segment, offset };
@@ -86,7 +86,7 @@ impl World {
         self.schedule(later, happening);
     }
 
-    /// What was copied takes the place of a replica's own.
+    /// The copy replaces a replica's log.
     pub(super) fn take_over(&mut self, index: usize, incarnation: u64, state: Snapshot) {
         let node = &mut self.nodes[index];
         let local = node.local(self.now);

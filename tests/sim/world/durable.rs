@@ -12,7 +12,7 @@ use crate::disk::SimDisk;
 use crate::options::MILLISECOND;
 use crate::random::Random;
 
-/// How often the world looks whether the bodies have come to rest.
+/// How often the world checks whether the bodies have settled.
 const SETTLE_INTERVAL: u64 = 100 * MILLISECOND;
 /// What a file takes besides its bodies, and each body in its two indexes, in bytes.
 const FILE_OVERHEAD: u64 = 48;
@@ -41,7 +41,7 @@ impl World {
         }
     }
 
-    /// Those of some bodies that a replica does not count as holding, and the last body that its log has reached.
+    /// Which of these bodies a replica does not count as holding, and the last body that its log has reached.
     pub(super) fn lacks(
         &self,
         index: usize,
@@ -66,7 +66,7 @@ impl World {
         }
     }
 
-    /// A replica takes part again whose disk was lost. What that disk held counts no more.
+    /// A replica whose disk was lost takes part again. What that disk held no longer counts.
     pub(super) fn check_bodies_recovered(&mut self, index: usize) {
         self.bodies.excuse_recovered(index);
         let live = self.live_bodies();
@@ -90,7 +90,7 @@ impl World {
         }
     }
 
-    /// Those of some bodies that no majority of these voters holds, each with the machines that do.
+    /// Which of these bodies no majority of these voters holds, each with the machines that do.
     fn not_at_majority(&self, stubs: Vec<Stub>, voters: ReplicaSet) -> BTreeMap<Stub, Vec<usize>> {
         let majority = voters.len() / 2 + 1;
         let mut open: BTreeMap<_, _> = stubs.into_iter().map(|stub| (stub, Vec::new())).collect();
@@ -164,7 +164,7 @@ impl World {
         self.bodies.excuse(index, harmed_between(&before, &node.disk.durable(), &all));
     }
 
-    /// Whether each whole replica has the bodies that any has, and has given back the space of the others.
+    /// Whether each healthy replica has every body that any replica has, and has freed the space of finished ones.
     pub(super) fn bodies_are_settled(&mut self) -> bool {
         if self.options.pushes == 0 {
             return true;
@@ -208,7 +208,7 @@ impl World {
         })
     }
 
-    /// In the end each whole replica holds each live body durably.
+    /// In the end each healthy replica holds each live body durably.
     pub(super) fn check_bodies_at_end(&mut self) {
         let live = self.live_bodies();
         for index in self.whole() {

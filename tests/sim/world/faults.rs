@@ -51,7 +51,7 @@ impl World {
             }
             Fault::DamageBodies => self.damage_bodies(node),
             Fault::DiskFails => {
-                // In the midst of something, perhaps.
+                // Possibly in the middle of a series of writes.
                 let operations = self.random.below(12);
                 self.nodes[node].disk.fail_after(operations);
             }
@@ -73,7 +73,7 @@ impl World {
         }
     }
 
-    /// The faults end, but for those that stay for good with a minority.
+    /// Ends the faults, except the permanent ones of a minority.
     pub(super) fn heal(&mut self) {
         if self.healed_at.is_some() {
             return;
@@ -118,7 +118,7 @@ impl World {
         self.call_at_each();
     }
 
-    /// The ring must not only end what it has, but go on, at every replica that is whole.
+    /// The ring must do more than finish its calls: it must take new ones, at every healthy replica.
     pub(super) fn call_at_each(&mut self) {
         for node in self.whole() {
             self.wake_soon(node);
@@ -127,7 +127,7 @@ impl World {
         }
     }
 
-    /// Those with slow disks were needed beside one that was broken for good. Now they are not, where most disks are fast.
+    /// Replicas with slow disks were needed while one was permanently broken. Now they are not, if most disks are fast.
     fn spare_slow_minority(&mut self) {
         let slow = |node: &usize| self.options.sync[*node].1 > ORDINARY_SYNC;
         let slow: Vec<_> = (0..self.options.replicas).filter(slow).collect();
@@ -175,7 +175,7 @@ impl World {
             Broken::Hung => {
                 self.probes.hit("disk_hangs_for_good");
                 self.nodes[node].hangs = true;
-                // Its process would start anew, and read the disk.
+                // Its process would restart, and read the disk.
                 self.nodes[node].leaving = None;
             }
             _ => {}

@@ -1,4 +1,4 @@
-//! The lives of a replica: it starts with what its disk holds, writes and syncs, crashes or leaves, and comes back.
+//! The incarnations of a replica: it starts with what its disk holds, writes and syncs, crashes or leaves, and comes back.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::check::Said;
 use crate::options::{MILLISECOND, SECOND};
 use crate::workload::Outcome;
 
-/// How soon is tried again what there was no room for.
+/// How soon a write is retried after the disk was full.
 pub(super) const RETRY: u64 = 200 * MILLISECOND;
 /// How long a replica waits at most until no view needs it any more, as the program does once all calls are answered.
 const LEAVE_TIME: u64 = 2 * SECOND;
@@ -134,7 +134,7 @@ impl World {
         self.check_bodies_after(index, "a start");
     }
 
-    /// A replica's process ends, whatever it was about to do; with the power what was not synced goes, in part.
+    /// A replica's process ends, whatever it was about to do. If the power fails too, part of what was not synced is lost.
     pub(super) fn crash(&mut self, index: usize, power: bool) {
         if self.nodes[index].replica.is_none() {
             return;
@@ -170,7 +170,7 @@ impl World {
         }
     }
 
-    /// A replica has stopped in order: it wrote down all, and ends. One that is not let go ends as well.
+    /// A replica has stopped cleanly, with everything written, and ends. It also ends if its wait to leave the view times out.
     pub(super) fn end_if_left(&mut self, index: usize) {
         let node = &self.nodes[index];
         let (Some(replica), Some(since)) = (&node.replica, node.leaving) else {
@@ -193,7 +193,7 @@ impl World {
         }
     }
 
-    /// A replica that cannot read what the others execute ends, until somebody gives it their version. Says whether it did.
+    /// A replica that cannot read what the others execute ends until it is upgraded. Returns whether it ended.
     pub(super) fn end_if_unreadable(&mut self, index: usize) -> bool {
         let unreadable =
             self.nodes[index].replica.as_ref().and_then(|replica| replica.unreadable());
@@ -205,7 +205,7 @@ impl World {
         unreadable.is_some()
     }
 
-    /// Gives storage what waits to be written, unless it syncs; the sync ends later.
+    /// Gives storage the pending writes, unless a sync is in progress. Their sync ends later.
     pub(super) fn sync(&mut self, index: usize) {
         if self.nodes[index].hangs || self.nodes[index].syncing || !self.append(index) {
             return;
@@ -227,7 +227,7 @@ impl World {
         self.make_durable(index, through)
     }
 
-    /// Writes all that waits; gives whether there is anything to sync, and room for it.
+    /// Writes all that is pending. Returns whether there is anything to sync, and space for it.
     fn append(&mut self, index: usize) -> bool {
         let replaces = self.nodes[index].replacement.is_some();
         let crash = if replaces { self.cut_short() } else { None };
@@ -241,7 +241,7 @@ impl World {
         let replaced = match &node.replacement {
             None => Ok(Append::Written),
             Some(replacement) => {
-                // Where there are replacements the log goes on in this segment, or the next.
+                // After a replacement, the log continues in this segment or the next.
                 let (segment, past) = (storage.segment(), node.replaced);
                 if node.snapshot != segment {
                     node.snapshots.insert(segment, past);
@@ -256,11 +256,11 @@ impl World {
                     if *done == Append::Written {
                         node.replacement = None;
                         node.snapshot = storage.segment();
-                        // What was wanted of the log before is not made any more.
+                        // Snapshots that were requested of the old log are abandoned.
                         node.snapshot_busy = false;
                         let misdirected = misdirects && !node.disk.misdirects();
                         if node.snapshot > segment && !misdirected {
-                            // Nothing of what was there before is there any more, and all that is new is where it belongs.
+                            // All old files are gone, and no new write was misdirected.
                             (node.rotten, node.may_lack_its_end) = (false, false);
                             node.disk.aim_well();
                         }
@@ -296,7 +296,7 @@ impl World {
         }
     }
 
-    /// Storage finds no room: the replica is told, and storage tries again soon.
+    /// The disk is full. The replica is told, and storage retries soon.
     fn wait_for_space(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         node.syncing = true;
@@ -308,7 +308,7 @@ impl World {
         self.schedule(self.now + RETRY, Happening::Retry { node: index, incarnation });
     }
 
-    /// What was written is made durable, and the replica is to be told.
+    /// Makes the writes durable. The replica must then be told.
     pub(super) fn make_durable(&mut self, index: usize, through: usize) -> Option<Event> {
         let node = &mut self.nodes[index];
         let storage = node.storage.as_mut()?;
@@ -341,7 +341,7 @@ impl World {
         Some(Event::Synced { writes: (through - node.base) as u64 })
     }
 
-    /// A disk that fails ends the process; it comes back with another one's manners.
+    /// A failing disk ends the process. It restarts with a disk that works.
     pub(super) fn disk_failed(&mut self, index: usize) {
         self.probes.hit("disk_failed");
         self.crash(index, true);
@@ -349,7 +349,7 @@ impl World {
         self.schedule(back, Happening::Restart { node: index });
     }
 
-    /// A replica has what others delivered put in the place of its log.
+    /// Replaces a replica's log with what others delivered.
     pub(super) fn replaced(&mut self, index: usize, replacement: Arc<Replacement>) {
         let delivered = replacement.delivered.0;
         assert!(delivered <= self.ledger.last(), "r{index} copies what nobody delivered");
@@ -362,7 +362,7 @@ impl World {
         self.probes.hit("log_replaced");
     }
 
-    /// A replica has all that its log holds put in the log's place.
+    /// Rewrites a replica's log from memory.
     pub(super) fn rewritten(&mut self, index: usize, replacement: Arc<Replacement>) {
         let node = &mut self.nodes[index];
         node.log.rewrite(Arc::clone(&replacement));
@@ -372,7 +372,7 @@ impl World {
         self.probes.hit("log_rewritten");
     }
 
-    /// A replica has a record written.
+    /// Takes a record that a replica wants written.
     pub(super) fn written(&mut self, index: usize, record: Record) {
         if self.options.changes_from.is_some() {
             self.check_votes_before(index, &record);

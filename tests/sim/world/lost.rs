@@ -1,5 +1,4 @@
-//! Disks that are lost: wiped, rotten, put back to an old copy, or not written as they should be; never more than a
-//! minority at a time.
+//! Lost disks: wiped, corrupted, put back to an old copy, or hit by a misdirected write. Never more than a minority at a time.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +28,7 @@ impl Node {
         self.rotten
     }
 
-    /// Begins a life with a disk that is known to be lost.
+    /// Begins an incarnation with a disk that is known to be lost.
     pub(super) fn begin_lost(
         &mut self,
         index: usize,
@@ -41,8 +40,8 @@ impl Node {
         Storage::open(self.disk.clone(), index as u64, segment, held)
     }
 
-    /// Takes in that a log was begun that says that the disk was lost, now or before a crash. One that goes on after that
-    /// was begun in an earlier life, and what rotted is not read any more.
+    /// Records that a new log says that the disk was lost. It was begun now, or before a crash. A log with further records was
+    /// begun in an earlier incarnation. The corrupted files are no longer read.
     pub(super) fn note_begun_lost(&mut self, held: &Held) {
         if std::mem::take(&mut self.begun_lost) && held.records == [Record::Lost] {
             let mut left = DiskLog::default();
@@ -52,8 +51,7 @@ impl Node {
         }
     }
 
-    /// Takes in that the disk has less than was made durable, and looks as if that were all: the last of it was written
-    /// elsewhere.
+    /// Records that the disk looks complete but has less than was made durable: the last write was misdirected.
     pub(super) fn note_lost_writes(&mut self, snapshot: Option<u64>, records: usize) -> bool {
         let Some(past) =
             self.snapshots.get(&snapshot.unwrap_or(0)).filter(|_| self.may_lack_its_end)
@@ -89,7 +87,7 @@ impl World {
         let others =
             lost - usize::from(self.nodes[index].log.is_lost() || self.nodes[index].rotten);
         let minority = (self.options.replicas - 1) / 2;
-        // One that is only slow still says what it knows.
+        // A replica that is only slow still says what it knows.
         let broken = self.options.broken.iter();
         let broken = broken.filter(|(_, how)| !matches!(how, Broken::Slow)).count();
         let is_too_much = match self.options.changes_from {
@@ -139,19 +137,19 @@ impl World {
             }
             Loss::Decayed | Loss::Misdirected => {}
         }
-        // What tells the next life's number may be an earlier one on the disk, with a clock that is behind.
+        // The disk may hold an earlier incarnation number, and the clock may be behind.
         let goes_back = how == Loss::WipedAndClock
             || how == Loss::OldCopy && self.story.is_none() && self.random.per_mille(300);
         if goes_back && self.nodes[index].incarnation.0 > 1 << 30 {
-            // No life had that number.
+            // No incarnation had that number.
             self.nodes[index].incarnation.0 -= 1 << 20;
             self.spy.forget_incarnation(index, self.nodes[index].machine.id);
         }
         self.schedule(self.now + down_for, Happening::Restart { node: index });
     }
 
-    /// Whether a replica's disk is known to be no new one, and so are so many others' that one of them always tells the rest.
-    /// What is damaged before the first start is a matter for an operator: nobody can tell whether there was one.
+    /// Whether a replica's disk is known not to be new, and so are enough others that one of them always tells the rest. Damage
+    /// before the first start needs an operator: no replica can tell whether the cluster ever started.
     fn is_surely_started(&self, index: usize) -> bool {
         let sound = self.nodes.iter().filter(|node| node.log.is_sound()).count();
         let minority = (self.options.first_replicas() - 1) / 2;
@@ -169,7 +167,7 @@ impl World {
         })
     }
 
-    /// A disk goes wrong, and its replica goes on, until it is started anew a little later.
+    /// Damages a disk while its replica runs. The replica restarts a little later.
     fn break_disk_beneath(&mut self, index: usize, how: Loss, down_for: u64) {
         let node = &mut self.nodes[index];
         node.rotten = true;
@@ -193,8 +191,8 @@ impl World {
         self.schedule(at, Happening::Fault { node: index, fault });
     }
 
-    /// A write went elsewhere, and a sync after it said that all is well: mostly the process ends before another
-    /// write follows, which would show that something is missing.
+    /// A write was misdirected, and the sync after it succeeded. Usually the process ends before the next write, which would
+    /// reveal the gap.
     pub(super) fn end_after_misdirected(&mut self, index: usize) {
         if self.random.per_mille(800) {
             let fault = Fault::Crash { power: true, down_for: MILLISECOND, after: 0 };
@@ -204,7 +202,7 @@ impl World {
         }
     }
 
-    /// A replica that hears of a later life of its own ends, and comes back after that one.
+    /// A replica that hears of a later incarnation of itself ends, and restarts above that one.
     pub(super) fn end_if_outlived(&mut self, index: usize) {
         let outlived = self.nodes[index].replica.as_ref().and_then(|replica| replica.outlived_by());
         if let Some(incarnation) = outlived {
@@ -215,8 +213,7 @@ impl World {
         }
     }
 
-    /// Once a replica with a lost disk takes part again, what was on the disk counts no more: a majority must hold all without
-    /// it.
+    /// Once a replica with a lost disk takes part again, that disk no longer counts. A majority must hold everything without it.
     pub(super) fn check_recovered(&mut self, index: usize) {
         let node = &self.nodes[index];
         let takes_part = node.replica.as_ref().is_some_and(|replica| replica.view().is_some());

@@ -1,5 +1,5 @@
-//! Machines and places. Until the list changes, machine k is replica k. Later a place can have any machine, and a machine that
-//! was destroyed can be set up again for any place.
+//! Machines and slots. Until the list changes, machine k is replica k. Later a slot can have any machine, and a destroyed machine
+//! can be set up again for any slot.
 
 use ftqueue::testing::{
     Configuration, ExitReason, Incarnation, List, MAX_SLOTS, Member, ReplicaId, ReplicaSet,
@@ -24,9 +24,9 @@ pub(super) struct Machine {
     routes: [Option<(usize, u16)>; MAX_SLOTS],
     /// Whether it was never used, or is destroyed.
     pub(super) is_spare: bool,
-    /// Whether its disk counts for its place.
+    /// Whether its disk counts for its slot.
     pub(super) counts: bool,
-    /// The machines whose place it took. Their disks count until it takes part.
+    /// The machines that it replaced. Their disks count until it takes part.
     pub(super) predecessors: Vec<usize>,
     /// The incarnations that it has had.
     pub(super) incarnations: Vec<Incarnation>,
@@ -95,7 +95,8 @@ impl World {
         (self.nodes[index].machine.port == port).then_some(index)
     }
 
-    /// Whether all send to each other's true addresses. One that has just turned to an outdated address is a member for a moment more.
+    /// Whether all send to each other's true addresses. A replica that has just turned to an outdated address stays a member for
+    /// a moment.
     pub(super) fn addresses_are_settled(&self) -> bool {
         let whole = self.whole();
         let finds = |from: usize, to: usize| {
@@ -110,7 +111,7 @@ impl World {
         address_of(index, self.nodes[index].machine.port)
     }
 
-    /// The machines that the agreed order has in some places.
+    /// The machines that the agreed order has in these slots.
     pub(super) fn machines_in(&self, places: ReplicaSet) -> Vec<usize> {
         let list = &self.list.seen.slots;
         let machine =
@@ -180,7 +181,7 @@ impl World {
         }
     }
 
-    /// Finds the disks that count: those of the list, and those that their machines have not yet made up for.
+    /// Finds the disks that count: those of the list, and those whose replacements have not recovered yet.
     pub(super) fn count_disks(&mut self) {
         let listed = self.list.seen.slots.iter().map(|(_, address)| machine_at(address).0);
         let with_earlier =
@@ -191,7 +192,7 @@ impl World {
         }
     }
 
-    /// A replica that has got a tenure begins again at once. One that is dismissed ends, and its supervisor starts it again.
+    /// A replica that gets a new generation begins again at once. A dismissed replica ends, and its supervisor restarts it.
     pub(super) fn end_if_fated(&mut self, index: usize) {
         let Some(exit_reason) =
             self.nodes[index].replica.as_ref().and_then(|replica| replica.exit_reason())

@@ -49,26 +49,25 @@ use crate::story::{Story, Told};
 use crate::workers::Workers;
 use crate::workload::{Again, Call, Outcome, Workload};
 
-/// Once the faults are gone, everything is answered, and all replicas are level, within this time.
+/// Within this time after the faults end, every call is answered and all replicas are level: they have caught up.
 const RECOVERY: u64 = 10 * SECOND;
-/// Later where a sync takes long, by this time and so many of those that take longest: several are waited for one after the
-/// other in each change of view.
+/// Slow syncs extend that by this time, plus this many of the longest syncs. Each change of view waits for several in a row.
 const SLOW_RECOVERY: u64 = 10 * SECOND;
 const SYNCS_TO_RECOVER: u64 = 20;
-/// And later beside a disk that hangs: by less than it takes until its replica says so, for the others are to go on before.
+/// A hung disk extends it too, but by less than its replica takes to report it: the others must go on before that.
 const FOUND_TO_HANG: u64 = 5 * SECOND;
 /// Once all is answered and level, nothing but heartbeats is sent from this time on.
 const QUIET_AFTER: u64 = SECOND;
 
-/// Beside what is broken for good it goes on for so long once all else is level, in which so many views may follow.
+/// With a permanently broken replica, the run continues this long after the others are level. This many views may follow.
 const WATCHED_BESIDE_BROKEN: u64 = 10 * SECOND;
 const VIEWS_BESIDE_BROKEN: usize = 2;
-/// Who is there and is not up to it is tried as a member after waits that double, by each member's own count:
-/// there it is watched once these waits are long.
+/// A replica that is reachable but unfit is tried as a member after waits that double, counted by each member. Such a run is
+/// watched only once these waits are long.
 const DOUBLED_AFTER: u64 = 20 * SECOND;
 const WATCHED_BESIDE_TRIED: u64 = 20 * SECOND;
 const VIEWS_BESIDE_TRIED: usize = 10;
-/// How long a call may take where nothing is amiss but what the ring makes good by itself.
+/// How long a call may take if the ring can repair all faults by itself.
 const CALM_ANSWER: u64 = SECOND;
 
 enum Happening {
@@ -76,7 +75,7 @@ enum Happening {
         node: usize,
         from: usize,
         bytes: Bytes,
-        /// What it says; none where it was changed on its way.
+        /// Its content; none if it was corrupted on its way.
         genuine: Option<Said>,
     },
     Synced {
@@ -84,7 +83,7 @@ enum Happening {
         incarnation: u64,
         through: usize,
     },
-    /// The thread that makes snapshots gets to one.
+    /// The snapshot thread runs.
     Snapshot {
         node: usize,
         incarnation: u64,
@@ -102,13 +101,13 @@ enum Happening {
         incarnation: u64,
         state: Box<Snapshot>,
     },
-    /// A thread for bodies gets to something.
+    /// A thread for bodies runs.
     Chore {
         node: usize,
         incarnation: u64,
         chore: Chore,
     },
-    /// Storage tries again what there was no room for.
+    /// Storage retries after the disk was full.
     Retry {
         node: usize,
         incarnation: u64,
@@ -147,10 +146,10 @@ enum Happening {
         node: usize,
     },
     Heal,
-    /// An operator looks after disks that are lost, once more.
+    /// An operator checks the lost disks again.
     Operator {
         tries: u32,
-        /// Whether a majority may be lost once more.
+        /// Whether a majority may be lost again.
         again: bool,
     },
     /// An operator looks after a first start that faults cut short.
@@ -175,7 +174,7 @@ pub(crate) struct World {
     ledger: Ledger,
     list: Operator,
     bodies: Bodies,
-    /// When the world looks next whether the bodies have come to rest.
+    /// When the world next checks whether the bodies have settled.
     next_settle_check: u64,
     /// Whether an accepted loss has taken calls of `Queues` back. The model cannot follow that.
     has_lost_work: bool,
@@ -195,7 +194,7 @@ pub(crate) struct World {
     /// When everything was answered and level for the first time after the faults.
     level_at: Option<u64>,
     healed_at: Option<u64>,
-    /// How long a sync takes from then on, on the slowest disk that is needed, where that is long.
+    /// How long a sync takes from then on, on the slowest disk that is needed, if that is long.
     slow_sync: u64,
     /// A disk lost what no other replica can know that it held: nothing that follows can be judged.
     hopeless: bool,
@@ -288,8 +287,8 @@ impl World {
                     break;
                 }
             } else if let Some(healed_at) = self.healed_at {
-                // Before the first call of `Queues` every replica must have said that it knows them. One that is broken for good may
-                // never have.
+                // Before the first call of `Queues`, every replica must have said that it knows them. A permanently broken one
+                // may never have.
                 let cannot = |workers: &Workers| !workers.began && !self.options.broken.is_empty();
                 let worked = |workers: &Workers| workers.rest() || cannot(workers);
                 let worked = self.workers.as_ref().is_none_or(worked);
@@ -324,7 +323,7 @@ impl World {
             "{followed} views followed once all was level beside {:?}",
             self.options.broken
         );
-        // With slow disks a change of view costs more than it gains.
+        // With slow disks, a change of view costs more than it gains.
         let quick = self.options.sync.iter().all(|(_, most)| *most <= 10 * MILLISECOND);
         if quick && self.is_watched_for_long() {
             self.check_stutterers_are_out();
@@ -349,7 +348,7 @@ impl World {
         self.report()
     }
 
-    /// One that goes on to stand still most of the time would hold up all others for good.
+    /// A replica that keeps pausing most of the time would hold up all others for ever.
     fn check_stutterers_are_out(&self) {
         let broken = self.options.broken.iter();
         let for_long =
@@ -380,19 +379,19 @@ impl World {
         rounds * (RECOVERY + SYNCS_TO_RECOVER * self.slow_sync) + found_out + slow + worked
     }
 
-    /// How long after that nothing more is said.
+    /// How long after that the replicas must be quiet.
     fn quiet_after(&self) -> u64 {
         QUIET_AFTER + 2 * self.slow_sync
     }
 
-    /// Whether it is watched for as long as it takes to see that views do not follow each other beside one that is broken for
-    /// good. That takes a seventh of all steps: most seeds of hunts do without.
+    /// Whether the run lasts long enough to show that a permanently broken replica causes no endless view changes. That takes a
+    /// seventh of all steps, so most seeds of hunts skip it.
     fn is_watched_for_long(&self) -> bool {
         !self.options.broken.is_empty()
             && (!self.options.short || self.options.seed.is_multiple_of(4))
     }
 
-    /// From when until when all is watched, once it is level.
+    /// When the watch begins and ends, once all replicas are level.
     fn watched(&self) -> (u64, u64) {
         let quiet = 2 * self.quiet_after();
         match self.is_watched_for_long() {
@@ -402,7 +401,7 @@ impl World {
         }
     }
 
-    /// Whether one that is broken for good seems whole to the others until it is a member.
+    /// Whether a permanently broken replica seems healthy to the others until it is a member.
     fn is_tried_again(&self) -> bool {
         let seems_whole = |broken: &Broken| {
             matches!(
@@ -417,7 +416,7 @@ impl World {
         self.options.broken.iter().any(|(_, broken)| seems_whole(broken))
     }
 
-    /// How long a sync takes on the slowest disk that is needed, where that is long: on any, where all are needed.
+    /// How long a sync takes on the slowest disk that is needed, if that is long. If all disks are needed, any counts.
     fn slowest_sync(&self, all_are_needed: bool) -> u64 {
         let whole = self.whole();
         let needed = (0..self.options.replicas)
@@ -426,7 +425,7 @@ impl World {
         needed.max().filter(|takes| *takes > ORDINARY_SYNC).unwrap_or(0)
     }
 
-    /// The next thing happens: what arrives or befalls, else a replica that is due gets to its events.
+    /// Runs the next step: an arrival or a fault, or else the turn of a replica that is due.
     fn step(&mut self) {
         let due = self.nodes.iter().enumerate().map(|(index, node)| (node.wake_at, index)).min();
         let (wake_at, index) = due.expect("there are replicas");
@@ -537,13 +536,13 @@ impl World {
         }
     }
 
-    /// The machines of the list that are not broken for good.
+    /// The machines of the list that are not permanently broken.
     fn whole(&self) -> Vec<usize> {
         let broken = |node: &usize| self.options.broken.iter().any(|(broken, _)| broken == node);
         self.wanted_machines().into_iter().filter(|node| !broken(node)).collect()
     }
 
-    /// Whether all replicas that are whole have delivered everything, and are members.
+    /// Whether all healthy replicas are members, and have delivered everything.
     fn is_level(&self) -> bool {
         self.list.seen.in_force
             && self.whole().into_iter().all(|node| {
@@ -577,7 +576,7 @@ impl World {
             && replicas.all(|replica| replica.service().queues().memory_limit() == of_majority)
     }
 
-    /// Goes on until something is so, which must take no longer than `most`.
+    /// Runs until a condition holds, which must take no longer than `most`.
     fn step_within(&mut self, most: u64, what: &str, done: impl Fn(&Self) -> bool) {
         let limit = self.now + most;
         while !done(self) {

@@ -24,12 +24,12 @@ pub(super) struct Node {
     pub(super) incarnation: Incarnation,
     pub(super) inbox: Vec<Event>,
     pub(super) wake_at: u64,
-    /// How often it woke and wanted to be woken at once again, running.
+    /// How many times in a row it woke and asked to be woken again at once.
     pub(super) late_wakes: u32,
     pub(super) paused_until: u64,
     /// Whether it was within a message when its deliveries were checked last.
     pub(super) was_within_message: bool,
-    /// For how long it stands still and runs, one after the other, if it does.
+    /// For how long it pauses and then runs, if it stutters.
     pub(super) stutter: Option<(u64, u64)>,
     /// The local clock: where it started, and its rate in millionths off.
     clock_offset: u64,
@@ -42,12 +42,11 @@ pub(super) struct Node {
     pub(super) has_copied_files: bool,
     pub(super) copy_has_failed: bool,
     pub(super) storage: Option<Storage<SimDisk>>,
-    /// What it has written, in all its lives.
+    /// What it has written, in all its incarnations.
     pub(super) log: DiskLog,
-    /// By snapshot, named by the first segment that it does not cover: how many records it stands for; none for 0, which
-    /// is no snapshot.
+    /// How many records each snapshot covers, by the first segment after it. Key 0 means no snapshot, and covers none.
     pub(super) snapshots: BTreeMap<u64, usize>,
-    /// The newest that is surely there, and the last that was wanted.
+    /// The newest snapshot that certainly exists, and the last that was requested.
     pub(super) snapshot: u64,
     pub(super) snapshot_wanted: u64,
     pub(super) snapshot_busy: bool,
@@ -57,38 +56,38 @@ pub(super) struct Node {
     pub(super) copy: Option<Box<DiskCopy>>,
     /// Whether what is on its disk was changed behind its back.
     pub(super) rotten: bool,
-    /// What can be read of the disk at least, where it is lost and an operator may look: its last entry.
+    /// The last entry that can certainly be read of a lost disk, if an operator may look at it.
     pub(super) readable: (ViewNumber, u64),
     /// Whether a log that says that the disk was lost was begun, or may have been before a crash.
     pub(super) begun_lost: bool,
-    /// Whether it may look sound without the last that was made durable.
+    /// Whether it may look sound although it lacks its last durable write.
     pub(super) may_lack_its_end: bool,
-    /// How many records there were when this life began.
+    /// How many records there were when this incarnation began.
     pub(super) base: usize,
-    /// What storage is to put in the place of its log, before what it has not been given.
+    /// What must replace its log, before the pending writes.
     pub(super) replacement: Option<Arc<Replacement>>,
     /// How many records there were with it.
     pub(super) replaced: usize,
     /// What storage has not been given yet.
     pub(super) unwritten: Vec<Record>,
-    /// Whether storage has been given more than there was room for when it synced.
+    /// Whether storage was given more than it had space for at the sync.
     pub(super) unsynced: bool,
-    /// Whether storage syncs, or waits for room.
+    /// Whether storage syncs, or waits for space.
     pub(super) syncing: bool,
-    /// Its disk does nothing any more, and says nothing.
+    /// Its disk hangs, without an error.
     pub(super) hangs: bool,
     pub(super) full: bool,
     /// No messages and entries reach it.
     pub(super) unteachable: bool,
-    /// Nothing of it gets out that has messages or entries.
+    /// Its datagrams with messages or entries are lost.
     pub(super) withholds: bool,
     /// It crashes after so many more effects.
     pub(super) crash_in: Option<u64>,
     /// Since when it leaves; it ends when it has left.
     pub(super) leaving: Option<u64>,
-    /// It is not to come back.
+    /// It must not restart.
     pub(super) gone: bool,
-    /// How far this life has delivered, and what it was seen to have promised.
+    /// How far this incarnation has delivered, and what it was seen to have promised.
     pub(super) delivered: u64,
     pub(super) promised: ViewNumber,
     /// The calls that it has not answered.
@@ -99,7 +98,7 @@ pub(super) struct Node {
     pub(super) has_jobs_since: Option<u64>,
     /// The first timer and the first schedule that are due, and since when they have been the first.
     pub(super) due_since: [Option<(u64, u64)>; 2],
-    /// What it heard of each replica in this life.
+    /// What it heard of each replica in this incarnation.
     pub(super) heard: Vec<Said>,
     /// The datagrams that have arrived as they were sent, each once: their seals' last bytes.
     pub(super) genuine: HashSet<u64, BuildHasherDefault<AsItIs>>,
@@ -116,7 +115,7 @@ pub(super) struct DiskCopy {
     pub(super) snapshots: BTreeMap<u64, usize>,
 }
 
-/// The hash of a number that is as good as random: itself.
+/// A hasher for numbers that are already random: the hash is the number.
 #[derive(Default)]
 pub(super) struct AsItIs(u64);
 
@@ -134,7 +133,7 @@ impl Hasher for AsItIs {
     }
 }
 
-/// What a replica does so much of in a millisecond, and no more.
+/// Counts work that has a budget per millisecond.
 #[derive(Default)]
 pub(super) struct Budgeted {
     millisecond: u64,
@@ -143,7 +142,7 @@ pub(super) struct Budgeted {
 }
 
 impl Budgeted {
-    /// Takes in how much it is so far; gives how much of it was in this millisecond.
+    /// Takes the running total. Returns how much of it was in this millisecond.
     pub(super) fn in_this_millisecond(&mut self, local: Instant, so_far: u64) -> u64 {
         let millisecond = local.0 / MILLISECOND;
         if millisecond != self.millisecond {
@@ -154,7 +153,7 @@ impl Budgeted {
     }
 }
 
-/// Where a node is, in all its lives.
+/// The address of a node, in all its incarnations.
 pub(crate) fn address(index: usize) -> IpAddr {
     IpAddr::from([192, 0, 2, u8::try_from(index).expect("few replicas")])
 }

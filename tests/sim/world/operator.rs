@@ -153,7 +153,7 @@ impl World {
             let machine = &self.nodes[index].machine;
             let unused: Vec<_> =
                 (ReplicaSet::ANY - voters - ids_of(&list)).iter().take(3).collect();
-            // A removed machine comes back with its disk and its id. Low ids are preferred, so that places are used again.
+            // A removed machine comes back with its disk and its id. Low ids are preferred, so that slots are used again.
             let (id, port) = match machine.is_spare {
                 true if !unused.is_empty() => (random.pick(&unused), machine.port + 1),
                 false if !(voters | ids_of(&list)).contains(machine.id) => {
@@ -201,13 +201,13 @@ impl World {
         (self.nodes[index].gone, self.nodes[index].machine.is_spare) = (true, true);
     }
 
-    /// Whether each list that votes, or can come to, would keep a majority of sound machines without this one.
+    /// Whether each list that votes, or may vote later, would keep a majority of sound machines without this one.
     pub(super) fn can_lose(&self, index: Option<usize>) -> bool {
         let (seen, voters) = (&self.list.seen, self.ledger.voters());
         let asked = || self.list.asked.iter().map(|(_, list)| list);
         let listed = voters | seen.wanted;
         let present: Vec<_> = listed.iter().zip(self.machines_in(listed)).collect();
-        // A place whose address a command can still change is weak, whichever machine it has.
+        // A slot whose address a command can still change is weak, whichever machine it has.
         let moves = |id: ReplicaId, at: usize| {
             asked().any(|list| address_in(list, id).is_some_and(|it| machine_at(it).0 != at))
         };

@@ -27,7 +27,7 @@ pub(crate) struct Report {
 }
 
 impl World {
-    /// Takes what happened into the trace (FNV-1a).
+    /// Adds an event to the trace (FNV-1a).
     pub(super) fn note(&mut self, what: &[u64]) {
         for word in [self.now].iter().chain(what) {
             self.trace = (self.trace ^ word).wrapping_mul(0x0000_0100_0000_01b3);
@@ -66,12 +66,12 @@ impl World {
             probes.forget("datagrams_split");
         }
         if self.options.changes_from.is_some() {
-            // Until a replica knows of a place's new machine, it can take that for a rival.
+            // Until a replica knows of a slot's new machine, it can mistake that for a rival.
             probes.forget("datagrams_of_rivals");
         }
         let executed = |call: &&Call| matches!(call.outcome, Outcome::Executed(_));
         let executed = self.workload.calls.iter().filter(executed).count();
-        // One that ends early has no time for all.
+        // A run that ends early has no time to reach all probes.
         let early = self.options.ends_early().is_some();
         let asked = if early { self.workload.calls.len() } else { self.options.operations };
         let loaded_for = self.healed_at.unwrap_or(self.now).saturating_sub(CALLS_FROM);

@@ -36,7 +36,7 @@ impl Replay for Held {
 }
 
 impl Held {
-    /// A replica takes it in. That fails if the disk does.
+    /// Replays it into a replica. That fails if the disk does.
     pub(super) fn replay(
         self,
         replica: &mut Replica,
@@ -63,7 +63,7 @@ impl Held {
 struct Counted {
     state: Spilling<Snapshot, SimDisk>,
     records: usize,
-    /// A bug to see caught: all that is there counts as delivered.
+    /// A planted bug: every entry in the log counts as delivered.
     hasty: bool,
 }
 
@@ -98,7 +98,7 @@ impl Node {
         Spilling::new(state, self.store.files.clone(), self.disk.bodies(), limits)
     }
 
-    /// Takes in with which snapshot this life began, and checks that it is what the records before it come to.
+    /// Records the snapshot with which this incarnation began, and checks that the records before it result in it.
     pub(super) fn began_with(
         &mut self,
         snapshot: Option<u64>,
@@ -147,7 +147,7 @@ impl World {
         SpillLimits::of_start(&config)
     }
 
-    /// A snapshot is begun where it is time: a little later, as by another thread.
+    /// Begins a snapshot if one is due: a little later, as another thread would.
     pub(super) fn watch_snapshots(&mut self, index: usize) {
         let (_, free) = self.room(index);
         let node = &mut self.nodes[index];
@@ -170,13 +170,13 @@ impl World {
         self.schedule(at, Happening::Snapshot { node: index, incarnation, below });
     }
 
-    /// After how many operations of the disk a crash cuts short what is put there as a whole, if one does.
+    /// After how many disk operations a crash interrupts an atomic write, if one does.
     pub(super) fn cut_short(&mut self) -> Option<u64> {
         let crash = self.may_cut_short() && self.random.per_mille(200);
         crash.then(|| self.random.below(20))
     }
 
-    /// Whether crashes can come now that no fault has planned.
+    /// Whether unplanned crashes can happen now.
     pub(super) fn may_cut_short(&self) -> bool {
         let faults = !self.calm && self.healed_at.is_none() && !self.options.others_must_remember();
         faults && !self.is_scripted

@@ -1,4 +1,4 @@
-//! What the runtime's threads do with a replica's body files: store, lend, sweep, merge and verify them, and tell the room.
+//! What the runtime's threads do with a replica's body files: store, serve, sweep, merge and verify them, and report the space.
 
 use std::ops::RangeInclusive;
 
@@ -13,7 +13,7 @@ use super::incarnation::RETRY;
 use super::{Happening, World};
 use crate::options::{Keeping, MILLISECOND, SECOND};
 
-/// How often storage looks at the room while there are writes, and without any.
+/// How often storage measures free space while there are writes, and without any.
 const LOOK_INTERVAL: u64 = 10 * MILLISECOND;
 const IDLE_LOOK_INTERVAL: u64 = SECOND;
 /// With less than this part of the disk free, body files are merged eagerly.
@@ -21,7 +21,7 @@ const SHORT: u64 = 6;
 /// How many of the files that are written a crash cuts short, in thousandths.
 const CUT_SHORT: u64 = 15;
 
-/// What one incarnation knows of its body files and its room.
+/// What one incarnation knows of its body files and its free space.
 #[derive(Default)]
 pub(super) struct Store {
     pub(super) files: BodyFiles,
@@ -46,7 +46,7 @@ impl Store {
     }
 }
 
-/// What a thread gets to.
+/// A task of a thread.
 pub(super) enum Chore {
     Store(Vec<(Stub, Bytes)>),
     ServeCopy {
@@ -62,14 +62,14 @@ pub(super) enum Chore {
     Tidy(Tidying),
     /// Read the next file of a check of all.
     Check,
-    /// Storage is idle, and looks after itself.
+    /// Storage is idle, and does its maintenance.
     Look,
     /// Look for the bodies of an answer.
     Complete(Box<Incomplete>),
 }
 
 impl World {
-    /// A thread of a replica gets to something after so long.
+    /// Schedules a task for a replica's thread.
     pub(super) fn begin_chore(&mut self, node: usize, after: u64, chore: Chore) {
         let incarnation = self.nodes[node].incarnation.0;
         self.schedule(self.now + after, Happening::Chore { node, incarnation, chore });
@@ -158,7 +158,7 @@ impl World {
         self.schedule(self.now + MILLISECOND, Happening::Restart { node: index });
     }
 
-    /// A snapshot of this state was made, or found no room. The files are swept a little later.
+    /// A snapshot of this state was made, or found no space. The files are swept a little later.
     pub(super) fn begin_sweeping(&mut self, index: usize, state: Snapshot, is_written: bool) {
         if self.nodes[index].disk.bodies().used() > 0 {
             let after = self.body_random.below(10 * MILLISECOND);
@@ -289,7 +289,7 @@ impl World {
         room.unwrap_or((u64::MAX, u64::MAX))
     }
 
-    /// Storage goes on with snapshots if it is free to, and tells the room.
+    /// Storage goes on with snapshots if it is idle, and reports the free space.
     pub(super) fn look_after(&mut self, index: usize) {
         let node = &self.nodes[index];
         if !node.hangs && (!node.syncing || node.full) && node.replacement.is_none() {
@@ -301,7 +301,7 @@ impl World {
         }
     }
 
-    /// Tells a replica its room if that has changed, unless storage has just looked. Says whether it did.
+    /// Tells a replica its free space if that has changed, unless storage has just measured it. Returns whether it did.
     pub(super) fn tell_space(&mut self, index: usize) -> bool {
         let is_due = self.now >= self.nodes[index].store.looked_at + LOOK_INTERVAL;
         if !is_due || !self.options.keeping.tells_space || self.nodes[index].replica.is_none() {

@@ -16,7 +16,7 @@ impl World {
         fate
     }
 
-    /// Lets a story be told: its calls and pauses at their times.
+    /// Schedules a story's calls and pauses.
     pub(crate) fn tell(&mut self, story: Story, asked: Asked, events: Vec<(u64, Told)>) {
         self.story = Some(story);
         for (at, node, action) in asked.calls {
@@ -34,7 +34,7 @@ impl World {
         }
     }
 
-    /// Runs to a point in time; gives the story as it was told.
+    /// Runs to a point in time. Returns the story's trace.
     pub(crate) fn run_until(mut self, until: u64) -> Story {
         while self.next_at() <= until {
             self.step();

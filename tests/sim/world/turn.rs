@@ -1,4 +1,4 @@
-//! A replica's turn: it takes in what waits for it, and what it wants done is carried out and checked.
+//! A replica's turn: it handles its pending events, and its effects are carried out and checked.
 
 use bytes::Bytes;
 use ftqueue::testing::{Chunk, Datagram, Effect, Entry, Event, Instant, Record, is_notice};
@@ -19,7 +19,7 @@ const LONGEST_TURN: u64 = 300 * MILLISECOND;
 const TURN_TO_TURN: u64 = 20 * MICROSECOND;
 
 impl World {
-    /// A replica gets to its events: takes all in, settles, and sends once, as the runtime does.
+    /// A replica handles all its events, settles, and sends once, as in the runtime.
     pub(super) fn run_node(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         node.wake_at = u64::MAX;
@@ -108,7 +108,7 @@ impl World {
         self.wake(index, at);
     }
 
-    /// What was delivered is everybody's.
+    /// Every replica must deliver the same.
     pub(super) fn check_delivered(&mut self, index: usize) {
         let Some(replica) = &self.nodes[index].replica else {
             return;
@@ -150,7 +150,7 @@ impl World {
         }
     }
 
-    /// What a replica's own counts must not say.
+    /// Checks a replica's counters for what must never happen.
     fn check_counters(&self, index: usize) {
         let node = &self.nodes[index];
         let Some(replica) = &node.replica else {
@@ -180,8 +180,7 @@ impl World {
         assert!(resent <= most, "r{index} resends {resent} things in a millisecond");
     }
 
-    /// A datagram is lost. If it told of the last number there is, and nothing follows, the receiver must hear of that
-    /// number otherwise.
+    /// A datagram is lost. If it carried the last number and nothing follows, the receiver must learn that number another way.
     fn note_lost_tail(&mut self, from: usize, to: usize) {
         let Some(read) = &self.last_read[from].1 else { return };
         let told = read.chunks.iter().filter_map(|chunk| match chunk {
@@ -196,7 +195,7 @@ impl World {
         }
     }
 
-    /// A replica has what the lost end of the order told of, and nothing was numbered since.
+    /// A replica has learned the last number although its datagram was lost, and nothing was numbered since.
     fn note_made_good_tail(&mut self, index: usize) {
         if let Some(last) = self.tail_lost[index]
             && self.nodes[index].log.last() >= last
@@ -377,7 +376,7 @@ impl World {
     pub(super) fn carry_out_all(&mut self, index: usize, effects: &mut Vec<Effect>) {
         for effect in effects.drain(..) {
             if self.nodes[index].replica.is_none() {
-                // It crashed in the midst of it.
+                // It crashed in the middle of the turn.
                 return;
             }
             let node = &mut self.nodes[index];

@@ -89,7 +89,7 @@ impl World {
         assert!(new == old || is_over && follows, "{} has {new:?} after {old:?}", entry.view);
     }
 
-    /// A10: a replica that knows of a place's new address does not take another machine for that place.
+    /// A10: a replica that knows a slot's new address accepts no other machine for that slot.
     pub(super) fn check_replaced_are_unheard(&self) {
         for (index, node) in self.nodes.iter().enumerate() {
             let Some(report) = node.replica.as_ref().map(|it| it.report(node.local(self.now)))

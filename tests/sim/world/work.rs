@@ -10,7 +10,7 @@ use crate::workers::{FIRST_CALL, Workers};
 use crate::workload::Outcome;
 
 impl World {
-    /// Somebody who uses `Queues` goes on.
+    /// A producer or worker goes on.
     pub(super) fn work(&mut self, actor: usize) {
         let (whole, time) = (self.healed_at.map(|_| self.whole()), self.time_of_day());
         let Some(workers) = &mut self.workers else {
@@ -137,7 +137,7 @@ impl World {
         }
     }
 
-    /// Where nothing is amiss, nobody waits for long at a replica that has jobs for him.
+    /// Without faults, no worker waits for long at a replica that has jobs for it.
     pub(super) fn check_waits(&mut self, index: usize) {
         let (Some(workers), true) = (&self.workers, self.calm) else {
             return;
