@@ -63,7 +63,7 @@ impl Service {
         }
     }
 
-    /// Makes message `local`, of at most `limit` bytes, from operations that wait.
+    /// Makes message `local`, of at most `limit` bytes, from operations that wait. With `only_short`, long ones go on waiting.
     pub(crate) fn pack(
         &mut self,
         now: Instant,
@@ -108,7 +108,7 @@ impl Service {
     }
 }
 
-/// Events and time.
+/// Events and time. Each batch of events ends with `begin_turn`, the ring's steps, and `end_turn`.
 impl Service {
     /// Takes an event that means nothing to the protocol.
     pub(crate) fn handle(&mut self, event: Event, effects: &mut Vec<Effect>) {

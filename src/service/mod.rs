@@ -1,5 +1,5 @@
 //! The service: all code that knows about jobs. It turns calls into messages, and delivered messages into answers. The
-//! protocol in `replica` orders those messages without looking into them.
+//! protocol in `replica` orders those messages. Of their operations, it executes only those that change the list of replicas.
 //!
 //! It is as pure as the protocol: no I/O, clock or randomness. Three short files say how the two meet:
 //!

@@ -1,7 +1,7 @@
 //! The replicated state, as the protocol sees it: something that executes operations, has long bodies, and is written and read
 //! in parts.
 
-use super::space::fill::slack;
+use super::space::judge::slack;
 use crate::codec::{Malformed, Reader};
 use crate::operation::Operation;
 use crate::planted::PlantedBug;
@@ -116,7 +116,7 @@ impl ServiceState {
     ///
     /// # Errors
     /// If it is no part, or does not follow the one before.
-    pub(crate) fn take_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+    pub(crate) fn read_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         self.queues.take_part(reader)
     }
 

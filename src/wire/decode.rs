@@ -124,7 +124,7 @@ impl<'a> Decoder<'a> {
                 windows: self.list(MAX_SLOTS, Self::amount)?,
                 unasked: self.amount()?,
                 throttle: self.amount()?,
-                fill: SpaceReport {
+                space: SpaceReport {
                     memory: self.number()?,
                     state: self.number()?,
                     bodies: self.number()?,

@@ -180,16 +180,16 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
 }
 
 fn capacity(capacity: &Capacity, writer: &mut Writer<'_>) {
-    let Capacity { level, windows, unasked, throttle, fill, clock } = capacity;
+    let Capacity { level, windows, unasked, throttle, space, clock } = capacity;
     writer.u8(CAPACITY);
     writer.u8(level.0);
     writer.count(windows.len());
     windows.iter().chain([unasked, throttle]).for_each(|value| writer.varint((*value).into()));
-    for bytes in [fill.memory, fill.state, fill.bodies] {
+    for bytes in [space.memory, space.state, space.bodies] {
         number(bytes.min(MAX_NUMBER), writer);
     }
-    writer.bool(fill.is_short);
-    writer.bool(fill.is_tight);
+    writer.bool(space.is_short);
+    writer.bool(space.is_tight);
     number(MAX_NUMBER.min(*clock), writer);
 }
 

@@ -101,7 +101,7 @@ pub struct Capacity {
     /// While it catches up: the fastest growth of the log that still lets it, in bytes a second. Otherwise 0.
     pub throttle: u32,
     /// Its space report.
-    pub fill: SpaceReport,
+    pub space: SpaceReport,
     /// Its wall clock, in milliseconds since 1970; 0 if it has none.
     pub clock: u64,
 }

@@ -317,7 +317,7 @@ impl Snapshot {
                 self.incarnations.note(&entry);
                 self.undelivered.push_back(entry);
             }
-            STATE => return self.state.take_part(reader).map(|()| self.drop_bodies()),
+            STATE => return self.state.read_part(reader).map(|()| self.drop_bodies()),
             _ => return Err(Malformed("a part's kind is unknown")),
         }
         if reader.is_empty() { Ok(()) } else { Err(Malformed("bytes follow a part")) }

@@ -38,7 +38,7 @@ impl Replica {
             windows: self.incoming.windows().take(self.known().end()).map(small).collect(),
             unasked: small(self.incoming.share(self.known().len() - 1)),
             throttle: self.wanted_throttle(now),
-            fill: self.space_report_of(self.me.id).expect("it knows its own"),
+            space: self.space_report_of(self.me.id).expect("it knows its own"),
             clock: self.own_clock(now),
         };
         self.outbox.for_all(Chunk::Capacity(Box::new(capacity)));
@@ -60,7 +60,7 @@ impl Replica {
         };
         self.incoming.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
-        self.note_space_report(now, from.id, Some(capacity.fill));
+        self.note_space_report(now, from.id, Some(capacity.space));
         self.note_clock(now, from.id, capacity.clock);
         self.note_level(from, capacity.level);
         self.note_throttle(from.id, capacity.throttle);

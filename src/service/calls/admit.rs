@@ -33,7 +33,7 @@ impl Service {
         Ok(call)
     }
 
-    /// Until all replicas know riders, a receive goes without them, so that workers go on during an upgrade. Its answer shows
+    /// Until all replicas know the extras of a receive, a receive goes without them, so that workers go on during an upgrade. Its answer shows
     /// that the acks are still to do, and comes at once: their leases run meanwhile.
     pub(in crate::service) fn strip_unknown_extras(&self, cluster: &impl Cluster, call: &mut Call) {
         if self.awaits_upgrade(cluster, &call.operation).is_some()
@@ -75,10 +75,10 @@ impl Service {
         })
     }
 
-    /// The disk's room for pushes in progress, if this one would exceed it. One push alone always fits.
+    /// The disk's space for pushes in progress, if this one would exceed it. One push alone always fits.
     fn exceeded_space(&self, cluster: &impl Cluster, operation: &Operation) -> Option<usize> {
         let (more, open) = (push_bytes(operation)?, self.calls.push_bytes());
-        Some(self.space_for_pushes(cluster)).filter(|room| open > 0 && open + more > *room)
+        Some(self.space_for_pushes(cluster)).filter(|space| open > 0 && open + more > *space)
     }
 }
 

@@ -3,18 +3,18 @@
 use crate::event::Reason;
 use crate::service::Service;
 
-/// Whether a replica has room.
+/// Whether a replica has space.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Headroom {
     /// Why it leaves the view to the others, if it does: [`Reason::StorageFull`] or [`Reason::MemoryFull`].
     pub(crate) lack: Option<Reason>,
-    /// Whether it has room for the entries that it lacks.
+    /// Whether it has space for the entries that it lacks.
     pub(crate) can_learn: bool,
-    /// Whether it must catch up by a copy: the entries that it missed for lack of room would fill it again.
+    /// Whether it must catch up by a copy: the entries that it missed for lack of space would fill it again.
     pub(crate) needs_copy: bool,
     /// Whether less than the reserve of its disk is free.
     pub(crate) is_short: bool,
-    /// How many bytes a new body file can take. The log keeps a quarter of its reserve: without room for acks, nothing drains.
+    /// How many bytes a new body file can take. The log keeps a quarter of its reserve: without space for acks, nothing drains.
     pub(crate) for_file: u64,
     /// The bytes in body files that a sweep would look at. None until storage has told.
     pub(crate) stored: Option<u64>,

@@ -1,20 +1,20 @@
 //! Memory and disk: the cluster refuses pushes before either runs out (docs/internals/backlog.md, B1 and B8).
 //!
 //! ```text
-//! fill       how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
+//! judge      how full the replicas are, the limit that follows, and which replica steps aside     CAPACITY
 //! headroom   what follows from that for the protocol
 //! usage      how full this replica is, for people
 //! ```
 
-pub(super) mod fill;
 pub(super) mod headroom;
+pub(super) mod judge;
 pub(super) mod usage;
 
 use crate::event::{Reason, Space};
 use crate::types::{Instant, MAX_SLOTS, ReplicaId};
 use crate::wire::SpaceReport;
 
-/// What this replica knows about its room, and that of the others.
+/// What this replica knows about its space, and that of the others.
 #[derive(Debug, Default)]
 pub(crate) struct SpaceUsage {
     /// What each of the others told last.
@@ -38,8 +38,8 @@ impl SpaceUsage {
         self.was_outgrown = false;
     }
 
-    /// Another replica has told how full it is. None if its place has another machine, or none.
-    pub(crate) fn note(&mut self, id: ReplicaId, fill: Option<SpaceReport>) {
-        self.told[id.index()] = fill;
+    /// Another replica has told how full it is. None if its slot has another machine, or none.
+    pub(crate) fn note(&mut self, id: ReplicaId, report: Option<SpaceReport>) {
+        self.told[id.index()] = report;
     }
 }

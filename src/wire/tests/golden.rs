@@ -327,13 +327,13 @@ fn transfers() {
         "16  0e 030400 8210 8008  07000000 00 0500000000000000",
     );
 
-    let fill = SpaceReport { memory: 300, state: 2, bodies: 3, is_short: true, is_tight: false };
+    let space = SpaceReport { memory: 300, state: 2, bodies: 3, is_short: true, is_tight: false };
     let capacity = Capacity {
         level: Level::WIDE,
         windows: vec![16, 300],
         unasked: 69,
         throttle: 0,
-        fill,
+        space,
         clock: 129,
     };
     assert_chunk(

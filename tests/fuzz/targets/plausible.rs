@@ -140,7 +140,7 @@ impl Plausible {
                 windows: self.some_replicas(input).map(|_| number32(input)).collect(),
                 unasked: number32(input),
                 throttle: number32(input),
-                fill: SpaceReport {
+                space: SpaceReport {
                     memory: amount(input),
                     state: amount(input),
                     bodies: amount(input),

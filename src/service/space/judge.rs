@@ -1,4 +1,4 @@
-//! One rule serves memory and disk. A replica that lacks room steps aside while a majority of the others has room. Otherwise
+//! One rule serves memory and disk. A replica that lacks space steps aside while a majority of the others has space. Otherwise
 //! it stays, and pushes are refused.
 
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(in crate::service) fn slack(memory: u64) -> u64 {
 
 impl Service {
     /// How full this replica is.
-    pub(in crate::service) fn fill(&self, cluster: &impl Cluster) -> SpaceReport {
+    pub(in crate::service) fn own_space_report(&self, cluster: &impl Cluster) -> SpaceReport {
         SpaceReport {
             memory: self.config.memory,
             state: self.state.queues.state_memory(),
@@ -31,7 +31,7 @@ impl Service {
         }
     }
 
-    /// Storage tells how much room there is.
+    /// Storage tells how much space there is.
     pub(in crate::service) fn on_space(&mut self, space: Space) {
         self.space_usage.space = Some(space);
         self.judge_disk();
@@ -55,7 +55,7 @@ impl Service {
         }
     }
 
-    /// How much of the disk must stay free, in bytes: room for the next snapshot, and for the log until then.
+    /// How much of the disk must stay free, in bytes: space for the next snapshot, and for the log until then.
     pub(super) fn reserve(&self) -> u64 {
         let Some(Space { size, .. }) = self.space_usage.space else { return 0 };
         let snapshot = self.state.queues.state_memory() + self.state.queues.bodies().loose_bytes();
@@ -70,8 +70,8 @@ impl Service {
     /// goes to the log and to a file.
     pub(in crate::service) fn space_for_pushes(&self, cluster: &impl Cluster) -> usize {
         let Some(Space { size, free, .. }) = self.space_usage.space else { return usize::MAX };
-        let room = free.saturating_add(self.log_reserve(size) / 2).saturating_sub(self.reserve());
-        usize::try_from(room).unwrap_or(usize::MAX) / (2 * cluster.quorum().voters.len())
+        let space = free.saturating_add(self.log_reserve(size) / 2).saturating_sub(self.reserve());
+        usize::try_from(space).unwrap_or(usize::MAX) / (2 * cluster.quorum().voters.len())
     }
 
     /// Whether half of the log's part of the reserve is gone too.
@@ -95,7 +95,7 @@ impl Service {
         now: Instant,
         acks: bool,
     ) -> Option<Refusal> {
-        let is_full = |fill: SpaceReport| if acks { fill.is_tight } else { fill.is_short };
+        let is_full = |report: SpaceReport| if acks { report.is_tight } else { report.is_short };
         let voters = cluster.quorum().voters;
         let short = (cluster.connected(now) & voters)
             .filter(|id| self.known_space_report(cluster, id).is_some_and(is_full));
@@ -109,7 +109,11 @@ impl Service {
         cluster: &impl Cluster,
         id: ReplicaId,
     ) -> Option<SpaceReport> {
-        if id == self.me.id { Some(self.fill(cluster)) } else { self.space_usage.told[id.index()] }
+        if id == self.me.id {
+            Some(self.own_space_report(cluster))
+        } else {
+            self.space_usage.told[id.index()]
+        }
     }
 
     pub(in crate::service) fn consider_stepping_aside(
@@ -117,14 +121,14 @@ impl Service {
         cluster: &impl Cluster,
         now: Instant,
     ) {
-        let own = self.fill(cluster);
+        let own = self.own_space_report(cluster);
         // The fullest state that this replica may have to catch up with.
         let sources =
             cluster.sources(now).iter().filter_map(|id| self.known_space_report(cluster, id));
         let (ahead, is_member) =
-            (sources.max_by_key(|fill| fill.state).unwrap_or(own), cluster.rank().is_some());
+            (sources.max_by_key(|report| report.state).unwrap_or(own), cluster.rank().is_some());
         let holds = |memory: u64, slack: u64| ahead.state <= Queues::largest_state(memory) + slack;
-        let has_capacity = |fill: SpaceReport| !fill.is_short && holds(fill.memory, 0);
+        let has_capacity = |report: SpaceReport| !report.is_short && holds(report.memory, 0);
         let others = cluster.able(now) - ReplicaSet::of(self.me.id);
         let others =
             others.filter(|id| self.known_space_report(cluster, id).is_some_and(has_capacity));
@@ -141,7 +145,7 @@ impl Service {
             lack == Some(Reason::MemoryFull) && ahead.state > own.state + own.memory / 16;
         let is_spare = cluster.quorum().is_met_by(others) && !planted!(self, NeverStepAside);
         let aside = lack.filter(|_| is_spare || is_outgrown);
-        let held = |fill: SpaceReport| fill.state + fill.bodies;
+        let held = |report: SpaceReport| report.state + report.bodies;
         self.space_usage.learns_to_free =
             aside == Some(Reason::StorageFull) && held(ahead) < held(own) / 4 * 3;
         self.space_usage.was_outgrown =
