@@ -75,6 +75,8 @@ mod counters;
 #[cfg(feature = "server")]
 mod entry;
 #[cfg(feature = "server")]
+mod packed;
+#[cfg(feature = "server")]
 mod planted;
 mod text;
 mod types;

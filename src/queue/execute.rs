@@ -18,6 +18,7 @@ impl Queues {
             Command::Integer(_) | Command::Job(_) => Some(self.apply(operation)),
             Command::Configure(_) | Command::InForce(_) => None,
         };
+        self.trim_notes();
         self.make_up_for(self.items_memory().saturating_sub(before));
         executed
     }
@@ -119,10 +120,13 @@ impl Queues {
             InternalOp::Due { now } => self.reach(*now),
             InternalOp::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
             InternalOp::Refill { batch, count } => self.refill(*batch, *count),
-            InternalOp::Raise { level } => self.level = self.level.max(*level),
+            InternalOp::Raise { level } => {
+                self.level = self.level.max(*level);
+                self.set_memory(self.memory);
+            }
             InternalOp::Limit { memory } => {
                 self.level = self.level.max(Level::WIDE);
-                self.set_memory(*memory);
+                self.set_memory(Some(*memory));
             }
             InternalOp::GiveBack { leases } => self.give_back(leases),
             InternalOp::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),

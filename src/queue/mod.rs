@@ -19,8 +19,10 @@ use std::sync::Arc;
 
 pub use bodies::{Bodies, Stored};
 use digest::Digest;
+use items::StoredQueue;
+use items::leases::Leases;
 pub(crate) use items::slots::Taken;
-use items::{Leases, StoredQueue};
+use memory::rankings::Rankings;
 use memory::size::Size;
 use memory::totals::Tally;
 use observe::activity::Noted;
@@ -37,6 +39,7 @@ use crate::operation::{Name, Operation, QueueId, Rejection, RequestName, integer
 use crate::planted::PlantedBug;
 use crate::types::{Level, Member, ViewNumber};
 
+pub use observe::holders::Holder;
 pub use observe::stats::{ItemEvents, LONGEST, QueueLength, QueueStats};
 
 /// How much the queues and the table of requests may hold. Part of the state machine: a replica with other limits would reject what its peers
@@ -106,6 +109,7 @@ pub struct Queues {
     /// The next tick that each queue waits for, and its next time of the calendar.
     due: BTreeSet<(u64, QueueId)>,
     timers: BTreeSet<(u64, QueueId)>,
+    rankings: Rankings,
     schedules: Schedules,
     /// The items of a new queue have ids from here on: no deleted queue had these. And those of any queue, from here on:
     /// the cluster that a backup is of may have given out all below since.
@@ -160,9 +164,10 @@ impl Queues {
             names: BTreeMap::new(),
             clock: 0,
             last_lease: 0,
-            leases: BTreeMap::new(),
+            leases: Leases::default(),
             due: BTreeSet::new(),
             timers: BTreeSet::new(),
+            rankings: Rankings::default(),
             schedules: Schedules::default(),
             first_id: 1,
             least_id: 1,
@@ -273,7 +278,7 @@ impl Queues {
     }
 
     /// The queue of a name.
-    fn find(&self, name: &str) -> Option<QueueId> {
+    pub(crate) fn find(&self, name: &str) -> Option<QueueId> {
         match integer(name.as_bytes()) {
             Some(label) => self.labels.get(&label).copied(),
             None => self.names.get(name).copied(),
@@ -299,7 +304,9 @@ impl Queues {
     fn make(&mut self, name: Name) -> QueueId {
         self.last_id += 1;
         self.enter(self.last_id, &name);
-        self.queues.insert(self.last_id, StoredQueue::new(name, self.first_id.max(self.least_id)));
+        let queue = StoredQueue::new(name, self.first_id.max(self.least_id));
+        self.settle(self.last_id, Tally::default(), Tally::of(&queue));
+        self.queues.insert(self.last_id, queue);
         self.last_id
     }
 

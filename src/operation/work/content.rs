@@ -96,7 +96,8 @@ impl Content {
         Self::check(&bytes).map(|()| Self(Memory::Shared(Arc::new(bytes))))
     }
 
-    fn own(bytes: &[u8]) -> Self {
+    /// The content whose [`Self::bytes`] these are. They are not checked again.
+    pub(crate) fn own(bytes: &[u8]) -> Self {
         Self(Memory::Own(bytes.into()))
     }
 
@@ -142,7 +143,12 @@ impl Content {
 
     /// Its stub, if it has one instead of headers and body.
     pub fn stub(&self) -> Option<Stub> {
-        let mut reader = Reader::new(self.bytes());
+        Self::stub_in(self.bytes())
+    }
+
+    /// The same for the [`Self::bytes`] of a content.
+    pub(crate) fn stub_in(bytes: &[u8]) -> Option<Stub> {
+        let mut reader = Reader::new(bytes);
         head(&mut reader).ok().filter(|(_, count)| *count == STUB)?;
         Stub::decode(&mut reader).ok()
     }

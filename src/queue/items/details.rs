@@ -15,6 +15,8 @@ pub(in crate::queue) struct Details {
     pub(in crate::queue) group: Option<Arc<str>>,
     pub(in crate::queue) key: Option<Arc<str>>,
     pub(in crate::queue) rank: Rank,
+    /// Whether it was pushed with a time to live.
+    pub(in crate::queue) has_ttl: bool,
     /// In milliseconds since 1970. A retry of a dead item clears it.
     pub(in crate::queue) expires: Option<u64>,
     /// Whether the calendar has reached that time. The state does not keep the calendar.
@@ -30,8 +32,11 @@ impl Details {
         let (options, push_time) = (content.options(), content.push_time());
         let (due, expires) = (options.due(push_time), options.expiry(push_time));
         let rank = Rank::try_from(-options.priority.unwrap_or(0)).unwrap_or(0);
-        let (group, key) = (options.group, options.key);
-        Some((Self { has_options: true, group, key, rank, expires, ..Self::default() }, due))
+        let (group, key, has_ttl) = (options.group, options.key, expires.is_some());
+        Some((
+            Self { has_options: true, group, key, rank, has_ttl, expires, ..Self::default() },
+            due,
+        ))
     }
 
     /// What the options add to the size of an item, from its push on.
@@ -39,7 +44,7 @@ impl Details {
         if !self.has_options {
             return Size::default();
         }
-        Size::of_options(self.group.as_deref(), self.key.as_deref())
+        Size::of_options(self.group.as_deref(), self.key.as_deref(), self.has_ttl)
     }
 
     /// Adds what the item's content does not have.

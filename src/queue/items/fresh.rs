@@ -170,6 +170,14 @@ impl Fresh {
         }
     }
 
+    /// Whether a content with this id would begin a further run.
+    pub(in crate::queue) fn would_begin_run(&self, id: u64) -> bool {
+        let last = self.more.as_ref().and_then(|more| more.last_key_value());
+        let last = last.map_or(&self.head, |(_, last)| last);
+        last.len() > 0
+            && (last.first + last.len() != id || matches!(last.values, Values::Integers(_)))
+    }
+
     /// How many there are.
     pub(in crate::queue) fn len(&self) -> u64 {
         self.count

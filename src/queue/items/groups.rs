@@ -1,14 +1,16 @@
 //! The groups of a queue, and which of them is served next.
 //!
-//! A group exists while it has an item that is ready, is leased, or waits for its retry. It has room below the queue's limit of
+//! A group takes turns while it has an item that is ready, is leased, or waits for its retry. It has room below the queue's limit of
 //! leases for a group. At a limit of 1, a retry also takes that room, so the group stays in order. No function here visits a
 //! group that has no room.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::line::{NO_PLACE, Place, Rank};
+use super::line::{Place, Rank};
+use crate::packed::{Buffer, Pack, Table};
 use crate::queue::digest::Digest;
+use crate::queue::memory::size::Size;
+use crate::types::Level;
 
 /// The lowest one is served next: the rank of its first item, then its leases, then its turn.
 pub(in crate::queue) type Claim = (Rank, u64, u64);
@@ -23,6 +25,8 @@ pub(in crate::queue) enum Role {
     Ready(Place),
     Leased,
     Retry,
+    /// It is not due yet, or dead.
+    Idle,
 }
 
 /// Turns rise: a group takes the next one when it is created or served. Both are 0 while there is no group.
@@ -35,35 +39,61 @@ pub(in crate::queue) struct Turns {
 
 #[derive(Debug, Default)]
 pub(in crate::queue) struct Groups {
-    groups: BTreeMap<Arc<str>, Group>,
-    /// The ready items of all groups. A tree for each group would take several times the memory.
-    lines: Lines,
+    /// All groups that an item names, so each is counted from its first push on.
+    groups: Table<Arc<str>, Group>,
+    /// How many of them have a turn.
+    active: u64,
+    last_number: u64,
+    /// The ready items of all groups, by the group's number.
+    lines: Table<(u64, (Rank, Place)), u64>,
     /// The groups that have ready items.
-    order: BTreeMap<Order, Arc<str>>,
+    order: Table<Order, Head>,
     leases: u64,
+    size: Size,
     pub(in crate::queue) turns: Turns,
 }
 
-#[derive(Debug, Default)]
+/// A group's number, its first ready item, and how many ready items it has.
+type Head = (u64, u64, u32);
+
+#[derive(Clone, Debug, Default)]
 struct Group {
-    /// The rank of its first ready item.
-    first: Option<Rank>,
+    /// It stands for the name in other tables. Replicas can differ in it.
+    number: u64,
+    /// How many items name it, in any state.
+    items: u32,
     ready: u32,
     leases: u32,
     retries: u32,
+    /// The rank of its first ready item, if it has one.
+    rank: Rank,
+    /// 0 while it takes no turns.
     turn: u64,
+}
+
+impl Pack for Group {
+    fn pack(&self, buffer: &mut Buffer) {
+        let Self { number, items, ready, leases, retries, rank, turn } = *self;
+        (number, (items, ready, leases, retries), rank, turn).pack(buffer);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        let (number, (items, ready, leases, retries), rank, turn) = Pack::unpack(bytes);
+        Self { number, items, ready, leases, retries, rank, turn }
+    }
 }
 
 impl Group {
     fn order(&self) -> Option<Order> {
-        Some((self.first?, self.retries > 0, self.leases, self.turn))
+        (self.ready > 0).then_some((self.rank, self.retries > 0, self.leases, self.turn))
     }
 
-    fn count(&mut self, role: Role) -> &mut u32 {
+    fn count(&mut self, role: Role) -> Option<&mut u32> {
         match role {
-            Role::Ready(_) => &mut self.ready,
-            Role::Leased => &mut self.leases,
-            Role::Retry => &mut self.retries,
+            Role::Ready(_) => Some(&mut self.ready),
+            Role::Leased => Some(&mut self.leases),
+            Role::Retry => Some(&mut self.retries),
+            Role::Idle => None,
         }
     }
 }
@@ -73,13 +103,19 @@ fn has_capacity(has_retries: bool, leases: u32, limit: u32) -> bool {
 }
 
 impl Groups {
+    /// Whether none takes turns.
     pub(in crate::queue) fn is_empty(&self) -> bool {
-        self.groups.is_empty()
+        self.active == 0
+    }
+
+    /// What the groups count for, besides their items.
+    pub(in crate::queue) fn size(&self) -> Size {
+        self.size
     }
 
     /// How many of their items are ready.
     pub(in crate::queue) fn ready(&self) -> u64 {
-        self.lines.len() as u64
+        self.lines.len()
     }
 
     /// How many of their items are leased.
@@ -87,29 +123,41 @@ impl Groups {
         self.leases
     }
 
-    /// The ids of their ready items, group by group.
-    pub(in crate::queue) fn ids(&self) -> impl Iterator<Item = u64> {
-        self.lines.values().copied()
+    /// How many items name a group.
+    pub(in crate::queue) fn items_of(&self, name: &Arc<str>) -> u32 {
+        self.groups.get(name).map_or(0, |group| group.items)
     }
 
-    pub(in crate::queue) fn turn_of(&self, name: &str) -> Option<u64> {
-        self.groups.get(name).map(|group| group.turn)
+    /// The ids of their ready items, group by group. From [`Level::RATES`] on, that visits no group without any.
+    pub(in crate::queue) fn ids(&self, level: Level) -> impl Iterator<Item = u64> {
+        let by_name = self
+            .groups
+            .iter()
+            .map(|(_, group)| group.number)
+            .take_while(move |_| level < Level::RATES);
+        let by_order = self
+            .order
+            .iter()
+            .map(|(_, (number, ..))| number)
+            .take_while(move |_| level >= Level::RATES);
+        by_name.chain(by_order).flat_map(|number| self.lines.under(&number)).map(|(_, id)| id)
+    }
+
+    /// 0 if it takes no turns.
+    pub(in crate::queue) fn turn_of(&self, name: &Arc<str>) -> u64 {
+        self.groups.get(name).map_or(0, |group| group.turn)
     }
 
     /// The item of the group with room that has the best claim.
     pub(in crate::queue) fn next(&self, limit: u32) -> Option<(Claim, u64)> {
         let firsts = self.with_capacity(limit).filter_map(|mut class| class.next());
-        let claims =
-            firsts.map(|(&(rank, _, leases, turn), name)| ((rank, leases.into(), turn), name));
-        let (claim, name): (Claim, _) = claims.min()?;
-        Some((claim, first_of(&self.lines, name)?.1))
+        firsts.map(|((rank, _, leases, turn), (_, id, _))| ((rank, leases.into(), turn), id)).min()
     }
 
     /// How many items can be handed out, counted up to `most`.
     pub(in crate::queue) fn available(&self, limit: u32, most: u64) -> u64 {
         let mut count = 0;
-        for (&(_, _, leases, _), name) in self.with_capacity(limit).flatten() {
-            let ready = self.groups.get(name).map_or(0, |group| group.ready);
+        for ((_, _, leases, _), (.., ready)) in self.with_capacity(limit).flatten() {
             count += u64::from(if limit == 0 { ready } else { ready.min(limit - leases) });
             if count >= most {
                 return most;
@@ -120,46 +168,46 @@ impl Groups {
 
     /// Whether this ready item can be leased without breaking its group's limit or order.
     pub(in crate::queue) fn admits(&self, name: &Arc<str>, id: u64, limit: u32) -> bool {
-        self.groups
-            .get(name)
-            .is_some_and(|group| has_capacity(group.retries > 0, group.leases, limit))
-            && (limit != 1 || first_of(&self.lines, name).is_some_and(|(_, first)| first == id))
+        self.groups.get(name).is_some_and(|group| {
+            has_capacity(group.retries > 0, group.leases, limit)
+                && (limit != 1 || self.first_of(&group).is_some_and(|(_, first)| first == id))
+        })
     }
 
     /// The groups with room: in their order, for each rank with and without retries.
     fn with_capacity(
         &self,
         limit: u32,
-    ) -> impl Iterator<Item = impl Iterator<Item = (&Order, &Arc<str>)>> {
+    ) -> impl Iterator<Item = impl Iterator<Item = (Order, Head)>> {
         let class_from = |(rank, has_retries): (Rank, bool)| {
-            let (first, _) = self.order.range((rank, has_retries, 0, 0)..).next()?;
+            let (first, _) = self.order.iter_from(&(rank, has_retries, 0, 0)).next()?;
             Some((first.0, first.1))
         };
         let classes = std::iter::successors(class_from((Rank::MIN, false)), move |&class| {
             class_from(if class.1 { (class.0 + 1, false) } else { (class.0, true) })
         });
-        classes.map(move |(rank, has_retries)| {
-            let class = (rank, has_retries, 0, 0)..=(rank, has_retries, u32::MAX, u64::MAX);
-            self.order
-                .range(class)
-                .take_while(move |(it, _)| has_capacity(has_retries, it.2, limit))
+        classes.map(move |class @ (rank, has_retries)| {
+            let rest = self.order.iter_from(&(rank, has_retries, 0, 0));
+            rest.take_while(move |(it, _)| {
+                (it.0, it.1) == class && has_capacity(has_retries, it.2, limit)
+            })
         })
     }
 
     /// A group is served, or the items without one: it goes behind the others.
     pub(in crate::queue) fn serve(&mut self, name: Option<&Arc<str>>) {
-        if self.groups.is_empty() {
+        if self.is_empty() {
             return;
         }
         self.turns.last += 1;
         let turn = self.turns.last;
         match name {
-            Some(name) => self.change(name, |group, _| group.turn = turn),
+            Some(name) => self.change(name, |_, group| group.turn = turn),
             None => self.turns.ungrouped = turn,
         }
     }
 
-    /// An item changes its role; None is outside the group.
+    /// An item changes its role; None is outside the queue.
     pub(in crate::queue) fn shift(
         &mut self,
         name: &Arc<str>,
@@ -170,58 +218,72 @@ impl Groups {
         if before == after {
             return;
         }
-        if before.is_none() && !self.groups.contains_key(name) {
-            self.turns.last += 1;
-            self.restore(name, self.turns.last);
-        }
         self.leases += u64::from(after == Some(Role::Leased));
         self.leases -= u64::from(before == Some(Role::Leased));
-        self.change(name, |group, lines| {
-            before.into_iter().for_each(|role| *group.count(role) -= 1);
-            after.into_iter().for_each(|role| *group.count(role) += 1);
+        self.change(name, |groups, group| {
+            group.items = group.items + u32::from(after.is_some()) - u32::from(before.is_some());
+            before.and_then(|role| group.count(role)).into_iter().for_each(|count| *count -= 1);
+            after.and_then(|role| group.count(role)).into_iter().for_each(|count| *count += 1);
             if let Some(Role::Ready(place)) = before {
-                lines.remove(&(Arc::clone(name), rank, place));
+                groups.lines.remove(&(group.number, (rank, place)));
             }
             if let Some(Role::Ready(place)) = after {
-                lines.insert((Arc::clone(name), rank, place), id);
+                groups.lines.insert(&(group.number, (rank, place)), &id);
             }
-            group.first = first_of(lines, name).map(|(rank, _)| rank);
+            if [group.ready, group.leases, group.retries] == [0; 3] {
+                group.turn = 0;
+            } else if group.turn == 0 {
+                groups.turns.last += 1;
+                group.turn = groups.turns.last;
+            }
         });
     }
 
-    /// Creates a group with this turn, unless it exists. Its first item must follow.
+    /// Gives a group of a snapshot this turn, unless it has one. An item that takes turns must follow.
     pub(in crate::queue) fn restore(&mut self, name: &Arc<str>, turn: u64) {
-        self.groups.entry(Arc::clone(name)).or_insert_with(|| Group { turn, ..Group::default() });
+        if self.turn_of(name) == 0 {
+            self.change(name, |_, group| group.turn = turn);
+        }
     }
 
-    /// Changes a group, and its place in the order. Drops it if that leaves it empty.
-    fn change(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Group, &mut Lines)) {
-        let Some(group) = self.groups.get_mut(name) else { return };
+    /// Changes a group, and its place in the order. Creates it before, or drops it afterwards.
+    fn change(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Self, &mut Group)) {
+        let mut group = self.groups.get(name).unwrap_or_else(|| {
+            self.size += Size::of_group(name);
+            self.last_number += 1;
+            Group { number: self.last_number, ..Group::default() }
+        });
         if let Some(order) = group.order() {
             self.order.remove(&order);
         }
-        change(group, &mut self.lines);
-        if let Some(order) = group.order() {
-            self.order.insert(order, Arc::clone(name));
+        let was_active = group.turn > 0;
+        change(self, &mut group);
+        if let Some((rank, id)) = self.first_of(&group) {
+            group.rank = rank;
+            let order = group.order().expect("it has a ready item");
+            self.order.insert(&order, &(group.number, id, group.ready));
         }
-        if [group.ready, group.leases, group.retries] == [0; 3] {
+        self.active = self.active + u64::from(group.turn > 0) - u64::from(was_active);
+        if was_active && self.is_empty() {
+            self.turns = Turns::default();
+        }
+        if group.items > 0 || group.turn > 0 {
+            self.groups.insert(name, &group);
+        } else {
+            self.size -= Size::of_group(name);
             self.groups.remove(name);
-            if self.groups.is_empty() {
-                self.turns = Turns::default();
-            }
         }
+    }
+
+    /// The rank and the id of a group's first ready item.
+    fn first_of(&self, group: &Group) -> Option<(Rank, u64)> {
+        let first = (group.ready > 0).then(|| self.lines.under(&group.number).next()).flatten();
+        first.map(|((rank, _), id)| (rank, id))
     }
 
     /// Adds what the records do not have.
     pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
-        self.groups.values().for_each(|group| digest.add(group.turn));
+        let turns = self.groups.iter().map(|(_, group)| group.turn);
+        turns.filter(|turn| *turn > 0).for_each(|turn| digest.add(turn));
     }
-}
-
-type Lines = BTreeMap<(Arc<str>, Rank, Place), u64>;
-
-/// The rank and the id of a group's first ready item.
-fn first_of(lines: &Lines, name: &Arc<str>) -> Option<(Rank, u64)> {
-    let ((its, rank, _), id) = lines.range((Arc::clone(name), Rank::MIN, NO_PLACE)..).next()?;
-    (its == name).then_some((*rank, *id))
 }

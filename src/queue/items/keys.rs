@@ -1,9 +1,9 @@
 //! The keys of a queue: which items have them, and which are kept after their acks.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::record::ItemState;
+use crate::packed::Table;
 use crate::queue::digest::Digest;
 use crate::queue::memory::size::Size;
 
@@ -32,10 +32,11 @@ impl Hold {
 
 #[derive(Debug, Default)]
 pub(in crate::queue) struct Keys {
-    items: BTreeSet<(Arc<str>, Hold, u64)>,
+    /// By key, [`Hold`] and id.
+    items: Table<((Arc<str>, u8), u64)>,
     /// The tick of each kept key's last ack, and the inverse.
-    kept: BTreeMap<Arc<str>, u64>,
-    kept_by_tick: BTreeSet<(u64, Arc<str>)>,
+    kept: Table<Arc<str>, u64>,
+    kept_by_tick: Table<(u64, Arc<str>)>,
     kept_size: Size,
 }
 
@@ -43,13 +44,14 @@ impl Keys {
     /// Whether a new item with this key is skipped, in a queue that `keeps` keys or not.
     pub(in crate::queue) fn is_taken(&self, key: &Arc<str>, keeps: bool) -> bool {
         let has = |hold| self.holders(key, hold).next().is_some();
-        has(Hold::Waits) || keeps && (has(Hold::Runs) || self.kept.contains_key(key))
+        has(Hold::Waits) || keeps && (has(Hold::Runs) || self.kept.get(key).is_some())
     }
 
     /// The id of the newest item with this key.
     pub(in crate::queue) fn newest(&self, key: &Arc<str>) -> Option<u64> {
         let holds = [Hold::Waits, Hold::Runs, Hold::Dead].into_iter();
-        holds.filter_map(|hold| self.holders(key, hold).next_back()).max()
+        let last = |hold: Hold| self.items.last_under(&(Arc::clone(key), hold as u8), &u64::MAX);
+        holds.filter_map(last).map(|(id, ())| id).max()
     }
 
     /// The ids of all items with this key.
@@ -57,9 +59,8 @@ impl Keys {
         [Hold::Waits, Hold::Runs, Hold::Dead].into_iter().flat_map(|hold| self.holders(key, hold))
     }
 
-    fn holders(&self, key: &Arc<str>, hold: Hold) -> impl DoubleEndedIterator<Item = u64> {
-        let range = (Arc::clone(key), hold, 0)..=(Arc::clone(key), hold, u64::MAX);
-        self.items.range(range).map(|(.., id)| *id)
+    fn holders(&self, key: &Arc<str>, hold: Hold) -> impl Iterator<Item = u64> {
+        self.items.under(&(Arc::clone(key), hold as u8)).map(|(id, ())| id)
     }
 
     /// An item moves; None is outside the queue.
@@ -74,25 +75,31 @@ impl Keys {
             return;
         }
         if let Some(hold) = before {
-            self.items.remove(&(Arc::clone(key), hold, id));
+            self.items.remove(&((Arc::clone(key), hold as u8), id));
         }
-        self.items.extend(after.map(|hold| (Arc::clone(key), hold, id)));
+        if let Some(hold) = after {
+            self.items.insert(&((Arc::clone(key), hold as u8), id), &());
+        }
     }
 
     /// An item with this key was acked at this tick.
     pub(in crate::queue) fn keep(&mut self, key: &Arc<str>, tick: u64) {
-        // The two trees share one copy of the key.
-        let key = self.kept.get_key_value(key).map_or(key, |(known, _)| known).clone();
-        match self.kept.insert(Arc::clone(&key), tick) {
-            Some(before) => drop(self.kept_by_tick.remove(&(before, Arc::clone(&key)))),
-            None => self.kept_size += Size::of_kept_key(&key),
+        match self.kept.get(key) {
+            Some(before) => drop(self.kept_by_tick.remove(&(before, Arc::clone(key)))),
+            None => self.kept_size += Size::of_kept_key(key),
         }
-        self.kept_by_tick.insert((tick, key));
+        self.kept.insert(key, &tick);
+        self.kept_by_tick.insert(&(tick, Arc::clone(key)), &());
     }
 
     /// The kept keys with the ticks of their acks, the oldest first.
-    pub(in crate::queue) fn kept(&self) -> impl Iterator<Item = &(u64, Arc<str>)> {
-        self.kept_by_tick.iter()
+    pub(in crate::queue) fn kept(&self) -> impl Iterator<Item = (u64, Arc<str>)> {
+        self.kept_by_tick.keys()
+    }
+
+    /// The first of those ticks.
+    pub(in crate::queue) fn oldest_tick(&self) -> Option<u64> {
+        self.kept_by_tick.first_prefix()
     }
 
     /// What the kept keys count for.
@@ -102,15 +109,15 @@ impl Keys {
 
     /// Forgets the oldest kept key. False if there is none.
     pub(in crate::queue) fn forget_oldest(&mut self) -> bool {
-        let Some((_, key)) = self.kept_by_tick.pop_first() else { return false };
-        self.kept_size -= Size::of_kept_key(&key);
-        self.kept.remove(&key).is_some()
+        let Some((oldest, ())) = self.kept_by_tick.first() else { return false };
+        self.kept_size -= Size::of_kept_key(&oldest.1);
+        self.kept_by_tick.remove(&oldest) && self.kept.remove(&oldest.1)
     }
 
     /// Adds what the records do not have.
     pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
         for (tick, key) in self.kept() {
-            digest.add(*tick);
+            digest.add(tick);
             digest.add_bytes(key.as_bytes());
         }
     }

@@ -3,10 +3,9 @@
 //! The line has two stores. Plain items that were never handed out stand in [`Fresh`], by their ids. All others have
 //! a record, so the line keeps only their places. [`ReadyList::ids`] merges the two.
 
-use std::collections::BTreeMap;
-
 use super::fresh::{Fresh, Value};
 use crate::codec::Malformed;
+use crate::packed::Table;
 
 /// A place in the line. A new item has (its id, 0). An item that joins the end again has the last id that was given out,
 /// and a number that rises.
@@ -17,6 +16,11 @@ pub(in crate::queue) type Rank = i8;
 
 /// The place of a delayed item that will join the end of the line.
 pub(in crate::queue) const NO_PLACE: Place = (0, 0);
+
+/// The entry that a fresh item would have among those with a record.
+fn as_returned(id: u64) -> ((Rank, Place), u64) {
+    ((0, (id, 0)), id)
+}
 
 /// The ready items of a queue that have no group. It also gives out the ids and places of those that have one.
 #[derive(Debug)]
@@ -30,9 +34,7 @@ pub(in crate::queue) struct ReadyList {
 
 #[derive(Debug, Default)]
 struct Returned {
-    /// Those of rank 0, and the others.
-    ids: BTreeMap<Place, u64>,
-    ranked: BTreeMap<(Rank, Place), u64>,
+    ids: Table<(Rank, Place), u64>,
     /// How many items have joined the end again.
     joined: u64,
 }
@@ -46,38 +48,29 @@ impl ReadyList {
 
     /// How many items stand in it.
     pub(in crate::queue) fn len(&self) -> u64 {
-        self.fresh.len()
-            + self.returned.as_ref().map_or(0, |it| (it.ids.len() + it.ranked.len()) as u64)
+        self.fresh.len() + self.returned.as_ref().map_or(0, |it| it.ids.len())
     }
 
     /// The ranks and ids of its items, in their order.
     pub(in crate::queue) fn ids(&self) -> impl Iterator<Item = (Rank, u64)> {
-        self.merged(self.fresh.ids())
+        let mut returned = self.returned.iter().flat_map(|returned| returned.ids.iter()).peekable();
+        let mut fresh = self.fresh.ids().map(as_returned).peekable();
+        std::iter::from_fn(move || {
+            let earlier = returned.next_if(|first| fresh.peek().is_none_or(|other| first < other));
+            earlier.or_else(|| fresh.next()).map(|((rank, _), id)| (rank, id))
+        })
     }
 
     /// Its first item.
     pub(in crate::queue) fn first(&self) -> Option<(Rank, u64)> {
-        if self.returned.is_none() { Some((0, self.fresh.first_id()?)) } else { self.ids().next() }
+        let returned = self.returned.as_ref().and_then(|returned| returned.ids.first());
+        let first = returned.into_iter().chain(self.fresh.first_id().map(as_returned)).min();
+        first.map(|((rank, _), id)| (rank, id))
     }
 
     /// Its first item that has a record.
     pub(in crate::queue) fn first_returned(&self) -> Option<(Rank, u64)> {
-        self.merged(std::iter::empty()).next()
-    }
-
-    fn merged(&self, fresh: impl Iterator<Item = u64>) -> impl Iterator<Item = (Rank, u64)> {
-        let mut returned = self.returned.iter().flat_map(|returned| &returned.ids).peekable();
-        let mut ranked = self.returned.iter().flat_map(|returned| &returned.ranked).peekable();
-        let mut fresh = fresh.peekable();
-        std::iter::from_fn(move || {
-            if let Some(((rank, _), id)) = ranked.next_if(|((rank, _), _)| *rank < 0) {
-                return Some((*rank, *id));
-            }
-            let earlier =
-                returned.next_if(|(place, _)| fresh.peek().is_none_or(|id| **place < (*id, 0)));
-            let usual = earlier.map(|(_, id)| *id).or_else(|| fresh.next());
-            usual.map(|id| (0, id)).or_else(|| ranked.next().map(|((rank, _), id)| (*rank, *id)))
-        })
+        self.returned.as_ref()?.ids.first().map(|((rank, _), id)| (rank, id))
     }
 
     /// Gives out an id, which is at least `least_id`.
@@ -85,6 +78,11 @@ impl ReadyList {
         let id = self.next_id.max(least_id);
         self.next_id = id + 1;
         id
+    }
+
+    /// Whether a new content would begin a further run in [`Fresh`].
+    pub(in crate::queue) fn would_begin_run(&self, least_id: u64) -> bool {
+        self.fresh.would_begin_run(self.next_id.max(least_id))
     }
 
     /// Appends a new item without options. Gives its id, which is at least `least_id`.
@@ -108,19 +106,13 @@ impl ReadyList {
 
     /// An item with a record takes a place. False if another item had it.
     pub(in crate::queue) fn enter(&mut self, rank: Rank, place: Place, id: u64) -> bool {
-        let returned = self.returned.get_or_insert_default();
-        match rank {
-            0 => returned.ids.insert(place, id).is_none(),
-            _ => returned.ranked.insert((rank, place), id).is_none(),
-        }
+        self.returned.get_or_insert_default().ids.insert(&(rank, place), &id)
     }
 
     /// An item with a record leaves its place.
     pub(in crate::queue) fn leave(&mut self, rank: Rank, place: Place) {
-        match (&mut self.returned, rank) {
-            (Some(returned), 0) => drop(returned.ids.remove(&place)),
-            (Some(returned), _) => drop(returned.ranked.remove(&(rank, place))),
-            (None, _) => {}
+        if let Some(returned) = &mut self.returned {
+            returned.ids.remove(&(rank, place));
         }
     }
 

@@ -7,13 +7,16 @@ use super::groups::{Groups, Role};
 use super::keys::Keys;
 use super::line::{Place, ReadyList};
 use super::record::{ItemState, Record};
+use crate::packed::{Pack, Table};
 
 #[derive(Debug, Default)]
 pub(in crate::queue) struct Lists {
     /// The items that are leased, and those whose retry is delayed: by the tick at which that ends, and id.
     pub(in crate::queue) leased: BTreeSet<(u64, u64)>,
-    pub(in crate::queue) delayed: BTreeSet<(u64, u64)>,
+    pub(in crate::queue) delayed: Table<(u64, u64)>,
     pub(in crate::queue) dead: Dead,
+    /// The items that have notes, by their last leases: the oldest come first.
+    pub(in crate::queue) noted: Table<u64, u64>,
     /// Only while there are items with options, or kept keys.
     pub(in crate::queue) indexes: Option<Box<Indexes>>,
 }
@@ -26,33 +29,36 @@ pub(in crate::queue) struct Indexes {
     pub(in crate::queue) groups: Groups,
     pub(in crate::queue) keys: Keys,
     /// By the calendar's time, and id.
-    pub(in crate::queue) due_times: BTreeSet<(u64, u64)>,
-    pub(in crate::queue) expiries: BTreeSet<(u64, u64)>,
+    pub(in crate::queue) due_times: Table<(u64, u64)>,
+    pub(in crate::queue) expiries: Table<(u64, u64)>,
 }
 
 /// All that can change of a record and that the lists depend on.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::queue) struct Position {
     state: ItemState,
     place: Place,
     /// Only while that is still to come.
     expires: Option<u64>,
+    /// Its last lease, if it has notes.
+    noted: Option<u64>,
 }
 
 impl Position {
     pub(in crate::queue) fn of(record: &Record) -> Self {
         let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
-        Self { state: record.state, place: record.place, expires }
+        let noted = record.has_notes().then_some(record.lease);
+        Self { state: record.state, place: record.place, expires, noted }
     }
 
     /// What the item is to its group.
-    pub(in crate::queue) fn role(self) -> Option<Role> {
+    pub(in crate::queue) fn role(self) -> Role {
         match self.state {
-            ItemState::Ready { .. } => Some(Role::Ready(self.place)),
-            ItemState::Leased { .. } => Some(Role::Leased),
-            ItemState::Delayed { .. } => Some(Role::Retry),
-            ItemState::NotDue { .. } | ItemState::Dead { .. } => None,
+            ItemState::Ready { .. } => Role::Ready(self.place),
+            ItemState::Leased { .. } => Role::Leased,
+            ItemState::Delayed { .. } => Role::Retry,
+            ItemState::NotDue { .. } | ItemState::Dead { .. } => Role::Idle,
         }
     }
 
@@ -69,6 +75,10 @@ impl Lists {
         (id, record): (u64, &Record),
         positions @ [before, after]: [Option<Position>; 2],
     ) -> bool {
+        if before == after {
+            return true;
+        }
+        shift_entry(&mut self.noted, positions.map(|it| it?.noted), &id);
         let is_in_line = record.group().is_none();
         match before.map(|before| (before.state, before.place)) {
             Some((ItemState::Ready { .. }, place)) if is_in_line => {
@@ -79,6 +89,10 @@ impl Lists {
             Some((ItemState::Dead { since }, _)) => drop(self.dead.remove(since, id)),
             _ => {}
         }
+        if self.leased.is_empty() {
+            // An empty tree keeps its last node.
+            self.leased = BTreeSet::new();
+        }
         if record.has_options() {
             self.indexes.get_or_insert_default().shift(id, record, positions);
             self.tidy();
@@ -88,7 +102,7 @@ impl Lists {
                 line.enter(record.rank(), place, id)
             }
             Some((ItemState::Leased { until, .. }, _)) => self.leased.insert((until, id)),
-            Some((ItemState::Delayed { until }, _)) => self.delayed.insert((until, id)),
+            Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
             Some((ItemState::Dead { since }, _)) => self.dead.insert(since, id),
             _ => true,
         }
@@ -111,7 +125,7 @@ impl Lists {
     }
 
     fn tidy(&mut self) {
-        self.indexes.take_if(|indexes| indexes.items == 0 && indexes.keys.kept().next().is_none());
+        self.indexes.take_if(|indexes| indexes.items == 0 && indexes.keys.oldest_tick().is_none());
     }
 }
 
@@ -124,26 +138,32 @@ impl Indexes {
     ) {
         self.items = self.items + u64::from(after.is_some()) - u64::from(before.is_some());
         if let Some(group) = record.group() {
-            self.groups.shift(group, (record.rank(), id), positions.map(|it| it?.role()));
+            self.groups.shift(
+                group,
+                (record.rank(), id),
+                positions.map(|it| it.map(Position::role)),
+            );
         }
         if let Some(key) = record.key() {
             self.keys.shift(key, id, positions.map(|it| Some(it?.state)));
         }
-        shift_timer(&mut self.due_times, id, positions.map(|it| it?.due()));
-        shift_timer(&mut self.expiries, id, positions.map(|it| it?.expires));
+        shift_entry(&mut self.due_times, positions.map(|it| Some((it?.due()?, id))), &());
+        shift_entry(&mut self.expiries, positions.map(|it| Some((it?.expires?, id))), &());
     }
 }
 
-/// Moves the entry of an item or a queue in a list by time; None is outside the list.
-pub(in crate::queue) fn shift_timer<T: Ord + Copy>(
-    timers: &mut BTreeSet<(u64, T)>,
-    id: T,
-    [before, after]: [Option<u64>; 2],
+/// Moves an entry to another key; None is outside the table.
+fn shift_entry<K: Pack + PartialEq, V: Pack>(
+    table: &mut Table<K, V>,
+    [before, after]: [Option<K>; 2],
+    value: &V,
 ) {
     if before != after {
-        if let Some(time) = before {
-            timers.remove(&(time, id));
+        if let Some(key) = before {
+            table.remove(&key);
         }
-        timers.extend(after.map(|time| (time, id)));
+        if let Some(key) = after {
+            table.insert(&key, value);
+        }
     }
 }

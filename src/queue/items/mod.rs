@@ -1,44 +1,46 @@
 //! One queue: its items, and where each of them stands.
 //!
-//! Items that have no options and were never handed out stand in the line by their ids, and are nowhere else. Any other has a
+//! Plain items that were never handed out stand in the line by their ids, in runs, and are nowhere else. Any other has a
 //! record until it is done, removed or deleted. So a queue of integers that the seven calls use has no records.
 
 pub(super) mod dead;
 pub(super) mod details;
+pub(super) mod error;
 pub(super) mod fresh;
 pub(super) mod groups;
 pub(super) mod keys;
+pub(super) mod leases;
 pub(super) mod line;
 pub(super) mod lists;
 pub(super) mod order;
 pub(super) mod rate;
 pub(super) mod record;
 pub(super) mod records;
+pub(super) mod rows;
 pub(super) mod search;
 pub(super) mod slots;
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use self::details::Details;
+use self::error::Error;
 use self::fresh::Value;
-use self::groups::Groups;
+use self::groups::{Groups, Role};
+use self::leases::Leases;
 use self::line::{NO_PLACE, ReadyList};
 use self::lists::Position;
-use self::record::{Error, ItemState, Record, end_of, short};
+use self::record::{ItemState, Record, end_of, short};
 use self::records::Records;
 use crate::codec::{Malformed, Writer};
+use crate::operation::Name;
 use crate::operation::options::Options as _;
 use crate::operation::work::{Content, Item, Released, Settings};
-use crate::operation::{Name, QueueId};
 use crate::queue::Now;
 use crate::queue::bodies::Bodies;
 use crate::queue::digest::Digest;
-use crate::queue::memory::size::{RUN, Size};
+use crate::queue::memory::size::Size;
 use crate::types::Stub;
-
-/// The queue and the item of each hand-out that was the last of its item.
-pub(in crate::queue) type Leases = BTreeMap<u64, (QueueId, u64)>;
 
 /// A queue.
 #[derive(Debug)]
@@ -70,21 +72,24 @@ impl StoredQueue {
         self.line.push(value, least_id)
     }
 
-    /// As [`Self::push`]. An item with `options` gets a record, and can wait for the due time that comes with them.
+    /// As [`Self::push`]. An item with `options` gets a record, and can wait for the due time that comes with them. With
+    /// `saves_runs`, so does a plain item that would begin a further run: that takes several times the memory of a row.
     pub(in crate::queue) fn push_content(
         &mut self,
         content: Content,
         options: Option<(Box<Details>, Option<u64>)>,
-        least_id: u64,
+        (least_id, saves_runs): (u64, bool),
     ) -> u64 {
         let value = Value::Content(content);
-        let Some((details, due)) = options else { return self.push(value, least_id) };
-        let id = self.line.new_id(least_id);
-        let (state, place) = match due {
+        if options.is_none() && !(saves_runs && self.line.would_begin_run(least_id)) {
+            return self.push(value, least_id);
+        }
+        let (id, (details, due)) = (self.line.new_id(least_id), options.unzip());
+        let (state, place) = match due.flatten() {
             Some(due) => (ItemState::NotDue { due }, NO_PLACE),
             None => (ItemState::Ready { claimed: false }, (id, 0)),
         };
-        let (error, details) = (Error::None, Some(details));
+        let error = Error::None;
         self.add_record(
             id,
             Record { value, lease: 0, seconds: 0, attempts: 0, place, state, error, details },
@@ -117,16 +122,18 @@ impl StoredQueue {
         self.records()?.lists.groups()
     }
 
-    /// What all that it holds counts for towards the limits.
+    /// What it counts for towards the limits, with all that it holds.
     pub(in crate::queue) fn size(&self) -> Size {
-        let runs = Size::memory(RUN * self.line.fresh().further_runs());
-        self.size + runs + self.records().map(Records::size).unwrap_or_default()
+        let own = Size::of_queue(&self.name, self.line.fresh().further_runs());
+        self.size + own + self.records().map(Records::size).unwrap_or_default()
     }
 
     /// The stubs of its long bodies.
     pub(in crate::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
-        let records = self.records().into_iter().flat_map(|work| work.records.values());
-        records.filter_map(|record| record.value.stub()).chain(self.line.fresh().stubs())
+        self.records()
+            .into_iter()
+            .flat_map(|work| work.records.stubs())
+            .chain(self.line.fresh().stubs())
     }
 
     pub(in crate::queue) fn settings(&self) -> &Settings {
@@ -146,9 +153,15 @@ impl StoredQueue {
             let indexes = lists.indexes.as_ref();
             let (grouped, not_due) =
                 indexes.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
-            let [leased, delayed] = [lists.leased.len(), lists.delayed.len() + not_due];
-            [ready + grouped, leased as u64, delayed as u64, lists.dead.len()]
+            let [leased, delayed] = [lists.leased.len() as u64, lists.delayed.len() + not_due];
+            [ready + grouped, leased, delayed, lists.dead.len()]
         })
+    }
+
+    /// How many of its items name this group.
+    pub(in crate::queue) fn items_of_group(&self, name: &Arc<str>) -> u32 {
+        let indexes = self.records().and_then(|work| work.lists.indexes.as_ref());
+        indexes.map_or(0, |indexes| indexes.groups.items_of(name))
     }
 
     /// Whether a new item with this key is skipped.
@@ -159,12 +172,13 @@ impl StoredQueue {
 
     /// What a ready item counts for once it is handed out, besides what it counts for now.
     pub(in crate::queue) fn needs(&self, id: u64, value: &Value) -> Size {
-        if self.record(id).is_none() { Record::overhead(value) } else { Size::default() }
+        let has_record = self.records().is_some_and(|work| work.records.contains(id));
+        if has_record { Size::default() } else { Record::overhead(value) }
     }
 
     /// Frees any item or kept key of a deleted queue. False if none is left.
     pub(in crate::queue) fn free_any(&mut self, leases: &mut Leases, bodies: &mut Bodies) -> bool {
-        let with_record = self.records().and_then(|work| work.records.keys().next().copied());
+        let with_record = self.records().and_then(|work| work.records.any_id());
         let id = with_record.or_else(|| self.line.fresh().first_id());
         match id.and_then(|id| self.remove(id, leases)) {
             Some(value) => bodies.leave(&value),
@@ -187,7 +201,7 @@ impl StoredQueue {
         let state = ItemState::Leased { until: end_of(clock, seconds), since: short(clock) };
         let Some((place, value)) = self.line.take_fresh(id) else {
             work.change(&mut self.line, id, |record| {
-                leases.remove(&std::mem::replace(&mut record.lease, lease.number));
+                leases.remove(std::mem::replace(&mut record.lease, lease.number));
                 (record.state, record.seconds) = (state, seconds);
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
@@ -222,9 +236,10 @@ impl StoredQueue {
     pub(in crate::queue) fn freed_by_ack(&self, id: u64, lease: u64) -> Option<Size> {
         let record = self.record(id).filter(|record| record.is_claimed_by(lease))?;
         let kept = record.key().filter(|_| self.settings().keep_keys > 0);
-        Some(
-            record.pushed_size().beyond(kept.map(|key| Size::of_kept_key(key)).unwrap_or_default()),
-        )
+        let group = record.group().filter(|name| self.items_of_group(name) == 1);
+        let freed =
+            record.pushed_size() + group.map(|name| Size::of_group(name)).unwrap_or_default();
+        Some(freed.beyond(kept.map(|key| Size::of_kept_key(key)).unwrap_or_default()))
     }
 
     /// An item is done. Gives what it held, unless the lease does not count any more.
@@ -250,27 +265,29 @@ impl StoredQueue {
 
     fn finish(&mut self, id: u64, clock: u64, leases: &mut Leases) -> Option<Value> {
         if let Some(work) = self.work.as_mut().filter(|work| work.settings.keep_keys > 0)
-            && let Some(key) = work.records.get(&id).and_then(Record::key)
+            && let Some(key) = work.records.get(id).and_then(|record| record.key().cloned())
         {
-            work.lists.indexes.get_or_insert_default().keys.keep(key, clock);
+            work.lists.indexes.get_or_insert_default().keys.keep(&key, clock);
         }
         self.remove(id, leases)
     }
 
-    /// A lease starts again. False if it does not count any more, or has ended and lost its room.
+    /// A lease starts again. False if it does not count any more, or has ended and another one cannot begin. That also
+    /// needs the memory for it.
     pub(in crate::queue) fn renew(
         &mut self,
         id: u64,
         lease: u64,
         seconds: Option<u32>,
         clock: u64,
+        has_memory: bool,
     ) -> bool {
         let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {
             return false;
         };
         let since = match record.state {
             ItemState::Leased { since, .. } => since,
-            _ if self.admits_late_renewal(id, record) => short(clock),
+            _ if has_memory && self.admits_late_renewal(id, &record) => short(clock),
             _ => return false,
         };
         let seconds = seconds.unwrap_or(record.seconds);
@@ -294,7 +311,8 @@ impl StoredQueue {
         if let Some(work) = self.work.as_mut().filter(|_| claimed) {
             if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
                 work.change(&mut self.line, id, |record| {
-                    record.error = Error::told(error, room + record.error.size().memory);
+                    let replaced = record.error.told_text().map_or(0, |text| text.len() as u64);
+                    record.error = Error::told(error, room.saturating_add(replaced));
                 });
             }
             work.release(&mut self.line, id, as_what, now);
@@ -305,7 +323,7 @@ impl StoredQueue {
     /// Takes an item away, wherever it stands. Gives what it held, if there is one.
     pub(in crate::queue) fn remove(&mut self, id: u64, leases: &mut Leases) -> Option<Value> {
         if let Some(record) = self.work.as_mut().and_then(|work| work.take(&mut self.line, id)) {
-            leases.remove(&record.lease);
+            leases.remove(record.lease);
             self.tidy();
             return Some(record.value);
         }
@@ -350,7 +368,7 @@ impl StoredQueue {
 
     /// As [`Self::add_record`], for an item from a snapshot whose group has this turn.
     pub(in crate::queue) fn restore_record(&mut self, id: u64, record: Record, turn: u64) -> bool {
-        if let Some(name) = record.group().filter(|_| Position::of(&record).role().is_some()) {
+        if let Some(name) = record.group().filter(|_| Position::of(&record).role() != Role::Idle) {
             let lists = &mut self.work.get_or_insert_default().lists;
             lists.indexes.get_or_insert_default().groups.restore(name, turn);
         }
@@ -390,8 +408,8 @@ impl StoredQueue {
         work.add_to(digest);
     }
 
-    pub(in crate::queue) fn record(&self, id: u64) -> Option<&Record> {
-        self.work.as_ref()?.records.get(&id)
+    pub(in crate::queue) fn record(&self, id: u64) -> Option<Cow<'_, Record>> {
+        self.work.as_ref()?.records.get(id)
     }
 
     fn claimed(&self, id: u64, lease: u64) -> bool {

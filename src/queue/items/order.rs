@@ -10,14 +10,14 @@ impl StoredQueue {
     /// The id of the item that is next, and what it holds. Limits of the whole queue do not count here.
     pub(in crate::queue) fn first(&self) -> Option<(u64, Value)> {
         let id = self.choose(self.line().first())?;
-        let value = self.line().fresh().get(id).or_else(|| Some(self.record(id)?.value.clone()))?;
+        let value = self.line().fresh().get(id).or_else(|| self.records()?.records.value(id))?;
         Some((id, value))
     }
 
     /// The same among the items that have a record.
     pub(in crate::queue) fn first_with_record(&self) -> Option<(u64, Value)> {
         let id = self.choose(self.line().first_returned())?;
-        Some((id, self.record(id)?.value.clone()))
+        Some((id, self.records()?.records.value(id)?))
     }
 
     /// The items without a group compete as one group that always has room.

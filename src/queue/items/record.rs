@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::details::Details;
+use super::error::Error;
 use super::fresh::Value;
 use super::line::{Place, Rank};
 use crate::operation::Name;
 use crate::operation::work::{Item, State};
 use crate::queue::digest::Digest;
-use crate::queue::memory::size::{PREPAID, RECORD, Size};
-use crate::types::Level;
+use crate::queue::memory::size::Size;
 
 /// An item that was handed out, or has options.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -47,67 +47,14 @@ pub(in crate::queue) enum ItemState {
     Dead { since: u64 },
 }
 
-/// Why the last attempt failed.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(in crate::queue) enum Error {
-    None,
-    LeaseEnded,
-    Told(Arc<str>),
-    /// There was no room for what was told.
-    NotKept,
-    Expired,
-    /// It expired after an attempt whose lease ended.
-    ExpiredAfterLease,
-    /// It expired after an attempt of which this was told.
-    ExpiredAfter(Arc<str>),
-}
-
-/// What is said of an attempt that nobody reported on.
-pub(in crate::queue) const LEASE_ENDED: &str = "lease ended";
-/// And of one whose error had no room.
-pub(in crate::queue) const NOT_KEPT: &str = "the error was not kept: the queues are full";
-/// And of an item whose time to live is over.
-const EXPIRED: &str = "expired";
-
-impl Error {
-    /// What a worker said, if there is room for so many bytes.
-    pub(in crate::queue) fn told(error: &str, room: u64) -> Self {
-        match error.len() as u64 {
-            0 => Self::None,
-            length if length > room => Self::NotKept,
-            _ => Self::Told(error.into()),
-        }
-    }
-
-    /// What it becomes when its item expires. That never takes more room.
-    pub(in crate::queue) fn after_expiry(&self, level: Level) -> Self {
+impl ItemState {
+    pub(in crate::queue) fn for_callers(self) -> State {
         match self {
-            Self::Told(error) if level >= Level::RATES => Self::ExpiredAfter(Arc::clone(error)),
-            Self::LeaseEnded if level >= Level::RATES => Self::ExpiredAfterLease,
-            _ => Self::Expired,
+            Self::Ready { .. } => State::Ready,
+            Self::Leased { .. } => State::Leased,
+            Self::Delayed { .. } | Self::NotDue { .. } => State::Delayed,
+            Self::Dead { .. } => State::Dead,
         }
-    }
-
-    /// What it counts for towards the limits.
-    pub(in crate::queue) fn size(&self) -> Size {
-        match self {
-            Self::Told(error) | Self::ExpiredAfter(error) => Size::of_text(error),
-            _ => Size::default(),
-        }
-    }
-
-    /// What callers read.
-    fn text(&self) -> Option<Arc<str>> {
-        let expired_after = |error: &str| format!("{EXPIRED}; last error: {error}").into();
-        Some(match self {
-            Self::None => return None,
-            Self::LeaseEnded => LEASE_ENDED.into(),
-            Self::Told(error) => Arc::clone(error),
-            Self::NotKept => NOT_KEPT.into(),
-            Self::Expired => EXPIRED.into(),
-            Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
-            Self::ExpiredAfter(error) => expired_after(error),
-        })
     }
 }
 
@@ -115,7 +62,7 @@ impl Record {
     /// What it counts for towards the limits.
     pub(in crate::queue) fn size(&self) -> Size {
         let record = if self.has_options() { Size::default() } else { Self::overhead(&self.value) };
-        self.pushed_size() + record + self.notes_size()
+        self.pushed_size() + record + self.changing_size()
     }
 
     /// What it counted for when it was pushed.
@@ -123,9 +70,19 @@ impl Record {
         self.value.size() + self.details.as_ref().map_or_else(Size::default, |it| it.options_size())
     }
 
-    /// The part of its size that can change: its error, and the name of its worker.
-    pub(in crate::queue) fn notes_size(&self) -> Size {
-        self.error.size() + self.worker().map_or_else(Size::default, |name| Size::of_worker(name))
+    /// The part of its size that can change: its error, the name of its worker, and what a lease adds.
+    pub(in crate::queue) fn changing_size(&self) -> Size {
+        let (error, worker) = (self.error.told_text(), self.worker().map(|name| &**name));
+        match self.state {
+            ItemState::Leased { .. } => Size::of_lease(error, worker, [self.group(), self.key()]),
+            _ => Size::of_notes(error, worker),
+        }
+    }
+
+    /// Whether it has an error's text or a worker's name that can be dropped for lack of memory.
+    pub(in crate::queue) fn has_notes(&self) -> bool {
+        let has_texts = self.error.told_text().is_some() || self.worker().is_some();
+        has_texts && !matches!(self.state, ItemState::Leased { .. })
     }
 
     pub(in crate::queue) fn has_options(&self) -> bool {
@@ -164,8 +121,7 @@ impl Record {
 
     /// What a record adds to the size of this value.
     pub(in crate::queue) fn overhead(value: &Value) -> Size {
-        let prepaid = if let Value::Integer(_) = value { PREPAID } else { 0 };
-        Size { prepaid, ..Size::memory(RECORD) }
+        Size::of_record(matches!(value, Value::Integer(_)))
     }
 
     /// Whether a worker that has this lease may still finish.
@@ -224,12 +180,7 @@ impl Record {
     }
 
     pub(in crate::queue) fn state(&self) -> State {
-        match self.state {
-            ItemState::Ready { .. } => State::Ready,
-            ItemState::Leased { .. } => State::Leased,
-            ItemState::Delayed { .. } | ItemState::NotDue { .. } => State::Delayed,
-            ItemState::Dead { .. } => State::Dead,
-        }
+        self.state.for_callers()
     }
 }
 

@@ -1,24 +1,23 @@
 //! What a queue has only while workers use it: its settings, its records, and the moves that these make.
 
-use std::collections::BTreeMap;
-
 use super::groups::Turns;
 use super::line::{NO_PLACE, ReadyList};
 use super::lists::{Lists, Position};
 use super::rate::Debt;
 use super::record::{ItemState, Record, end_of};
+use super::rows::Rows;
 use super::slots::Slots;
 use crate::operation::work::{Released, Settings};
 use crate::queue::Now;
 use crate::queue::digest::Digest;
-use crate::queue::memory::size::{FIRST_INDEX, FIRST_RECORD, RECORD, Size};
+use crate::queue::memory::size::Size;
 use crate::types::Level;
 
 #[derive(Debug, Default)]
 pub(in crate::queue) struct Records {
     pub(in crate::queue) settings: Settings,
     /// By id. Change one only through [`Self::change`].
-    pub(in crate::queue) records: BTreeMap<u64, Record>,
+    pub(in crate::queue) records: Rows,
     pub(in crate::queue) lists: Lists,
     pub(in crate::queue) debt: Debt,
     pub(in crate::queue) slots: Slots,
@@ -65,32 +64,32 @@ impl Records {
         self.settings = settings;
     }
 
-    /// What the records, their items and the kept keys count for.
+    /// What the records, their items, their groups and the kept keys count for.
     pub(in crate::queue) fn size(&self) -> Size {
-        let records = Size::memory(if self.records.is_empty() { 0 } else { FIRST_RECORD });
-        let indexes = self.lists.keys().map(|keys| Size::memory(FIRST_INDEX) + keys.kept_size());
-        self.size + records + indexes.unwrap_or_default()
+        let mut size =
+            self.size + Size::of_stores(!self.records.is_empty(), !self.lists.leased.is_empty());
+        if let Some(indexes) = &self.lists.indexes {
+            size += Size::INDEXES + indexes.keys.kept_size() + indexes.groups.size();
+        }
+        size
     }
 
     /// The memory of the records that hand-outs made, without their items.
     pub(in crate::queue) fn handed_out_memory(&self) -> u64 {
         let with_options = self.lists.indexes.as_ref().map_or(0, |indexes| indexes.items);
-        match self.records.len() as u64 - with_options {
-            0 => 0,
-            count => FIRST_RECORD + count * RECORD,
-        }
+        Size::of_handed_out(self.records.len() - with_options)
     }
 
     /// Adds an item. False if another item has its id or its place.
     pub(in crate::queue) fn add(&mut self, line: &mut ReadyList, id: u64, record: Record) -> bool {
         self.size += record.size();
         let has_place = self.lists.shift(line, (id, &record), [None, Some(Position::of(&record))]);
-        self.records.insert(id, record).is_none() && has_place
+        self.records.put(id, record) && has_place
     }
 
     /// Takes an item away.
     pub(in crate::queue) fn take(&mut self, line: &mut ReadyList, id: u64) -> Option<Record> {
-        let record = self.records.remove(&id)?;
+        let record = self.records.take(id)?;
         self.size -= record.size();
         self.lists.shift(line, (id, &record), [Some(Position::of(&record)), None]);
         Some(record)
@@ -103,11 +102,21 @@ impl Records {
         id: u64,
         change: impl FnOnce(&mut Record),
     ) {
-        let Some(record) = self.records.get_mut(&id) else { return };
-        let (before, notes) = (Position::of(record), record.notes_size());
-        change(record);
-        self.size = self.size - notes + record.notes_size();
-        self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
+        self.records.change(id, |record| {
+            let (before, size) = (Position::of(record), record.changing_size());
+            change(record);
+            self.size = self.size - size + record.changing_size();
+            self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
+        });
+    }
+
+    /// Drops the error's text and the worker's name of the item that failed longest ago.
+    pub(in crate::queue) fn drop_oldest_notes(&mut self, line: &mut ReadyList) {
+        let Some((_, id)) = self.lists.noted.first() else { return };
+        self.change(line, id, |record| {
+            record.error = record.error.without_text();
+            record.set_worker(None);
+        });
     }
 
     /// Moves an item to where it stands now.
@@ -141,8 +150,8 @@ impl Records {
         if now.level >= Level::RATES {
             self.slots.take(&self.settings, now.clock);
         }
-        if let Some(indexes) = &mut self.lists.indexes {
-            indexes.groups.serve(self.records.get(&id).and_then(Record::group));
+        if let Some(indexes) = self.lists.indexes.as_mut().filter(|it| !it.groups.is_empty()) {
+            indexes.groups.serve(self.records.group_of(id).as_ref());
         }
     }
 
@@ -155,21 +164,22 @@ impl Records {
         now: Now,
     ) {
         let clock = now.clock;
-        let Some(record) = self.records.get_mut(&id) else { return };
+        let Some(record) = self.records.get(id) else { return };
         let delay = match as_what {
             Released::Dead => return self.bury(line, id, clock),
             Released::Failed(Some(0)) => {
                 return self.fail(line, id, Wait::Not { claimed: false }, now);
             }
             Released::Failed(delay) => {
-                let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, record));
+                let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
                 return self.fail(line, id, Wait::Until(end_of(clock, delay)), now);
             }
             Released::Untried(delay) => delay,
         };
-        record.attempts = record.attempts.saturating_sub(1);
+        let has_expired = record.has_expired();
+        self.change(line, id, |record| record.attempts = record.attempts.saturating_sub(1));
         match delay {
-            _ if record.has_expired() => self.bury_expired(line, id, now),
+            _ if has_expired => self.bury_expired(line, id, now),
             0 => self.put(line, id, ItemState::Ready { claimed: false }),
             _ => self.put(line, id, ItemState::Delayed { until: end_of(clock, delay) }),
         }
@@ -177,7 +187,7 @@ impl Records {
 
     /// An attempt has failed: the item is dead after its last one, waits, or is ready. Only in a group does it keep its place.
     pub(in crate::queue) fn fail(&mut self, line: &mut ReadyList, id: u64, wait: Wait, now: Now) {
-        let Some(record) = self.records.get(&id) else { return };
+        let Some(record) = self.records.get(id) else { return };
         let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
         match wait {
             _ if record.has_expired() => self.bury_expired(line, id, now),
@@ -211,8 +221,8 @@ impl Records {
 
     /// Adds all but the settings.
     pub(in crate::queue) fn add_to(&self, digest: &mut Digest) {
-        for (id, record) in &self.records {
-            digest.add(*id);
+        for (id, record) in self.records.iter() {
+            digest.add(id);
             record.add_to(digest);
         }
         if self.counters() != [0; 5] {

@@ -5,31 +5,27 @@ use std::time::Duration;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::operation::work::{By, Item, State};
 use crate::queue::StoredQueue;
+use crate::types::Level;
 
 impl StoredQueue {
     /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones
     /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others.
-    pub(in crate::queue) fn first_in(&self, state: State) -> Vec<u64> {
+    pub(in crate::queue) fn first_in(&self, state: State, level: Level) -> Vec<u64> {
         let lists = self.records().map(|work| &work.lists);
         let indexes = lists.and_then(|lists| lists.indexes.as_deref());
         let first = |ids: &mut dyn Iterator<Item = u64>| ids.take(MAX_TOUCHED).collect();
         match state {
             State::Ready => {
-                let grouped = indexes.into_iter().flat_map(|indexes| indexes.groups.ids());
+                let grouped = indexes.into_iter().flat_map(|indexes| indexes.groups.ids(level));
                 first(&mut self.line().ids().map(|(_, id)| id).chain(grouped))
             }
             State::Leased => {
                 first(&mut lists.into_iter().flat_map(|it| &it.leased).map(|(_, id)| *id))
             }
             State::Delayed => {
-                let not_due = indexes.into_iter().flat_map(|indexes| &indexes.due_times);
-                first(
-                    &mut lists
-                        .into_iter()
-                        .flat_map(|it| &it.delayed)
-                        .chain(not_due)
-                        .map(|(_, id)| *id),
-                )
+                let not_due = indexes.into_iter().flat_map(|indexes| indexes.due_times.keys());
+                let delayed = lists.into_iter().flat_map(|lists| lists.delayed.keys());
+                first(&mut delayed.chain(not_due).map(|(_, id)| id))
             }
             State::Dead => first(&mut lists.into_iter().flat_map(|lists| lists.dead.ids_from(0))),
         }
@@ -58,8 +54,7 @@ impl StoredQueue {
     ) -> (Vec<u64>, Option<u64>) {
         let from = after.saturating_add(1);
         let work = self.records();
-        let records = work.into_iter().flat_map(|work| work.records.range(from..));
-        let records = records.map(|(id, record)| (*id, record.state()));
+        let records = work.into_iter().flat_map(|work| work.records.states_from(from));
         let fresh = self.line().fresh().after(after).map(|(id, _)| (id, State::Ready));
         let mut seen: Vec<(u64, State)> = match state {
             // There may be many others before the next dead one.

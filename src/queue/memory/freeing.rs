@@ -1,7 +1,7 @@
 //! The memory of deleted queues is freed item by item, after the operation that deleted them. When that happens differs between
 //! replicas, and never decides what an operation does.
 
-use super::size::QUEUE;
+use super::size::Size;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::queue::Queues;
 
@@ -28,11 +28,12 @@ impl Queues {
     fn free_one(&mut self) -> Option<u64> {
         let queue = self.deleted.last_mut()?;
         self.steps += 1;
-        let before = queue.size().memory;
+        let before = queue.size();
         if queue.free_any(&mut self.leases, &mut self.bodies) {
-            return Some(before.saturating_sub(queue.size().memory));
+            let freed = before.beyond(queue.size());
+            return Some(self.memory_of(freed));
         }
         self.deleted.pop();
-        Some(QUEUE)
+        Some(self.memory_of(Size::QUEUE))
     }
 }

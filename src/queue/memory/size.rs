@@ -1,94 +1,208 @@
-//! What items count for towards the limits. These numbers decide what is executed, so a change after a release needs a new
-//! level.
+//! What each thing counts for towards the limits. These numbers decide what is executed, so a change after a release needs a
+//! new level. The logs of earlier releases still need their own numbers, so each thing has a size in each [`Measure`].
 
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
+use std::sync::Arc;
 
+use crate::operation::Name;
 use crate::operation::work::{Content, Schedule};
+use crate::packed::memory_for;
 
-/// What an item prepays besides what it holds: about its memory once it was handed out. An integer pays it only while it has
-/// a record.
-pub(in crate::queue) const PREPAID: u64 = 350;
-/// The memory of an item's record, and of its places in the indexes.
-pub(in crate::queue) const RECORD: u64 = 340;
-/// The memory of a queue with its name.
-pub(in crate::queue) const QUEUE: u64 = 400;
-/// The first record of a queue begins several trees.
-pub(in crate::queue) const FIRST_RECORD: u64 = 2_400;
-/// So does the first item with options.
-pub(in crate::queue) const FIRST_INDEX: u64 = 3_600;
-/// The memory of a run of items in a line. An item with options between two plain ones begins a new run.
-pub(in crate::queue) const RUN: u64 = 300;
-/// The memory of a record's details.
-const DETAILS: u64 = 96;
-/// The memory of a group with one ready item, of a key's place in its index, of an expiry, and of a kept key.
-const GROUP: u64 = 270;
-const KEY: u64 = 64;
-const EXPIRY: u64 = 34;
-const KEPT_KEY: u64 = 100;
-/// The memory of a schedule, without its texts and its item.
+/// An item without its content: its row after any failure, its place in one list, and its last lease.
+const ITEM: u64 = 58;
+/// An integer that was never handed out, with the slack of its block.
+const INTEGER: u64 = 16;
+/// What an index has of an item besides a key's text; an expiry; a group's number in its line. All in packed bytes.
+const KEY: usize = 9;
+const EXPIRY: usize = 13;
+const IN_GROUP: usize = 3;
+/// A group besides its name; a kept key besides twice its text; the notes of an item besides their texts. Likewise.
+const GROUP: usize = 42;
+const KEPT_KEY: usize = 14;
+const NOTES: usize = 15;
+/// What a leased record takes more than a row, without its texts.
+const LEASE: u64 = 380;
+/// The first leased record of a queue begins two trees.
+const FIRST_LEASE: u64 = 1_300;
+/// A queue without its name: with settings, and with the first pages that its items need when they fail.
+const QUEUE: u64 = 1_800;
+/// The indexes of a queue whose items have options, with their first pages.
+const INDEXES: u64 = 1_500;
+/// A further run of items in a line.
+const RUN: u64 = 300;
+/// A schedule, without its texts and its item.
 const SCHEDULE: u64 = 600;
-/// The memory of a place in a line, with the slack of its block.
-const PLACE: u64 = 16;
-/// The memory of a body's place in the catalog of the files.
-const CATALOG: u64 = 32;
+
+/// What releases 0.2.0 and 0.3.0 counted, for a state that took more memory than today's.
+mod released {
+    /// What an item prepays besides what it holds. An integer pays it only while it has a record.
+    pub(super) const PREPAID: u64 = 350;
+    pub(super) const RECORD: u64 = 340;
+    pub(super) const QUEUE: u64 = 400;
+    pub(super) const FIRST_RECORD: u64 = 2_400;
+    pub(super) const FIRST_INDEX: u64 = 3_600;
+    pub(super) const DETAILS: u64 = 96;
+    pub(super) const GROUP: u64 = 270;
+    pub(super) const KEY: u64 = 64;
+    pub(super) const EXPIRY: u64 = 34;
+    pub(super) const KEPT_KEY: u64 = 100;
+    pub(super) const PLACE: u64 = 16;
+    pub(super) const CATALOG: u64 = 32;
+}
+
+/// Which of its sizes counts in a state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::queue) enum Measure {
+    /// That of release 0.2.0. It holds until the replicas have told their memory.
+    Prepaid,
+    /// That of release 0.3.0, until the level rises.
+    Memory,
+    Lean,
+}
+
+impl Measure {
+    /// What counts against the limit of pushes.
+    pub(in crate::queue) fn of(self, size: Size) -> u64 {
+        match self {
+            Self::Prepaid => size.prepaid,
+            Self::Memory => size.memory,
+            Self::Lean => size.lean + size.leases,
+        }
+    }
+
+    /// What a new record needs of the memory for records.
+    pub(in crate::queue) fn of_record(self, size: Size) -> u64 {
+        if self == Self::Lean { size.integers } else { self.of(size) }
+    }
+}
 
 /// What something counts for, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(in crate::queue) struct Size {
-    /// Towards [`crate::queue::Limits::bytes`], which holds until the replicas have told their memory.
+    /// For [`Measure::Prepaid`] and [`Measure::Memory`].
     pub(in crate::queue) prepaid: u64,
-    /// From then on: the memory that it takes now.
     pub(in crate::queue) memory: u64,
+    /// For [`Measure::Lean`]: what it takes in any state but leased, without notes.
+    pub(in crate::queue) lean: u64,
+    /// The part of that for the rows of integers, which no push has paid for.
+    pub(in crate::queue) integers: u64,
+    /// What it takes besides while it is leased.
+    pub(in crate::queue) leases: u64,
+    /// What the texts of errors and the names of workers take besides, at other times.
+    pub(in crate::queue) notes: u64,
     /// Towards its queue's `max_bytes`.
     pub(in crate::queue) payload: u64,
 }
 
 impl Size {
-    pub(in crate::queue) const INTEGER: Self = Self { prepaid: 0, memory: PLACE, payload: 8 };
+    const ZERO: Self =
+        Self { prepaid: 0, memory: 0, lean: 0, integers: 0, leases: 0, notes: 0, payload: 0 };
+    pub(in crate::queue) const INTEGER: Self =
+        Self { memory: released::PLACE, lean: INTEGER, payload: 8, ..Self::ZERO };
+    pub(in crate::queue) const INDEXES: Self =
+        Self { memory: released::FIRST_INDEX, lean: INDEXES, ..Self::ZERO };
+    /// A queue before its name is known.
+    pub(in crate::queue) const QUEUE: Self =
+        Self { memory: released::QUEUE, lean: QUEUE, ..Self::ZERO };
 
-    /// Of something that only takes memory.
-    pub(in crate::queue) fn memory(memory: u64) -> Self {
-        Self { memory, ..Self::default() }
+    /// Of a queue with so many further runs, without its items.
+    pub(in crate::queue) fn of_queue(name: &Name, runs: u64) -> Self {
+        let name = if let Name::Text(text) = name { allocated(text.len()) } else { 0 };
+        Self::QUEUE + Self { memory: RUN * runs, lean: RUN * runs + name, ..Self::ZERO }
+    }
+
+    /// What a queue's stores add while it has any records, and any leased ones.
+    pub(in crate::queue) fn of_stores(has_records: bool, has_leases: bool) -> Self {
+        let (memory, leases) = (u64::from(has_records), u64::from(has_leases));
+        Self { memory: memory * released::FIRST_RECORD, leases: leases * FIRST_LEASE, ..Self::ZERO }
     }
 
     /// Of an item that holds this, or a stub for it.
     pub(in crate::queue) fn of(content: &Content) -> Self {
         let (stub, payload) = content.lengths();
         let (length, catalog) =
-            stub.map_or((content.len() as u64, 0), |it| (it.length.into(), CATALOG));
+            stub.map_or((content.len() as u64, 0), |it| (it.length.into(), released::CATALOG));
         Self {
-            prepaid: PREPAID + length,
-            memory: PLACE + allocated(content.len()) + catalog,
+            prepaid: released::PREPAID + length,
+            memory: released::PLACE + allocated(content.len()) + catalog,
+            lean: ITEM + memory_for(content.len()),
             payload: payload as u64,
+            ..Self::ZERO
         }
     }
 
-    /// Of a text that counts with its length.
-    pub(in crate::queue) fn of_text(text: &str) -> Self {
-        Self { prepaid: text.len() as u64, memory: text.len() as u64, payload: 0 }
+    /// What a record adds to an item without options.
+    pub(in crate::queue) fn of_record(is_integer: bool) -> Self {
+        let size = Self { memory: released::RECORD, ..Self::ZERO };
+        if is_integer {
+            Self { prepaid: released::PREPAID, lean: ITEM, integers: ITEM, ..size }
+        } else {
+            size
+        }
     }
 
-    /// What options add to an item. It has a record from its push on.
-    pub(in crate::queue) fn of_options(group: Option<&str>, key: Option<&str>) -> Self {
-        // The indexes can keep the names of items that have left.
-        let group = group.map_or(0, |name| GROUP + 2 * allocated(name.len()));
-        let key = key.map_or(0, |key| KEY + allocated(key.len()));
-        Self::memory(RECORD + DETAILS + EXPIRY + group + key)
+    /// The [`Measure::Memory`] of so many such records in one queue.
+    pub(in crate::queue) fn of_handed_out(records: u64) -> u64 {
+        if records == 0 { 0 } else { released::FIRST_RECORD + records * released::RECORD }
     }
 
-    /// Of a worker's name in a record.
-    pub(in crate::queue) fn of_worker(name: &str) -> Self {
-        Self::memory(DETAILS + allocated(name.len()))
+    /// What options add to an item.
+    pub(in crate::queue) fn of_options(
+        group: Option<&str>,
+        key: Option<&str>,
+        has_ttl: bool,
+    ) -> Self {
+        let memory = released::RECORD
+            + released::DETAILS
+            + released::EXPIRY
+            + group.map_or(0, |name| released::GROUP + 2 * allocated(name.len()))
+            + key.map_or(0, |key| released::KEY + allocated(key.len()));
+        let packed = group.map_or(0, |_| IN_GROUP)
+            + key.map_or(0, |key| KEY + key.len())
+            + usize::from(has_ttl) * EXPIRY;
+        Self { memory, lean: memory_for(packed), ..Self::ZERO }
+    }
+
+    /// Of a group, once for all its items.
+    pub(in crate::queue) fn of_group(name: &str) -> Self {
+        Self { lean: memory_for(GROUP + name.len()), ..Self::ZERO }
+    }
+
+    /// Of the text of an error and the name of a worker, in a row.
+    pub(in crate::queue) fn of_notes(error: Option<&str>, worker: Option<&str>) -> Self {
+        let prepaid = error.map_or(0, |text| text.len() as u64);
+        let memory = prepaid + worker.map_or(0, |name| released::DETAILS + allocated(name.len()));
+        let texts = error.into_iter().chain(worker).map(str::len).reduce(usize::add);
+        Self {
+            prepaid,
+            memory,
+            notes: texts.map_or(0, |texts| memory_for(NOTES + texts)),
+            ..Self::ZERO
+        }
+    }
+
+    /// The same in a leased record, with all else that it takes more than a row. `names` are its group and its key.
+    pub(in crate::queue) fn of_lease(
+        error: Option<&str>,
+        worker: Option<&str>,
+        names: [Option<&Arc<str>>; 2],
+    ) -> Self {
+        let texts = names.into_iter().flatten().map(|name| &**name).chain(error).chain(worker);
+        let leases = LEASE + texts.map(|text| allocated(text.len())).sum::<u64>();
+        Self { leases, notes: 0, ..Self::of_notes(error, worker) }
     }
 
     pub(in crate::queue) fn of_kept_key(key: &str) -> Self {
-        Self::memory(KEPT_KEY + allocated(key.len()))
+        let (memory, lean) =
+            (released::KEPT_KEY + allocated(key.len()), memory_for(KEPT_KEY + 2 * key.len()));
+        Self { memory, lean, ..Self::ZERO }
     }
 
     pub(in crate::queue) fn of_schedule(schedule: &Schedule) -> Self {
         let Schedule { name, cron, zone, item, .. } = schedule;
-        Self::memory(SCHEDULE + (name.len() + cron.len() + zone.len() + item.len()) as u64)
+        let memory = SCHEDULE + (name.len() + cron.len() + zone.len() + item.len()) as u64;
+        Self { memory, lean: memory, ..Self::ZERO }
     }
 
     /// By how much it is greater than another one, in each measure.
@@ -100,6 +214,10 @@ impl Size {
         Self {
             prepaid: each(self.prepaid, other.prepaid),
             memory: each(self.memory, other.memory),
+            lean: each(self.lean, other.lean),
+            integers: each(self.integers, other.integers),
+            leases: each(self.leases, other.leases),
+            notes: each(self.notes, other.notes),
             payload: each(self.payload, other.payload),
         }
     }

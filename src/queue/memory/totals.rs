@@ -2,10 +2,10 @@
 //!
 //! Operations do not update these. They reach a queue through [`Queues::change`], which compares it before and after.
 
+use super::rankings::shift;
 use super::size::Size;
 use crate::operation::{Name, QueueId};
-use crate::queue::items::Leases;
-use crate::queue::items::lists::shift_timer;
+use crate::queue::items::leases::Leases;
 use crate::queue::items::records::Records;
 use crate::queue::{ItemEvents, Queues, StoredQueue};
 
@@ -67,11 +67,12 @@ impl Queues {
         self.steps += moved;
         self.records = self.records - before.records + after.records;
         self.size = self.size - before.size + after.size;
+        self.rankings.shift(id, [before.size, after.size]);
         if after.dead > before.dead {
             self.note(id, |events| events.died += after.dead - before.dead);
         }
-        shift_timer(&mut self.due, id, [before.due, after.due]);
-        shift_timer(&mut self.timers, id, [before.timer, after.timer]);
+        shift(&mut self.due, id, [before.due, after.due]);
+        shift(&mut self.timers, id, [before.timer, after.timer]);
         let may_have_more = match after.available {
             Some(available) => available > before.available.unwrap_or(0),
             None => after.items > 0,

@@ -1,7 +1,6 @@
 //! What the monitor reads. Nothing here changes the state, and each function takes a bounded time.
 
 use std::collections::BTreeSet;
-use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use crate::operation::work::{JobReply, QueueSummary};
@@ -97,16 +96,16 @@ impl Queues {
             return BTreeSet::new();
         };
         let records =
-            work.lists.leased.iter().take(HOLDERS).filter_map(|(_, id)| work.records.get(id));
+            work.lists.leased.iter().take(HOLDERS).filter_map(|(_, id)| work.records.leased(*id));
         records.map(|record| record.worker().cloned().unwrap_or_default()).collect()
     }
 
     /// The items that are held among the next `most` hand-outs after a lease, and the last of those if more may follow.
     pub(crate) fn holdings_after(&self, lease: u64, most: usize) -> (Vec<Holding>, Option<u64>) {
-        let leases = self.leases.range((Excluded(lease), Unbounded));
-        let holding = |(_, &(queue, id)): (&u64, &(QueueId, u64))| {
+        let leases = || self.leases.after(lease);
+        let holding = |(_, (queue, id)): (u64, (QueueId, u64))| {
             let queue = self.queues.get(&queue)?;
-            let record = queue.record(id)?;
+            let record = queue.records()?.records.leased(id)?;
             let ItemState::Leased { since, .. } = record.state else { return None };
             Some(Holding {
                 queue: queue.name.clone(),
@@ -116,8 +115,8 @@ impl Queues {
                 attempts: record.attempts,
             })
         };
-        let last = leases.clone().nth(most - 1).map(|(lease, _)| *lease);
-        (leases.take(most).filter_map(holding).collect(), last)
+        let last = leases().nth(most - 1).map(|(lease, _)| lease);
+        (leases().take(most).filter_map(holding).collect(), last)
     }
 
     /// The next dead items of a queue after an id, up to `most` and up to 1,000, with their last errors.

@@ -35,7 +35,7 @@ impl HeldSearch {
             *budget -= 1;
             (self.last, self.seen) = ((until, id), self.seen + 1);
             if let Some(ItemState::Leased { since, .. }) =
-                records.records.get(&id).map(|it| it.state)
+                records.records.leased(id).map(|it| it.state)
             {
                 self.seconds = self.seconds.max(short(clock).wrapping_sub(since));
             }

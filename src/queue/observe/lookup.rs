@@ -39,8 +39,8 @@ impl Queues {
 
     /// The queue of the item with this lease.
     pub(crate) fn look_up_lease(&self, lease: u64) -> Lookup<'_> {
-        match self.leases.get(&lease) {
-            Some((id, _)) => self.look_up_id(*id),
+        match self.leases.get(lease) {
+            Some((id, _)) => self.look_up_id(id),
             None if lease <= self.last_lease => Lookup::Gone,
             None => Lookup::NotYet,
         }

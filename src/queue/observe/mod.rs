@@ -5,11 +5,13 @@
 //! facts      one queue at one moment
 //! stats      all queues, in steps
 //! held       the oldest lease of a queue
+//! holders    the queue that holds the most memory or disk
 //! lookup     the queue of an id or a lease
 //! ```
 
 pub(super) mod activity;
 pub(super) mod facts;
 pub(super) mod held;
+pub(super) mod holders;
 pub(super) mod lookup;
 pub(super) mod stats;

@@ -35,7 +35,7 @@ impl Queues {
         if self.items >= self.limits.items {
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        self.admit(load.size)?;
+        self.admit(load.size, [id])?;
         let least_id = self.least_id;
         self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))
             .ok_or(Rejection::QueueNotFound { queue: id })?;

@@ -8,7 +8,7 @@ use crate::operation::{QueueId, Rejection};
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::queue::items::Lease;
-use crate::queue::memory::size::Size;
+use crate::queue::memory::size::{Measure, Size};
 
 /// The answer to a receive, while it is filled.
 struct HandOut<'a> {
@@ -42,8 +42,11 @@ impl Queues {
     pub(in crate::queue) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> u128 {
         self.each_lease(leases, |state, lease, (queue, id)| {
             let (clock, skips) = (state.clock, planted!(in state.planted, RenewKeepsTimer));
+            let has_memory = state.memory_for_records(queue).is_some();
             state
-                .change(queue, |queue, _| skips || queue.renew(id, lease, seconds, clock))?
+                .change(queue, |queue, _| {
+                    skips || queue.renew(id, lease, seconds, clock, has_memory)
+                })?
                 .then_some(())
         })
     }
@@ -57,9 +60,10 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         self.note_ask(names, worker.as_ref());
         let lost = self.ack(acks);
-        let room = self.room();
-        let worker =
-            worker.as_ref().filter(|name| u64::from(most) * Size::of_worker(name).memory <= room);
+        let room = self.memory_for_notes();
+        let worker = worker
+            .as_ref()
+            .filter(|name| u64::from(most) * Size::of_notes(None, Some(name)).memory <= room);
         let lease = Lease { number: self.last_lease, seconds, worker };
         let mut batch =
             HandOut { lease, most: most as usize, items: Vec::new(), bytes: 0, is_full: false };
@@ -79,21 +83,24 @@ impl Queues {
 
     /// Adds items of one queue to an answer.
     fn hand_out(&mut self, id: QueueId, batch: &mut HandOut<'_>) {
-        let (now, mut room, counts_memory) =
-            (self.now(), self.memory_for_records(), self.memory.is_some());
+        let (now, measure) = (self.now(), self.measure());
+        let Some(mut room) = self.memory_for_records(id) else {
+            batch.is_full |=
+                self.queues.get(&id).is_some_and(|it| it.allowance() > 0 && it.first().is_some());
+            return;
+        };
         self.serve(id, |queue, leases| {
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
                 && let Some((mut first, mut value)) = queue.first()
             {
-                // An item takes far more memory once it was handed out.
-                let needs = queue.needs(first, &value);
-                let left =
-                    room.checked_sub(if counts_memory { needs.memory } else { needs.prepaid });
+                let left = room.checked_sub(measure.of_record(queue.needs(first, &value)));
                 if left.is_none() {
                     batch.is_full = true;
                     // Items with a record need no room, and finishing them makes some.
-                    let Some(other) = queue.first_with_record().filter(|_| counts_memory) else {
+                    let Some(other) =
+                        queue.first_with_record().filter(|_| measure != Measure::Prepaid)
+                    else {
                         batch.bytes += value.content().full_len();
                         break;
                     };
@@ -120,7 +127,7 @@ impl Queues {
     ) -> u128 {
         let mut lost = 0;
         for (place, lease) in leases.iter().enumerate() {
-            let item = self.leases.get(lease).copied();
+            let item = self.leases.get(*lease);
             if item.and_then(|item| each(self, *lease, item)).is_none() {
                 lost |= 1 << place;
             }
@@ -135,7 +142,7 @@ impl Queues {
         error: &str,
     ) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
-            let (now, room) = (state.now(), state.room());
+            let (now, room) = (state.now(), state.memory_for_notes());
             let released = state
                 .change(id, |queue, _| queue.release((item, lease), as_what, (error, room), now))?;
             if released && !matches!(as_what, Released::Untried(_)) {
@@ -173,7 +180,7 @@ impl Queues {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
         let ids = self.queues.get(&id).map(|queue| match which {
             Which::Ids(ids) => ids.clone(),
-            Which::State(state) => queue.first_in(*state),
+            Which::State(state) => queue.first_in(*state, self.level),
             Which::Key(key) => queue.with_key(key),
         });
         changed(ids.map(|ids| self.remove_items(id, &ids)))
@@ -194,8 +201,10 @@ impl Queues {
         ids: &[u64],
     ) -> Result<JobReply, Rejection> {
         let id = self.find(name).ok_or(Rejection::NameNotFound)?;
+        let level = self.level;
         changed(self.change(id, |queue, _| {
-            let ids = if ids.is_empty() { queue.first_in(State::Dead) } else { ids.to_vec() };
+            let ids =
+                if ids.is_empty() { queue.first_in(State::Dead, level) } else { ids.to_vec() };
             ids.into_iter().filter(|item| queue.retry(*item)).count()
         }))
     }

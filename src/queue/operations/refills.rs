@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::operation::{QueueId, SlotBatch};
-use crate::queue::items::Leases;
+use crate::queue::items::leases::Leases;
 use crate::queue::items::slots::{Slots, Taken, time_of_fraction};
 use crate::queue::{Queues, StoredQueue};
 

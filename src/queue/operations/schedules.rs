@@ -114,7 +114,8 @@ impl Queues {
         if old.is_none() && self.schedules.all.len() >= MAX_SCHEDULES {
             return Err(Rejection::SchedulesFull);
         }
-        self.admit(Size::of_schedule(new).beyond(old.map(Size::of_schedule).unwrap_or_default()))?;
+        let more = Size::of_schedule(new).beyond(old.map(Size::of_schedule).unwrap_or_default());
+        self.admit(more, self.find(queue))?;
         let same_times = old.filter(|old| (&old.cron, &old.zone) == (&new.cron, &new.zone));
         let (last, skips) = old.map(|old| (old.last, old.skips)).unwrap_or_default();
         let next = same_times.unwrap_or(new).next;

@@ -73,8 +73,8 @@ impl Queues {
     fn plan_acks(&self, acks: &[u64]) -> Result<Vec<(QueueId, Load)>, Rejection> {
         let mut seen = BTreeSet::new();
         let plan = |(place, lease): (u8, &u64)| {
-            let item = self.leases.get(lease).filter(|_| seen.insert(*lease));
-            let freed = item.and_then(|&(queue, id)| {
+            let item = self.leases.get(*lease).filter(|_| seen.insert(*lease));
+            let freed = item.and_then(|(queue, id)| {
                 let size = self.queues.get(&queue)?.freed_by_ack(id, *lease)?;
                 Some((queue, Load { items: 1, size }))
             });
@@ -112,6 +112,8 @@ impl Queues {
                 last_body += u64::from(kept.stub().is_some());
                 let size =
                     Size::of(&kept) + details.map(|it| it.options_size()).unwrap_or_default();
+                let size =
+                    size + self.size_of_new_group(queue, details.and_then(|it| it.group.as_ref()));
                 batch.load.add(Load { items: 1, size });
                 batch.items.push(NewItem { pushed, kept, options });
             }
@@ -122,6 +124,14 @@ impl Queues {
 
     fn is_taken(&self, queue: Option<QueueId>, key: &Arc<str>) -> bool {
         queue.and_then(|id| self.queues.get(&id)).is_some_and(|queue| queue.is_taken(key))
+    }
+
+    /// What a group adds that no item of the queue names yet.
+    fn size_of_new_group(&self, queue: Option<QueueId>, group: Option<&Arc<str>>) -> Size {
+        let is_new = |name: &&Arc<str>| {
+            queue.and_then(|id| self.queues.get(&id)).is_none_or(|it| it.items_of_group(name) == 0)
+        };
+        group.filter(is_new).map(|name| Size::of_group(name)).unwrap_or_default()
     }
 
     fn check_queues(
@@ -154,7 +164,7 @@ impl Queues {
         if grows_beyond(self.items, comes.items, goes.items, self.limits.items) {
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        self.admit(comes.size.beyond(goes.size))?;
+        self.admit(comes.size.beyond(goes.size), plan.iter().filter_map(|batch| batch.queue))?;
         let new: BTreeSet<_> =
             plan.iter().filter(|it| it.queue.is_none()).map(|it| it.name).collect();
         self.admit_queues(new.len() as u64)
@@ -170,10 +180,10 @@ impl Queues {
             }
         }
         self.note(id, |events| events.pushed += batch.load.items);
-        let least_id = self.least_id;
+        let how = (self.least_id, self.is_lean());
         let first = self.change(id, |queue, _| {
             let items = batch.items.into_iter();
-            items.map(|item| queue.push_content(item.kept, item.options, least_id)).min()
+            items.map(|item| queue.push_content(item.kept, item.options, how)).min()
         });
         first.flatten().unwrap_or(0)
     }

@@ -6,8 +6,9 @@
 use crate::operation::Name;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::planted::planted;
+use crate::queue::items::error::Error;
 use crate::queue::items::line::{NO_PLACE, ReadyList};
-use crate::queue::items::record::{Error, ItemState, end_of};
+use crate::queue::items::record::{ItemState, end_of};
 use crate::queue::items::records::{Records, Wait};
 use crate::queue::{Now, Queues};
 
@@ -33,15 +34,15 @@ impl Records {
     /// What the clock ends next, and at which tick.
     pub(in crate::queue) fn next_end(&self) -> Option<(u64, End)> {
         let (lists, settings) = (&self.lists, &self.settings);
-        let key = lists.keys().and_then(|keys| keys.kept().next());
+        let key = lists.keys().and_then(|keys| keys.oldest_tick());
         let dead = if settings.keep_dead > 0 { lists.dead.oldest() } else { None };
         let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
         let ends = [
             lists.leased.first().map(|&(until, id)| (until, End::Lease(id))),
-            lists.delayed.first().map(|&(until, id)| (until, End::Delay(id))),
+            lists.delayed.first().map(|((until, id), ())| (until, End::Delay(id))),
             self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
             self.slots.next_end().map(|tick| (tick, End::Slots)),
-            key.map(|(acked, _)| (end_of(*acked, settings.keep_keys), End::KeptKey)),
+            key.map(|acked| (end_of(acked, settings.keep_keys), End::KeptKey)),
             dead.map(|(died, id)| (removal(died), End::Dead(id))),
         ];
         ends.into_iter().flatten().min()
@@ -59,7 +60,7 @@ impl Records {
                 self.change(line, id, |record| record.error = Error::LeaseEnded);
                 self.fail(line, id, Wait::Not { claimed: true }, now);
             }
-            End::Delay(id) if self.records.get(&id).is_some_and(|it| it.place == NO_PLACE) => {
+            End::Delay(id) if self.records.get(id).is_some_and(|it| it.place == NO_PLACE) => {
                 self.join(line, id, false);
             }
             End::Delay(id) => self.put(line, id, ItemState::Ready { claimed: false }),
@@ -73,8 +74,8 @@ impl Records {
     /// The calendar's next time here, with its item.
     pub(in crate::queue) fn next_timer(&self) -> Option<(u64, u64, Timer)> {
         let indexes = self.lists.indexes.as_ref()?;
-        let due = indexes.due_times.first().map(|&(time, id)| (time, id, Timer::Due));
-        let expiry = indexes.expiries.first().map(|&(time, id)| (time, id, Timer::Expiry));
+        let due = indexes.due_times.first().map(|((time, id), ())| (time, id, Timer::Due));
+        let expiry = indexes.expiries.first().map(|((time, id), ())| (time, id, Timer::Expiry));
         due.into_iter().chain(expiry).min()
     }
 
@@ -87,8 +88,7 @@ impl Records {
         }
         self.change(line, id, |record| record.details.get_or_insert_default().has_expired = true);
         // A leased item can still finish.
-        let dies =
-            self.records.get(&id).is_some_and(|it| !matches!(it.state, ItemState::Leased { .. }));
+        let dies = self.records.leased(id).is_none();
         if dies {
             self.bury_expired(line, id, now);
         }
@@ -174,6 +174,6 @@ impl Queues {
     /// The first expiry in a queue, in milliseconds since 1970.
     pub fn next_expiry(&self, name: &Name) -> Option<u64> {
         let indexes = self.queues.get(&self.id_of(name)?)?.records()?.lists.indexes.as_ref()?;
-        indexes.expiries.first().map(|(time, _)| *time)
+        indexes.expiries.first_prefix()
     }
 }

@@ -20,7 +20,7 @@ impl Queues {
         for (tick, key) in keys.into_iter().flat_map(|keys| keys.kept()) {
             part.clear();
             let mut writer = Writer::new(part);
-            unsigned(KEPT_KEY, *tick, &mut writer);
+            unsigned(KEPT_KEY, tick, &mut writer);
             writer.count(key.len());
             writer.bytes(key.as_bytes());
             each(part)?;

@@ -14,6 +14,7 @@
 //! contents  7 | first id | contents, each with its length, to the end of the part           likewise
 //! record    8 | id | lease | …                                                              likewise
 //!             | worker, expires, has expired, turn of its group; if it has options or a worker
+//! records  14 | records, each with its length, to the end of the part; from level 3 on       likewise
 //! key      11 | tick of its ack | key                                                       likewise
 //! schedule 12 | version | next try | schedule | skips, if any                               likewise
 //! upload    9 | origin | upload | bytes, to the end of the part
@@ -34,10 +35,10 @@ use std::sync::Arc;
 
 use self::clients::{decode_client, encode_client};
 use self::queues::{
-    content, counted, decode_queue, decode_record, encode_queue, encode_record, encode_run,
+    content, counted, decode_queue, decode_record, encode_queue, encode_records, encode_run,
 };
-use super::items::Leases;
 use super::items::fresh::Value;
+use super::items::leases::Leases;
 use super::memory::totals::Tally;
 use super::{Queues, StoredQueue};
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
@@ -59,6 +60,7 @@ const BODY: u8 = 10;
 const KEPT_KEY: u8 = 11;
 const SCHEDULE: u8 = 12;
 const LAST_VERSION: u8 = 13;
+const RECORDS: u8 = 14;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -140,13 +142,7 @@ impl Queues {
             for run in queue.line().fresh().runs() {
                 encode_run(run, &mut part, each)?;
             }
-            for (id, record) in queue.records().into_iter().flat_map(|work| &work.records) {
-                part.clear();
-                part.push(RECORD);
-                let turn = record.group().and_then(|name| queue.groups()?.turn_of(name));
-                encode_record(*id, record, turn.unwrap_or(0), &mut Writer::new(&mut part));
-                each(&part)?;
-            }
+            encode_records(queue, self.level, &mut part, each)?;
             self.encode_keys_and_schedules((*id, queue), &mut part, each)?;
         }
         for client in self.requests.records() {
@@ -193,7 +189,8 @@ impl Queues {
                 let first = reader.varint()?;
                 self.take_run(first, reader, |reader| content(reader).map(Value::Content))?;
             }
-            RECORD => self.take_record(reader)?,
+            RECORD => self.take_records(reader, |reader| Ok(reader.remaining()))?,
+            RECORDS => self.take_records(reader, |reader| reader.count(usize::MAX))?,
             KEPT_KEY => self.take_kept_key(reader)?,
             SCHEDULE => self.take_schedule(reader)?,
             LAST_VERSION if self.queues.is_empty() => {
@@ -262,7 +259,7 @@ impl Queues {
             if memory == 0 || self.bodies.last >= MOST_BODIES {
                 return Err(Malformed("the state's limit or its last body is impossible"));
             }
-            self.set_memory(memory);
+            self.set_memory(Some(memory));
         }
         let numbers = [self.sequence, self.clock, self.last_lease, self.first_id, self.least_id];
         if numbers.into_iter().any(|number| number >= MOST) || self.first_id.min(self.least_id) == 0
@@ -329,24 +326,39 @@ impl Queues {
         })
     }
 
-    fn take_record(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        let (id, record, turn) = decode_record(reader, self.clock)?;
-        let (lease, last_lease) = (record.lease, self.last_lease);
+    /// Reads one record or more, up to the end of the part. `length` reads how many bytes the next one has.
+    fn take_records(
+        &mut self,
+        reader: &mut Reader<'_>,
+        length: impl Fn(&mut Reader<'_>) -> Result<usize, Malformed>,
+    ) -> Result<(), Malformed> {
+        let (clock, last_lease, is_lean) = (self.clock, self.last_lease, self.is_lean());
         self.fill_last(|queue_id, queue, leases| {
-            let line = queue.line();
-            let known = line.fresh().get(id).is_some();
-            let known = known || queue.record(id).is_some();
-            let leases_given = u64::from(!record.has_options())..=last_lease;
-            if known || !(1..line.next_id()).contains(&id) || !leases_given.contains(&lease) {
-                return Err(Malformed("an item that was handed out has impossible numbers"));
+            loop {
+                let length = length(reader)?;
+                let mut bytes = Reader::new(reader.take(length)?);
+                let (id, record, turn) = decode_record(&mut bytes, clock)?;
+                if !bytes.is_empty() {
+                    return Err(Malformed("bytes follow a part of the state"));
+                }
+                let (line, lease) = (queue.line(), record.lease);
+                let known = line.fresh().get(id).is_some()
+                    || queue.records().is_some_and(|it| it.records.contains(id));
+                let leases_given =
+                    u64::from(!record.has_options() && !is_lean || record.has_notes())..=last_lease;
+                if known || !(1..line.next_id()).contains(&id) || !leases_given.contains(&lease) {
+                    return Err(Malformed("an item that was handed out has impossible numbers"));
+                }
+                if !queue.restore_record(id, record, turn) {
+                    return Err(Malformed("an item is there twice"));
+                }
+                if lease > 0 && !leases.insert(lease, (queue_id, id)) {
+                    return Err(Malformed("two items have one lease"));
+                }
+                if reader.is_empty() {
+                    return Ok(());
+                }
             }
-            if !queue.restore_record(id, record, turn) {
-                return Err(Malformed("an item is there twice"));
-            }
-            if lease > 0 && leases.insert(lease, (queue_id, id)).is_some() {
-                return Err(Malformed("two items have one lease"));
-            }
-            Ok(())
         })
     }
 }

@@ -1,18 +1,22 @@
 //! The parts of queues: their settings and items.
 
-use super::{CONTENTS, Each, FULL, INTEGERS, INTEGERS_OF_PART, MOST, signed, text, unsigned};
+use super::{
+    CONTENTS, Each, FULL, INTEGERS, INTEGERS_OF_PART, MOST, RECORD, RECORDS, signed, text, unsigned,
+};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::operation::Name;
 use crate::operation::options::Options as _;
-use crate::operation::work::limits::{MAX_ERROR, MAX_NAME};
+use crate::operation::work::limits::MAX_NAME;
 use crate::operation::work::{Content, MAX_CONTENT, SettingChanges, Settings};
 use crate::queue::StoredQueue;
 use crate::queue::items::details::Details;
+use crate::queue::items::error::Error;
 use crate::queue::items::fresh::{Run, Value, Values};
 use crate::queue::items::line::ReadyList;
-use crate::queue::items::record::{Error, ItemState, Record, short};
+use crate::queue::items::record::{ItemState, Record, short};
 use crate::queue::items::records::Records;
 use crate::queue::items::slots::Slots;
+use crate::types::Level;
 
 /// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
 const NO_SETTINGS: u8 = 0;
@@ -152,8 +156,37 @@ pub(super) fn content(reader: &mut Reader<'_>) -> Result<Content, Malformed> {
     Content::read_kept(reader.take(length)?)
 }
 
+/// Release 0.3.0 reads only one record in a part. Each part costs a checksum and a system call.
+pub(super) fn encode_records<E>(
+    queue: &StoredQueue,
+    level: Level,
+    part: &mut Vec<u8>,
+    each: Each<'_, E>,
+) -> Result<(), E> {
+    let (are_joined, mut bytes) = (level >= Level::RATES, Vec::new());
+    part.clear();
+    for (id, record) in queue.records().into_iter().flat_map(|work| work.records.iter()) {
+        let turn =
+            record.group().zip(queue.groups()).map_or(0, |(name, groups)| groups.turn_of(name));
+        bytes.clear();
+        encode_record(id, &record, turn, &mut Writer::new(&mut bytes));
+        if part.is_empty() {
+            part.push(if are_joined { RECORDS } else { RECORD });
+        }
+        if are_joined {
+            Writer::new(part).count(bytes.len());
+        }
+        part.extend_from_slice(&bytes);
+        if !are_joined || part.len() >= FULL {
+            each(part)?;
+            part.clear();
+        }
+    }
+    if part.is_empty() { Ok(()) } else { each(part) }
+}
+
 /// `turn` is that of the item's group; 0 if it stands in none.
-pub(super) fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
+fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
     let Record { value, lease, seconds, attempts, place, state, error, details } = record;
     for number in [id, *lease, (*seconds).into(), (*attempts).into(), place.0, place.1] {
         writer.varint(number);
@@ -166,18 +199,7 @@ pub(super) fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Wr
         ItemState::Dead { since } => unsigned(5, *since, writer),
         ItemState::NotDue { due } => unsigned(6, *due, writer),
     }
-    match error {
-        Error::None => writer.u8(0),
-        Error::LeaseEnded => writer.u8(1),
-        Error::NotKept => writer.u8(3),
-        Error::Expired => writer.u8(4),
-        Error::ExpiredAfterLease => writer.u8(5),
-        Error::Told(text) | Error::ExpiredAfter(text) => {
-            writer.u8(if matches!(error, Error::Told(_)) { 2 } else { 6 });
-            writer.count(text.len());
-            writer.bytes(text.as_bytes());
-        }
-    }
+    error.encode(writer);
     match value {
         Value::Integer(item) => signed(0, *item, writer),
         Value::Content(content) => {
@@ -233,16 +255,7 @@ pub(super) fn decode_record(
         6 => ItemState::NotDue { due: reader.varint()? },
         _ => return Err(Malformed("an item's state is unknown")),
     };
-    let error = match reader.u8()? {
-        0 => Error::None,
-        1 => Error::LeaseEnded,
-        2 => Error::Told(text(reader, MAX_ERROR)?),
-        3 => Error::NotKept,
-        4 => Error::Expired,
-        5 => Error::ExpiredAfterLease,
-        6 => Error::ExpiredAfter(text(reader, MAX_ERROR)?),
-        _ => return Err(Malformed("an item's error is unknown")),
-    };
+    let error = Error::decode(reader)?;
     let value = match reader.u8()? {
         0 => Value::Integer(reader.zigzag()?),
         1 => Value::Content(content(reader)?),

@@ -4,7 +4,9 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use super::*;
-use crate::queue::memory::size::PREPAID;
+
+/// What release 0.2.0 counts for an item besides its content.
+const PREPAID: u64 = 350;
 
 const ITEMS: u64 = 20_000;
 

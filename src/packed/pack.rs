@@ -1,0 +1,149 @@
+//! How keys and values become bytes. The bytes of two values compare as the values do, and neither begins with the other.
+//!
+//! They never leave the memory, so they can change with any release.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+/// The longest key or value, in bytes: a name with three numbers.
+const LONGEST: usize = 128;
+
+/// Bytes on the stack.
+pub(crate) struct Buffer {
+    bytes: [u8; LONGEST],
+    len: usize,
+}
+
+impl Buffer {
+    fn push(&mut self, byte: u8) {
+        self.bytes[self.len] = byte;
+        self.len += 1;
+    }
+}
+
+impl Deref for Buffer {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
+}
+
+/// What a [`super::Table`] can hold.
+pub(crate) trait Pack: Sized {
+    fn pack(&self, buffer: &mut Buffer);
+
+    /// Takes a value from the front of bytes that [`Self::pack`] made.
+    fn unpack(bytes: &mut &[u8]) -> Self;
+}
+
+/// # Panics
+/// If the value takes more than 128 bytes.
+pub(crate) fn packed(value: &impl Pack) -> Buffer {
+    let mut buffer = Buffer { bytes: [0; LONGEST], len: 0 };
+    value.pack(&mut buffer);
+    buffer
+}
+
+/// The value at the front of these bytes.
+pub(crate) fn unpacked<T: Pack>(mut bytes: &[u8]) -> T {
+    T::unpack(&mut bytes)
+}
+
+fn take<'a>(bytes: &mut &'a [u8], length: usize) -> &'a [u8] {
+    bytes.split_off(..length).expect("it was packed")
+}
+
+/// Its length, and then its bytes without leading zeros.
+impl Pack for u64 {
+    fn pack(&self, buffer: &mut Buffer) {
+        let length = 8 - self.leading_zeros() as usize / 8;
+        buffer.push(length as u8);
+        self.to_be_bytes()[8 - length..].iter().for_each(|byte| buffer.push(*byte));
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        let length = u8::unpack(bytes).into();
+        take(bytes, length).iter().fold(0, |number, byte| number << 8 | Self::from(*byte))
+    }
+}
+
+impl Pack for u32 {
+    fn pack(&self, buffer: &mut Buffer) {
+        u64::from(*self).pack(buffer);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        u64::unpack(bytes) as Self
+    }
+}
+
+impl Pack for u8 {
+    fn pack(&self, buffer: &mut Buffer) {
+        buffer.push(*self);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        take(bytes, 1)[0]
+    }
+}
+
+impl Pack for i8 {
+    fn pack(&self, buffer: &mut Buffer) {
+        buffer.push(self.cast_unsigned() ^ 0x80);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        (u8::unpack(bytes) ^ 0x80).cast_signed()
+    }
+}
+
+impl Pack for bool {
+    fn pack(&self, buffer: &mut Buffer) {
+        buffer.push((*self).into());
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        u8::unpack(bytes) != 0
+    }
+}
+
+/// UTF-8 has no byte 255. So each byte can be raised by one, which leaves 0 for the end.
+impl Pack for Arc<str> {
+    fn pack(&self, buffer: &mut Buffer) {
+        self.bytes().for_each(|byte| buffer.push(byte + 1));
+        buffer.push(0);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        let mut text = packed(&());
+        while let Some(byte) = u8::unpack(bytes).checked_sub(1) {
+            text.push(byte);
+        }
+        str::from_utf8(&text).expect("it was packed").into()
+    }
+}
+
+impl Pack for () {
+    fn pack(&self, _: &mut Buffer) {}
+
+    fn unpack(_: &mut &[u8]) -> Self {}
+}
+
+macro_rules! tuple {
+    ($($name:ident $index:tt),+) => {
+        impl<$($name: Pack),+> Pack for ($($name,)+) {
+            fn pack(&self, buffer: &mut Buffer) {
+                $(self.$index.pack(buffer);)+
+            }
+
+            fn unpack(bytes: &mut &[u8]) -> Self {
+                ($($name::unpack(bytes),)+)
+            }
+        }
+    };
+}
+
+tuple!(A 0, B 1);
+tuple!(A 0, B 1, C 2);
+tuple!(A 0, B 1, C 2, D 3);

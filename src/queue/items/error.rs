@@ -1,0 +1,134 @@
+//! Why an item's last attempt failed.
+
+use std::sync::Arc;
+
+use crate::codec::{Malformed, Reader, Writer};
+use crate::operation::work::limits::MAX_ERROR;
+use crate::types::Level;
+
+/// Why the last attempt failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::queue) enum Error {
+    None,
+    LeaseEnded,
+    Told(Arc<str>),
+    /// There was no room for what was told.
+    NotKept,
+    Expired,
+    /// It expired after an attempt whose lease ended.
+    ExpiredAfterLease,
+    /// It expired after an attempt of which this was told.
+    ExpiredAfter(Arc<str>),
+}
+
+/// What is said of an attempt that nobody reported on.
+pub(in crate::queue) const LEASE_ENDED: &str = "lease ended";
+/// And of one whose error had no room.
+pub(in crate::queue) const NOT_KEPT: &str = "the error was not kept: the queues are full";
+/// And of an item whose time to live is over.
+const EXPIRED: &str = "expired";
+
+impl Error {
+    /// What a worker said, if there is room for so many bytes.
+    pub(in crate::queue) fn told(error: &str, room: u64) -> Self {
+        match error.len() as u64 {
+            0 => Self::None,
+            length if length > room => Self::NotKept,
+            _ => Self::Told(error.into()),
+        }
+    }
+
+    /// What it becomes when its item expires. That never takes more room.
+    pub(in crate::queue) fn after_expiry(&self, level: Level) -> Self {
+        match self {
+            Self::Told(error) if level >= Level::RATES => Self::ExpiredAfter(Arc::clone(error)),
+            Self::LeaseEnded if level >= Level::RATES => Self::ExpiredAfterLease,
+            _ => Self::Expired,
+        }
+    }
+
+    /// What callers read.
+    pub(in crate::queue) fn text(&self) -> Option<Arc<str>> {
+        let expired_after = |error: &str| format!("{EXPIRED}; last error: {error}").into();
+        Some(match self {
+            Self::None => return None,
+            Self::LeaseEnded => LEASE_ENDED.into(),
+            Self::Told(error) => Arc::clone(error),
+            Self::NotKept => NOT_KEPT.into(),
+            Self::Expired => EXPIRED.into(),
+            Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
+            Self::ExpiredAfter(error) => expired_after(error),
+        })
+    }
+
+    /// What a worker said, if it has that.
+    pub(in crate::queue) fn told_text(&self) -> Option<&str> {
+        match self {
+            Self::Told(error) | Self::ExpiredAfter(error) => Some(error),
+            _ => None,
+        }
+    }
+
+    /// The same without what a worker said.
+    pub(in crate::queue) fn without_text(&self) -> Self {
+        match self {
+            Self::Told(_) => Self::NotKept,
+            Self::ExpiredAfter(_) => Self::Expired,
+            other => other.clone(),
+        }
+    }
+
+    /// Its bytes, in snapshots and in rows.
+    pub(in crate::queue) fn encode(&self, writer: &mut Writer<'_>) {
+        writer.u8(match self {
+            Self::None => 0,
+            Self::LeaseEnded => 1,
+            Self::Told(_) => TOLD,
+            Self::NotKept => 3,
+            Self::Expired => 4,
+            Self::ExpiredAfterLease => 5,
+            Self::ExpiredAfter(_) => EXPIRED_AFTER,
+        });
+        if let Some(text) = self.told_text() {
+            writer.count(text.len());
+            writer.bytes(text.as_bytes());
+        }
+    }
+
+    /// # Errors
+    /// If [`Self::encode`] cannot have written it.
+    pub(in crate::queue) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (tag, text) = split(reader)?;
+        let text =
+            || str::from_utf8(text).map(Arc::from).map_err(|_| Malformed("a text is not UTF-8"));
+        Ok(match tag {
+            0 => Self::None,
+            1 => Self::LeaseEnded,
+            TOLD => Self::Told(text()?),
+            3 => Self::NotKept,
+            4 => Self::Expired,
+            5 => Self::ExpiredAfterLease,
+            EXPIRED_AFTER => Self::ExpiredAfter(text()?),
+            _ => return Err(Malformed("an item's error is unknown")),
+        })
+    }
+
+    /// Reads past one.
+    ///
+    /// # Errors
+    /// If its bytes end early.
+    pub(in crate::queue) fn skip(reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        split(reader).map(drop)
+    }
+}
+
+/// The tags that a text follows.
+const TOLD: u8 = 2;
+const EXPIRED_AFTER: u8 = 6;
+
+/// The tag and the text of an encoded error.
+fn split<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
+    let tag = reader.u8()?;
+    let length = if matches!(tag, TOLD | EXPIRED_AFTER) { reader.count(MAX_ERROR)? } else { 0 };
+    Ok((tag, reader.take(length)?))
+}

@@ -1,0 +1,35 @@
+//! The queue and the item of each hand-out that was the last of its item.
+
+use crate::operation::QueueId;
+use crate::packed::Table;
+
+/// By the lease's number.
+#[derive(Clone, Debug, Default)]
+pub(in crate::queue) struct Leases(Table<u64, (u64, u64)>);
+
+impl Leases {
+    pub(in crate::queue) fn get(&self, lease: u64) -> Option<(QueueId, u64)> {
+        self.0.get(&lease).map(|(queue, id)| (queue.cast_signed(), id))
+    }
+
+    /// False if another item had that lease.
+    pub(in crate::queue) fn insert(&mut self, lease: u64, (queue, id): (QueueId, u64)) -> bool {
+        self.0.insert(&lease, &(queue.cast_unsigned(), id))
+    }
+
+    /// Nothing has the lease 0.
+    pub(in crate::queue) fn remove(&mut self, lease: u64) {
+        if lease > 0 {
+            self.0.remove(&lease);
+        }
+    }
+
+    /// Those after this one.
+    pub(in crate::queue) fn after(
+        &self,
+        lease: u64,
+    ) -> impl Iterator<Item = (u64, (QueueId, u64))> {
+        let rest = self.0.iter_from(&lease).skip_while(move |(its, _)| *its == lease);
+        rest.map(|(lease, (queue, id))| (lease, (queue.cast_signed(), id)))
+    }
+}

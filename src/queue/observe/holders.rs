@@ -1,0 +1,42 @@
+//! Which queue holds the memory or the disk, for refusals, `ftqueue status` and the page.
+
+use crate::operation::{Name, QueueId};
+use crate::queue::Queues;
+
+/// The queue that holds the most of something.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Holder {
+    /// Its name.
+    pub name: Name,
+    /// How many of its items are ready, leased, delayed and dead.
+    pub items: [u64; 4],
+    /// How much it holds, and how much all queues do, in bytes.
+    pub bytes: u64,
+    /// See `bytes`.
+    pub of_bytes: u64,
+}
+
+impl Queues {
+    /// The queue that takes the most memory. None if each takes less than 64 KiB.
+    pub(crate) fn holder_of_memory(&self) -> Option<Holder> {
+        let id = self.rankings.most_memory()?;
+        self.holder(id, self.measure().of(self.queues.get(&id)?.size()), self.fill().0)
+    }
+
+    /// The queue whose bodies and headers are the longest together. None if each has less than 64 KiB.
+    pub(crate) fn holder_of_disk(&self) -> Option<Holder> {
+        let id = self.rankings.most_payload()?;
+        self.holder(id, self.queues.get(&id)?.size().payload, self.size.payload)
+    }
+
+    /// The length of the bodies and headers of a queue, if one is given, and that of all queues, in bytes.
+    pub(crate) fn payloads(&self, queue: Option<QueueId>) -> (u64, u64) {
+        let queue = queue.and_then(|id| self.queues.get(&id));
+        (queue.map_or(0, |queue| queue.size().payload), self.size.payload)
+    }
+
+    fn holder(&self, id: QueueId, bytes: u64, of_bytes: u64) -> Option<Holder> {
+        let queue = self.queues.get(&id)?;
+        Some(Holder { name: queue.name.clone(), items: queue.counts(), bytes, of_bytes })
+    }
+}
