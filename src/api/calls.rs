@@ -18,7 +18,7 @@ use crate::monitor::Slowest;
 use crate::proto::{DESCRIPTORS, ft_queue_server, queues_server};
 use crate::runtime::WaitsSince;
 
-/// Up to how long the calls of each group took. Those of the last group took longer.
+/// The upper bounds of the latency buckets. One more bucket counts the calls that took longer.
 const TIMES: [Duration; 14] = [
     Duration::from_micros(500),
     Duration::from_millis(1),
@@ -36,16 +36,16 @@ const TIMES: [Duration; 14] = [
     Duration::from_secs(10),
 ];
 
-/// What is known of the calls since the start. Cheap to clone.
+/// Call statistics since the start. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct CallStats {
     /// By the paths of their requests.
     methods: Arc<BTreeMap<String, Arc<Method>>>,
-    /// Of the calls that were answered, also with an error.
+    /// The slowest of the calls that were answered, including with an error.
     pub slowest: Slowest,
 }
 
-/// What is known of a method's calls.
+/// The statistics of one method.
 struct Method {
     name: String,
     slowest: Slowest,
@@ -113,7 +113,7 @@ impl Counts {
         (self.succeeded, self.total.as_secs_f64())
     }
 
-    /// How many of those took longer than the time before and up to this one, in seconds.
+    /// Each bucket's upper bound in seconds, and how many successful calls fall into it.
     pub(crate) fn times(&self) -> impl Iterator<Item = (f64, u64)> {
         let bounds = TIMES.iter().map(Duration::as_secs_f64).chain([f64::INFINITY]);
         bounds.zip(self.times)
@@ -185,7 +185,7 @@ impl Call {
         let until = self.waits.as_ref().and_then(WaitsSince::get).unwrap_or_else(Instant::now);
         let time = until.saturating_duration_since(self.begun);
         self.method.slowest.note(time);
-        // A success has its status behind the answer.
+        // Only a failure has its status in the headers; a success has it in the trailers.
         if let Some(status) = Status::from_header_map(answer.headers()) {
             let reason = status.get_details_error_info().map(|info| info.reason);
             return self.fail(status.code(), reason.unwrap_or_default());
@@ -204,7 +204,7 @@ impl Call {
 
 /// The answer of a call that is counted.
 pub(crate) struct Answer<F> {
-    /// None where it is of another service, or was counted.
+    /// None if the call belongs to another service, or was already counted.
     call: Option<Call>,
     answer: F,
 }

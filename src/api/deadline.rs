@@ -16,9 +16,9 @@ use crate::runtime::Refusal;
 
 /// The header that says it.
 pub(super) const HEADER: &str = "grpc-timeout";
-/// How long a call may wait that says nothing.
+/// The timeout of a call without the header.
 const DEFAULT: Duration = Duration::from_secs(10);
-/// How long a call may wait, whatever it says.
+/// The longest timeout, whatever the header says.
 pub(super) const LONGEST: Duration = Duration::from_secs(60);
 /// The calls whose requests are streams: these last as long as their callers like.
 const STREAMS: &str = "/grpc.reflection.";
@@ -97,14 +97,14 @@ pub(super) fn timeout(header: Option<&str>) -> Duration {
     }
 }
 
-/// How long a call may wait for its answer yet.
+/// The time that a call has left to wait for its answer.
 pub(super) fn timeout_of<T>(request: &Request<T>) -> Duration {
     let header = request.metadata().get(HEADER);
     let since = request.extensions().get::<Arrived>().map_or(Duration::ZERO, |at| at.elapsed());
     timeout(header.and_then(|value| value.to_str().ok())).saturating_sub(since)
 }
 
-/// What a call is refused with that may not wait at all.
+/// The refusal for a call whose timeout is zero.
 pub(super) fn no_time() -> Refusal {
     Refusal::DeadlineExceeded {
         sent: false,
@@ -113,7 +113,7 @@ pub(super) fn no_time() -> Refusal {
     }
 }
 
-/// What a call gives up of its header's time; never more than half.
+/// How much is subtracted from the header's timeout; never more than half.
 ///
 /// The header may be longer than the caller's own deadline: gRPC's C core, which Python, C++, Ruby and PHP share, sends three
 /// digits and rounds up, by less than 1 %. The answer's way back gets a tenth of the time, within 1 and 50 ms.

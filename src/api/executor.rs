@@ -1,4 +1,4 @@
-//! The one way from both services to the replica. It checks the caller's rights for each operation.
+//! The only path from both services to the replica. It checks the caller's rights for each operation.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -16,7 +16,7 @@ use crate::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Right, nee
 use crate::operation::{Command, Executed, IntegerOp, Operation, Rejection, Reply, RequestName};
 use crate::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
 
-/// How long a call of `Queues` waits until all replicas have said that they know it. After a start they need a moment for that.
+/// How long a call of `Queues` waits for all replicas to announce that they support it. That takes a moment after a start.
 const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 /// How often it is tried meanwhile.
 const TRIED_EVERY: Duration = Duration::from_millis(50);
@@ -39,7 +39,7 @@ impl Call {
     }
 }
 
-/// Has a replica execute what callers may ask for.
+/// Submits operations to the replica, if their callers have the rights.
 pub(super) struct Executor {
     replica: Handle,
     gate: Arc<Gate>,
@@ -164,7 +164,8 @@ impl Executor {
         Ok(executed)
     }
 
-    /// Orders a read, and gives its sequence. After it the replica knows all that was answered anywhere before.
+    /// Orders a read, and gives its sequence. After it the replica has executed every operation that any replica answered
+    /// earlier.
     async fn catch_up(&self, timeout: Duration) -> Result<u64, Failure> {
         let read = self.replica.submit(Operation::new(IntegerOp::Id { label: 0 }, None), timeout);
         read.await.map(|read| read.sequence).map_err(|mut refusal| {

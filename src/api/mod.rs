@@ -54,13 +54,14 @@ pub(crate) use transport::origin::Origin;
 const MAX_REQUEST: usize = 4 << 10;
 /// The headers of a request, in bytes.
 const MAX_HEADERS: u32 = 16 << 10;
-/// The resets after which a connection is closed: those that the server made for its caller's errors (RUSTSEC-2024-0003), and
-/// those that the caller made before the server had come to the streams (CVE-2023-44487). tonic would set no limit.
+/// The numbers of stream resets after which a connection is closed: resets by the server for the caller's errors
+/// (RUSTSEC-2024-0003), and resets by the caller of streams that the server has not accepted yet (CVE-2023-44487). tonic
+/// would set no limit.
 ///
-/// A stream that the caller reset takes memory until the server comes to it, but no longer counts among its calls. Callers
+/// A stream that the caller reset takes memory until the server accepts it, but no longer counts among its calls. Callers
 /// who cancel calls never reach the second limit: a connection reads fewer in a turn (`connections::TURN`).
 const MAX_RESETS: (usize, usize) = (1_024, 1_024);
-/// After so much silence a caller is asked whether it is there, and has so long to say so.
+/// The keepalive interval, and how long the caller has to answer the ping.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(20));
 
 /// What the edge must know of how the replica was started.
@@ -84,8 +85,8 @@ pub(crate) struct Observers {
     pub monitor: Monitor,
 }
 
-/// Serves the replica's callers, whom it counts in `calls`, until `stop` ends, and then until their connections are closed. Those that have no
-/// call under way are closed at once; nobody is cut off: the caller of this function bounds the wait.
+/// Serves calls and counts them in `calls`, until `stop` completes and all connections have closed. Idle connections are
+/// closed at once. No call is cut off, so the caller of this function must bound the wait.
 ///
 /// # Errors
 /// When the server cannot be built or fails as a whole.
@@ -145,7 +146,7 @@ pub(crate) async fn serve(
     Ok(())
 }
 
-/// Serves these routes and nothing else, for ever: what gRPC alone costs.
+/// Serves only these routes, for ever. Used to measure the cost of gRPC alone.
 ///
 /// # Errors
 /// When the server fails as a whole.

@@ -1,4 +1,4 @@
-//! What a request must keep to before it becomes an operation.
+//! Validates a request before it becomes an operation.
 
 use crate::operation::{QueueId, RequestName};
 use crate::proto;
@@ -12,16 +12,16 @@ pub(super) enum Violation {
     ClientLength { bytes: usize },
     /// `request.number` is zero.
     NumberZero,
-    /// Any other field is not what it may be.
+    /// Any other field has an invalid value.
     OutOfRange {
         /// The field's path.
         field: String,
-        /// What is wrong with it, and what is allowed: goes on after the field's name.
+        /// What is wrong with it, and what is allowed. The text follows the field's name in the message.
         allowed: String,
     },
 }
 
-/// Collects what is wrong with a request, all of it.
+/// Collects all violations in a request.
 #[derive(Default)]
 pub(super) struct Check {
     violations: Vec<Violation>,
@@ -36,7 +36,7 @@ impl Check {
         queue
     }
 
-    /// A request's name, where it has one.
+    /// A request's name, if it has one.
     pub(super) fn name(&mut self, name: Option<proto::RequestName>) -> Option<RequestName> {
         let proto::RequestName { client, number } = name?;
         let bytes = client.len();

@@ -98,7 +98,7 @@ impl Grant {
     }
 }
 
-/// Room for the longest label in decimal.
+/// A buffer for the longest label in decimal.
 pub(super) type Digits = [u8; 20];
 
 /// A queue's name as text. This is on the path of every call by id, so it does not allocate.

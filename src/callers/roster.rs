@@ -15,9 +15,9 @@ pub(crate) struct Roster {
     pub anonymous: Option<Arc<Caller>>,
     /// The first 16 digits of the file's SHA-256.
     pub hash: String,
-    /// Places in `named`, by [`TokenHash::key`].
+    /// Indexes into `named`, by [`TokenHash::key`].
     pub(super) tokens: BTreeMap<u64, (TokenHash, usize)>,
-    /// Places in `named`, by a URI or a DNS name in lower case.
+    /// Indexes into `named`, by a URI or a DNS name in lower case.
     pub(super) certificates: BTreeMap<Box<str>, usize>,
 }
 

@@ -1,4 +1,4 @@
-//! The callers file and tokens with any input, and the screen against real queues.
+//! The callers file and tokens with any input, and the access check against real queues.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! `ftqueue echo-server`: the service's messages answered at once, from memory: what gRPC alone costs.
+//! `ftqueue echo-server`: answers the service's requests at once from memory, to measure the cost of gRPC alone.
 
 use std::future::pending;
 use std::io::{self, Write as _};

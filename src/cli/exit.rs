@@ -9,8 +9,7 @@ use crate::client::{Failure, FailureCause, Outcome};
 pub(crate) enum Exit {
     /// All went well.
     Ok,
-    /// The answer is a bad one: an error of a replica, an unhealthy replica, a run that did not come out right; or that
-    /// nobody will ever know what became of a call.
+    /// A negative result: a replica's error, an unhealthy replica, a failed run, or a call whose outcome can never be known.
     Refused,
     /// The arguments make no sense.
     Usage,
@@ -18,10 +17,10 @@ pub(crate) enum Exit {
     Unreachable,
     /// The replica's storage failed, and it ended rather than promise what it cannot keep.
     Storage,
-    /// A call was sent and not answered in time, or interrupted: it may have been executed, or may be still. Or it was, and its
-    /// answer could not be written. Another try may tell.
+    /// A call was sent, and then timed out or was interrupted: it may have been executed, or may still be. Or it was
+    /// executed, but its answer could not be written. A retry may settle it.
     Unknown,
-    /// The replica's storage, or a backup, holds something else than what was written, or less.
+    /// The replica's storage, or a backup, is corrupt or truncated.
     Damaged,
     /// The replica is no longer in its cluster's list, and must not be started again.
     Removed,
@@ -45,7 +44,7 @@ impl Exit {
     /// The exit of a command whose call failed.
     pub(crate) fn of_failure(failure: &Failure) -> Self {
         match (failure.cause, failure.outcome) {
-            // Scripts try again what is unknown: here no try tells more.
+            // Scripts retry unknown outcomes, but here a retry cannot learn more.
             _ if failure.is_forgotten() => Self::Refused,
             (_, Outcome::Unknown) => Self::Unknown,
             (FailureCause::NotConnected | FailureCause::NotSent, _) => Self::Unreachable,

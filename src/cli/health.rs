@@ -52,7 +52,7 @@ pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
             Ok(Exit::Ok)
         }
         Err(why) => {
-            // Whoever reads the exit code need not read this.
+            // The exit code reports the failure even if this write fails.
             writeln!(io::stderr(), "{endpoint} is not serving: {why}").unwrap_or_default();
             Ok(Exit::Refused)
         }

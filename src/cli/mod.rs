@@ -147,7 +147,7 @@ pub fn run() -> ExitCode {
     let parsed = settings::parse(std::env::args_os().collect(), |name| std::env::var_os(name));
     let Cli { command } = parsed.unwrap_or_else(|error: clap::Error| {
         if error.use_stderr() {
-            // What is missing may be there, misspelt.
+            // A required setting may be there, but misspelt.
             unknown.iter().for_each(|warning| complain(warning));
         }
         error.exit()
@@ -178,7 +178,7 @@ pub fn run() -> ExitCode {
     };
     match result {
         Ok(exit) => exit.into(),
-        // Whoever reads the output has seen enough.
+        // The reader of the output has seen enough.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Exit::Ok.into(),
         Err(error) => {
             complain(&error.to_string());
@@ -197,12 +197,12 @@ fn block_on(command: Pin<Box<dyn Future<Output = io::Result<Exit>>>>) -> io::Res
         .enable_all()
         .build()?;
     let result = runtime.block_on(command);
-    // Else a name that is still being resolved, which nothing can stop, would hold up the end.
+    // Otherwise a name lookup in progress, which cannot be cancelled, would delay the exit.
     runtime.shutdown_background();
     result
 }
 
-/// Tells a person what is wrong. Nobody may be there to read it, and nothing can be done about that.
+/// Prints an error for people. Nothing can be done if the write fails.
 fn complain(message: &str) {
     drop(writeln!(io::stderr(), "ftqueue: {message}"));
 }

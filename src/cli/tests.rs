@@ -21,8 +21,8 @@ fn every_flag_is_an_environment_variable() {
     for command in commands() {
         for flag in command.get_opts().filter(|flag| !flag.is_hide_set()) {
             let name = format!("{} --{}", command.get_name(), flag.get_long().unwrap_or_default());
-            // A request's name is no setting: left in the environment it would make every call the same request.
-            // Nor is an operator's word, or what one call is about.
+            // A request's name is not a setting: left in the environment, it would make every call the same request. Nor is
+            // an operator's confirmation, or the subject of a single call.
             let no_settings = [
                 &["help", "version", "client", "number", "accept_loss", "yes"][..],
                 &["lines", "headers", "error", "delay", "dead", "untried", "state", "limit"],

@@ -112,7 +112,7 @@ fn size(size: Option<u64>) -> Result<Answer, Failure> {
     size.map(Answer::Size).ok_or_else(|| Failure::bad_answer("the answer has no size"))
 }
 
-/// Gives an answer back if it can be one.
+/// Returns the answer if it is plausible.
 fn sensible(answered: Answered) -> Result<Answered, Failure> {
     let queue_is_good = match answered.answer {
         Answer::Queue(queue) | Answer::Label(Some(queue)) => queue > 0,

@@ -1,4 +1,4 @@
-//! What can be asked of any replica, again and again until one answers.
+//! A request that any replica can answer, and that is retried until one does.
 
 use std::future::Future;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use crate::proto;
 
 /// A request to a cluster.
 pub(crate) trait Ask: Send + Sync {
-    /// What it is answered.
+    /// The type of its answer.
     type Answer: Send;
 
-    /// Whether it goes out under a name, by which it is executed once.
+    /// Whether it is sent under a request name, so that it is executed only once.
     fn is_named(&self) -> bool;
 
     /// Whether it can be sent again though it may have been executed.
@@ -21,12 +21,12 @@ pub(crate) trait Ask: Send + Sync {
         true
     }
 
-    /// How long it may wait at a replica by its own wish, besides the client's timeout.
+    /// How long the request itself asks to wait at a replica, in addition to the client's timeout.
     fn wait(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Sends it once, and waits for its answer for at most `timeout`, of which the replica is told.
+    /// Sends it once, and waits at most `timeout` for its answer. The replica is told the timeout.
     fn send(
         &self,
         link: Link,

@@ -1,5 +1,5 @@
-//! A request and its answer behind one type, whatever they are. What a client does around its tries is a lot of code; without this
-//! the compiler makes it again for each kind of request, which takes longer than all other code of the client.
+//! Erases the types of a request and its answer. The client's retry logic is a lot of code. Without this, the compiler would
+//! instantiate it for each kind of request, which takes longer than compiling the rest of the client.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -13,7 +13,7 @@ use crate::operation::RequestName;
 /// How a try ends. The answer itself stays with the [`Asking`].
 type Ended = Result<Answered<()>, Failure>;
 
-/// A request that is made, as [`Ask`] has it.
+/// The type-erased form of [`Ask`].
 pub(super) trait AnyAsking: Send + Sync {
     fn is_named(&self) -> bool;
     fn is_repeatable(&self) -> bool;

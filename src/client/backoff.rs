@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// The longest first pause: about what a cluster needs to form a view.
 const FIRST: Duration = Duration::from_millis(50);
-/// The longest pause of all: it keeps a waiting caller from being a load.
+/// The longest pause of all. The pauses keep a waiting caller from loading the cluster.
 const LONGEST: Duration = Duration::from_secs(1);
 
 /// Exponential backoff with full jitter: a pause is anything up to a ceiling, and the ceiling doubles. So callers that

@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use hyper::Uri;
 
-/// A replica's gRPC address, `HOST:PORT`: made of text by [`str::parse`], or of a socket's address.
+/// A replica's gRPC address, `HOST:PORT`. Create it from text with [`str::parse`], or from a socket address.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Endpoint {
     host_and_port: String,
@@ -16,7 +16,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// The address as a URI, which has no place for the scope of an IPv6 address: `%2` in `[fe80::1%2]:7001`.
+    /// The address as a URI, which cannot hold the scope of an IPv6 address: `%2` in `[fe80::1%2]:7001`.
     pub(super) fn origin(&self, scheme: &str) -> Uri {
         let (before, scope_and_port) = self.host_and_port.split_once('%').unwrap_or_default();
         let uri = match scope_and_port.split_once(']') {

@@ -14,7 +14,7 @@ use crate::text::shown;
 /// Decide by [`code`](Self::code), [`reason`](Self::reason) and [`outcome`](Self::outcome); the message is for people.
 #[derive(Clone, Debug)]
 pub struct CallError {
-    /// Apart, so that answers, which are small and far more frequent, are not moved about in its size.
+    /// Boxed, so that results stay small: answers are small, and far more frequent than errors.
     parts: Box<Parts>,
 }
 
@@ -42,8 +42,7 @@ impl CallError {
         &self.parts.failure.reason
     }
 
-    /// What is known of the operation, of all tries together. [`Outcome::NotExecuted`] only if none of them can have
-    /// been executed.
+    /// What is known of the operation, over all tries. [`Outcome::NotExecuted`] only if none of them can have been executed.
     pub fn outcome(&self) -> Outcome {
         self.parts.failure.outcome
     }
@@ -58,7 +57,7 @@ impl CallError {
         &self.parts.failure
     }
 
-    /// Where it was said.
+    /// Which replica the failure is from.
     pub(crate) fn location(&self) -> &Location {
         &self.parts.location
     }
@@ -68,7 +67,7 @@ impl CallError {
         &self.parts.location.endpoint
     }
 
-    /// Which of the endpoint's addresses that replica has; nothing where the endpoint has no other.
+    /// Which of the endpoint's addresses that replica has; none if the endpoint has no other.
     pub fn address(&self) -> Option<SocketAddr> {
         self.parts.location.address
     }
@@ -83,8 +82,8 @@ impl CallError {
         &self.parts.failure.metadata
     }
 
-    /// The name under which the operation was tried: [`Client::named`](super::Client::named) tries it again. Reads
-    /// have none, nor has what was never sent.
+    /// The name under which the operation was tried: [`Client::named`](super::Client::named) tries it again. Reads have
+    /// none, and neither do calls that were never sent.
     pub fn request(&self) -> Option<&RequestName> {
         self.parts.request.as_ref()
     }

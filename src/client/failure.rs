@@ -1,4 +1,4 @@
-//! Why a call was not answered as hoped, and what became of the operation.
+//! Why a call failed, and what became of the operation.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -11,9 +11,9 @@ use crate::operation::IntegerOp;
 /// What is known of an operation whose call failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// It was executed at this place in the order of all operations, and changed nothing.
+    /// It was executed at this position in the order of all operations, and changed nothing.
     Executed {
-        /// The place, from 1.
+        /// The position, from 1.
         sequence: u64,
     },
     /// It was not executed and never will be.
@@ -33,32 +33,32 @@ impl Outcome {
     }
 }
 
-/// Who says that a call failed; in the order in which it is reported first.
+/// Where a failure was detected. If several tries fail, the variant that is listed first is reported.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum FailureCause {
     /// The replica.
     Replica,
-    /// This side: no answer came in time.
+    /// The client: no answer came in time.
     NoAnswer,
-    /// This side: the connection was lost while the call was on its way.
+    /// The client: the connection was lost while the call was in flight.
     ConnectionLost,
-    /// This side: there was no connection to send the call on, or its other end gave the call back unprocessed.
+    /// The client: there was no connection to send the call on, or the peer rejected the call without processing it.
     NotConnected,
-    /// This side: the timeout passed, or the caller gave up, before it was the call's turn to be sent.
+    /// The client: the timeout passed, or the caller gave up, before it was the call's turn to be sent.
     NotSent,
-    /// This side: the caller gave up.
+    /// The client: the caller gave up.
     Interrupted,
 }
 
 /// A call that failed.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
-    /// Who says so.
+    /// Where the failure was detected.
     pub cause: FailureCause,
     /// The gRPC code.
     pub code: Code,
     /// The stable reason: the replica's, or `NOT_CONNECTED`, `CONNECTION_LOST`, `NO_ANSWER`, `NOT_SENT`, `INTERRUPTED`,
-    /// `BAD_ANSWER` of this side; the code's name where the replica gave none.
+    /// `BAD_ANSWER` from the client; the code's name if the replica gave none.
     pub reason: String,
     /// For people.
     pub message: String,
@@ -128,7 +128,7 @@ impl Failure {
 
     /// What a status says.
     pub(crate) fn from_status(status: &Status) -> Self {
-        // Only what this side makes up has a source; what the replica sent has none.
+        // Only a status that was created locally has a source. One that the replica sent has none.
         match status.source() {
             Some(_) if was_not_processed(status) => Self::not_connected(deepest(status)),
             Some(_) => Self::of_this_side(
@@ -159,15 +159,15 @@ impl Failure {
         }
     }
 
-    /// Whether another try may come to more, at another replica or here a little later. It does no harm: what changes
-    /// state has a name, and is executed once under it.
+    /// Whether another try may succeed, at another replica or here a little later. A retry is safe: a request that changes
+    /// state has a name, and is executed only once under it.
     pub(crate) fn allows_retry(&self) -> bool {
         match self.code {
             _ if matches!(self.outcome, Outcome::Executed { .. }) || self.is_forgotten() => false,
-            // Nobody here cancels a call: the other end's timer, or a proxy, ended it unanswered.
+            // The client never cancels a call. So the peer's timer, or a proxy, ended it unanswered.
             Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => true,
-            // These are one replica's troubles, and pass. QUEUES_FULL and ITEMS_FULL are all replicas'.
-            // So are full disks, if the refusal names the replicas that have them.
+            // These affect one replica, and are temporary. QUEUES_FULL and ITEMS_FULL affect all replicas. So do full disks,
+            // if the refusal names the replicas that have them.
             Code::ResourceExhausted if self.metadata.contains_key("replicas") => false,
             Code::ResourceExhausted => {
                 matches!(self.reason.as_str(), "OVERLOADED" | "STORAGE_FULL")
@@ -186,9 +186,9 @@ impl Failure {
         self.cause == FailureCause::Replica && self.reason == REQUEST_FORGOTTEN
     }
 
-    /// The same, where an earlier try of the request may have been executed: that this one was not says nothing of
-    /// that one. But a request that breaks the rules breaks them at each try, and a name that stands for another
-    /// operation never stands for this one.
+    /// Adjusts the failure for an earlier try that may have been executed: `NotExecuted` for this try says nothing about
+    /// that one. Invalid arguments are the exception. An invalid request is invalid at every try, and a name that stands for
+    /// another operation never stands for this one.
     pub(crate) fn after_unknown(mut self) -> Self {
         if self.outcome == Outcome::NotExecuted && self.code != Code::InvalidArgument {
             self.outcome = Outcome::Unknown;
@@ -200,7 +200,7 @@ impl Failure {
     }
 }
 
-/// The reason of a refusal: the request's number is one of which the replicas know nothing any more.
+/// The reason of a refusal: the replicas no longer remember the request's number.
 const REQUEST_FORGOTTEN: &str = "REQUEST_FORGOTTEN";
 
 /// Whether executing the action twice differs from executing it once.
@@ -214,11 +214,11 @@ pub(crate) fn changes_state(action: IntegerOp) -> bool {
     }
 }
 
-/// What a replica's refusal says of the operation: what its metadata say, else what its code and reason promise.
+/// The outcome that a replica's refusal implies: from its metadata, or else from its code and reason.
 fn outcome(code: Code, reason: &str, metadata: &BTreeMap<String, String>) -> Outcome {
     let sequence = metadata.get("sequence").and_then(|text| text.parse().ok());
     match (sequence, metadata.get("outcome").map(String::as_str)) {
-        // Its place in the order is that of the refusal: what became of the request is the question.
+        // The sequence is that of the refusal. What became of the original request is not known.
         _ if reason == REQUEST_FORGOTTEN => Outcome::Unknown,
         (Some(sequence), _) => Outcome::Executed { sequence },
         (None, Some("not_executed")) => Outcome::NotExecuted,
@@ -234,9 +234,9 @@ fn outcome(code: Code, reason: &str, metadata: &BTreeMap<String, String>) -> Out
     }
 }
 
-/// Whether the call surely was not processed, so that it can be made again at no risk (RFC 9113, section 8.7): it waited
-/// for a connection that closed, or the other end refused its stream, or said with a GOAWAY that it takes none so late.
-/// h2 ends no other streams with a GOAWAY that it received: those before the last one go on, or end with the connection.
+/// Whether the call was certainly not processed, so that a retry is safe (RFC 9113, section 8.7). That is so if it waited
+/// for a connection that closed, if the peer refused its stream, or if the stream came after the last one that a GOAWAY
+/// accepts. h2 ends no other streams with a received GOAWAY: earlier ones continue, or end with the connection.
 fn was_not_processed(status: &Status) -> bool {
     let waited = |error: &hyper::Error| error.is_canceled();
     let refused = |error: &h2::Error| {

@@ -23,7 +23,7 @@ pub(super) fn resolve(endpoint: &Endpoint) -> io::Result<Vec<SocketAddr>> {
 /// An endpoint and the replicas behind it.
 pub(super) struct Host {
     endpoint: Endpoint,
-    /// The only replica, where the endpoint is an address and not a name.
+    /// The only replica, if the endpoint is an address and not a name.
     fixed: Option<Arc<Replica>>,
     resolve: Resolve,
     credentials: Credentials,
@@ -53,7 +53,7 @@ impl Host {
         &self.endpoint
     }
 
-    /// The only replica, where the endpoint is an address and not a name.
+    /// The only replica, if the endpoint is an address and not a name.
     pub(super) fn fixed(&self) -> Option<&Arc<Replica>> {
         self.fixed.as_ref()
     }
@@ -113,7 +113,8 @@ impl Host {
     }
 }
 
-/// Each address once, IPv4 and IPv6 in turn: where one of the two leads nowhere, half of the addresses do.
+/// Each address once, alternating between IPv4 and IPv6. If one family is unreachable, all of its addresses fail, so they
+/// must not all come first.
 fn in_turn(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
     let family = |address: &&SocketAddr| address.is_ipv6() == addresses[0].is_ipv6();
     let (same, other): (Vec<&SocketAddr>, Vec<_>) = addresses.iter().partition(family);

@@ -25,7 +25,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long a replica has for its status.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// Room for the present list, and for what removed replicas have named.
+/// Enough for the current list, and for the endpoints that removed replicas have named.
 const MOST_LEARNED: usize = 2 * MAX_SLOTS;
 
 /// The task that asks for the list. It ends when this is dropped.
@@ -84,7 +84,7 @@ async fn learn(replicas: &Replicas) -> Result<(), Failure> {
             Err(refusal) if refusal.cause == FailureCause::Replica => return Err(refusal),
             Err(_) => continue,
         };
-        // While the list is that of the first start, the caller could have named each replica, and has made its choice.
+        // If the list has not changed since the first start, the caller could have named every replica. Respect its choice.
         let changed = status.configuration.filter(|configuration| configuration.number > 1);
         let mut places = changed.map(|configuration| configuration.places).unwrap_or_default();
         places.truncate(MAX_SLOTS);
@@ -119,8 +119,8 @@ async fn add(replicas: &Replicas, places: Vec<Place>, is_local: bool) {
     }
 }
 
-/// Whether this replica answers at the host, and no other. What replicas call themselves can mean another cluster from here,
-/// such as `replica-0` on a shared network, and jobs must never go there.
+/// Whether the host leads to exactly this replica. An advertised address, such as `replica-0` on a shared network, can lead
+/// to another cluster from here, and jobs must never go there.
 async fn leads_to(host: &Host, place: &Place, is_local: bool) -> bool {
     let mut is_found = false;
     for replica in host.replicas().await.unwrap_or_default() {

@@ -32,8 +32,8 @@ use super::failure::{Failure, deepest};
 use crate::proto::{StatusRequest, StatusResponse};
 use crate::tls::Stream;
 
-/// How long a connection on which calls wait may be silent before its other end is asked for a sign, and how long that
-/// sign may take. One whose other end vanished without a word would else hang for as long as TCP resends: minutes.
+/// How long a connection with calls in flight can be silent before the peer is pinged, and how long the reply can take.
+/// Otherwise a connection whose peer has vanished would hang for as long as TCP retransmits: minutes.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
 
 /// A future behind a pointer: its code is compiled once, and not into each of its callers.
@@ -66,7 +66,7 @@ impl Link {
         let connecting = async move {
             let found = lookup_host(endpoint.as_str()).await.map_err(|error| failed(&error))?;
             let addresses: Vec<_> = found.collect();
-            // An address that is silent costs only its share.
+            // An unresponsive address uses only its share of the timeout.
             let share = timeout / u32::try_from(addresses.len().max(1)).unwrap_or(u32::MAX);
             let mut failure = Failure::not_connected_in_time();
             for address in addresses {
@@ -119,7 +119,7 @@ impl Link {
                 .handshake(TokioIo::new(stream.map_err(|error| no_handshake(&error))?))
                 .await
                 .map_err(|error| failed(&error))?;
-            // Why it ends is told to the calls on it.
+            // The calls on the connection get the reason if it ends.
             drop(tokio::spawn(connection));
             let opened = Arc::new(Opened { origin: endpoint.origin(scheme), credentials });
             Ok(Self { requests, opened })
@@ -136,7 +136,7 @@ impl Link {
         credentials.read().await.as_ref() != Ok(&self.opened.credentials)
     }
 
-    /// Sends an encoded request once, and waits for its answer for at most `timeout`, of which the replica is told.
+    /// Sends an encoded request once, and waits at most `timeout` for its answer. The replica is told the timeout.
     ///
     /// # Errors
     /// A failure; its outcome says what is known of the operation.
@@ -155,7 +155,7 @@ impl Link {
         })
     }
 
-    /// Asks the replica how it is, for at most `timeout`.
+    /// Asks for the replica's status, and waits at most `timeout`.
     ///
     /// # Errors
     /// If it does not say.

@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 
 use super::Endpoint;
 
-/// A replica as its caller knows it: by the endpoint that he gave, and by its address where that endpoint has several.
+/// A replica as its caller knows it: by the given endpoint, and by its address if that endpoint has several.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Location {
     /// The endpoint, as it was given.
     pub endpoint: Endpoint,
-    /// Which of the endpoint's addresses it is; nothing where there is no other.
+    /// Which of the endpoint's addresses it is; none if there is no other.
     pub address: Option<SocketAddr>,
 }
 

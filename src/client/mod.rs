@@ -1,10 +1,9 @@
-//! Calls a cluster from outside: any replica, again and again until one answers, and each request once.
+//! The client of a cluster. It retries at any replica until one answers, and each request is executed only once.
 //!
 //! [`Client`] is what users have. Below it: [`retry`] makes one call out of tries, [`names`] says under which name,
-//! [`replicas`] knows whom to try, [`learn`] follows changes of their list, [`host`] finds the addresses of a name, [`replica`] keeps a connection to each, and
-//! a [`Link`] carries the tries, with the [`Credentials`]. [`Connection`] makes single tries, which is all that `bench`
-//! wants. [`queues`] has the calls of work queues, [`worker`] works on
-//! them.
+//! [`replicas`] knows which replicas to try, [`learn`] follows changes of their list, [`host`] finds the addresses of a
+//! name, [`replica`] keeps a connection to each, and a [`Link`] carries the tries, with the [`Credentials`]. [`Connection`]
+//! makes single tries, which is all that `bench` wants. [`queues`] has the calls of work queues, [`worker`] works on them.
 
 mod actions;
 mod ask;
@@ -67,7 +66,7 @@ pub use queues::{
 };
 pub use worker::{Trouble, Worker};
 
-/// What a replica answered to an operation that it executed and that could be done.
+/// A replica's answer to an operation that was executed and not rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Answered<T = Answer> {
     /// The answer.
@@ -82,16 +81,16 @@ pub struct Answered<T = Answer> {
 /// How a call ended, and where.
 #[derive(Debug)]
 pub(crate) struct Called<T = Answer> {
-    /// The replica that answered, or the failure's.
+    /// The replica that answered, or that the failure is from.
     pub location: Location,
-    /// The request's name, where it had one.
+    /// The request's name, if it had one.
     pub request: Option<RequestName>,
     /// The answer.
     pub result: Result<Answered<T>, Failure>,
 }
 
 impl<A> Called<A> {
-    /// The answer as its operation has it.
+    /// Converts the answer to its operation's type.
     fn typed<T>(self, read: impl FnOnce(A) -> Option<T>) -> Result<Answered<T>, CallError> {
         let Self { location, request, result } = self;
         let typed = result.and_then(|Answered { answer, sequence, duplicate }| {
@@ -103,25 +102,26 @@ impl<A> Called<A> {
     }
 }
 
-/// A caller of a cluster, which has each of its requests executed once.
+/// A client of a cluster. Each of its requests is executed only once.
 ///
-/// A call tries one replica after the other, with pauses between the rounds (exponential backoff with full jitter),
-/// until one answers or the timeout is over. Each try has its share of the time, so a replica that hangs does not use
-/// it up. An endpoint whose name has several addresses counts as a replica at each of them; the name is resolved again
-/// whenever a connection is made. What changes state carries a request name, and the replicas execute a name once: so a try whose answer was
-/// lost is made again at no risk. [`CallError::outcome`] says what is known when the time was up.
+/// A call tries one replica after the other, with pauses between the rounds (exponential backoff with full jitter), until
+/// one answers or the timeout is over. Each try has its share of the time, so a replica that hangs does not use it up. An
+/// endpoint whose name has several addresses counts as a replica at each of them; the name is resolved again whenever a
+/// connection is made. A request that changes state carries a name, and the replicas execute each name only once. So a try
+/// whose answer was lost can safely be repeated. [`CallError::outcome`] says what is known when the time was up.
 ///
 /// If the cluster's list of replicas changes, the client learns the new endpoints, and tries them after those that it was
 /// given. For that it asks a replica for its status every 10 s, on a task that ends with the last clone.
 ///
-/// Clones share the connections and the name, and may call at the same time; a call that is dropped may still be
-/// executed. At most 32 requests that change state are under way, and until the first one was answered, no other; the
-/// rest wait, within their timeouts. Where the replicas have forgotten the client, which a long pause can bring about,
-/// it goes on under a new name, unless the name was the caller's.
+/// Clones share the connections and the name, and can call concurrently. A call that is dropped may still be executed. At
+/// most 32 requests that change state are in flight, and only one until the first has been answered. The rest wait, within
+/// their timeouts. If the replicas have forgotten the client, as they can after a long pause, it continues under a new name,
+/// unless the caller chose the name.
 ///
-/// A request of unknown outcome can be made again by its name: the replicas keep a client's last 32 answers, and the
-/// client goes on under a new name before it would make them forget this one. A name of the caller's stays: there
-/// requests that are 32 above wait instead, for as long as a call may take, and while the request is made again.
+/// A request of unknown outcome can be repeated under its name. The replicas keep a client's last 32 answers, and the client
+/// switches to a new name before it would make them forget this one. A name that the caller chose never changes. Instead,
+/// requests whose numbers are 32 or more above wait: for as long as a call may take, and while the request is being
+/// repeated.
 ///
 /// ```no_run
 /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
@@ -151,7 +151,7 @@ pub struct Client {
     unreached: Option<Unreached>,
 }
 
-/// Is told why no replica can be reached.
+/// A callback that gets the reason why no replica can be reached.
 type Unreached = Arc<dyn Fn(&str) + Send + Sync>;
 
 struct Inner {
@@ -162,9 +162,9 @@ struct Inner {
 }
 
 impl Client {
-    /// A caller of the replicas at `endpoints`, none of which is connected to yet. Any one of a cluster's will do; with
-    /// all of them calls go on while a majority of the replicas is up. One name that has the addresses of all replicas
-    /// is as good as an endpoint for each.
+    /// Creates a client of the replicas at `endpoints`. It does not connect yet. Any one endpoint of a cluster is enough;
+    /// with all of them, calls succeed while a majority of the replicas is up. One name that resolves to all replicas is as
+    /// good as an endpoint for each.
     ///
     /// # Panics
     /// When there is no endpoint, or the operating system gives no random bytes for a name.
@@ -186,7 +186,7 @@ impl Client {
         Self { inner: Arc::new(inner), unreached: None }
     }
 
-    /// Has `tell` told why, once for each call, where no replica can be reached at first and the call goes on trying.
+    /// Calls `tell` with the reason, once for each call, if no replica can be reached at first and the call keeps trying.
     #[must_use]
     pub fn on_unreached(self, tell: impl Fn(&str) + Send + Sync + 'static) -> Self {
         Self { unreached: Some(Arc::new(tell)), ..self }
@@ -195,7 +195,7 @@ impl Client {
     /// The queue of a label, any integer; made if there is none.
     ///
     /// # Errors
-    /// A [`CallError`], as of each call.
+    /// A [`CallError`], as for any call.
     pub async fn create(&self, label: i64) -> Result<Answered<QueueId>, CallError> {
         self.call(IntegerOp::Create { label }).await.typed(queue)
     }
@@ -203,7 +203,7 @@ impl Client {
     /// Destroys a queue and what is in it. Its id is never used again; its label is free.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if no queue has the id.
     pub async fn destroy(&self, queue: QueueId) -> Result<Answered<()>, CallError> {
         self.call(IntegerOp::Destroy { queue }).await.typed(destroyed)
     }
@@ -211,7 +211,7 @@ impl Client {
     /// The queue of a label, if there is one.
     ///
     /// # Errors
-    /// A [`CallError`], as of each call.
+    /// A [`CallError`], as for any call.
     pub async fn id(&self, label: i64) -> Result<Answered<Option<QueueId>>, CallError> {
         self.call(IntegerOp::Id { label }).await.typed(|answer| match answer {
             Answer::Label(queue) => Some(queue),
@@ -222,23 +222,23 @@ impl Client {
     /// Appends an item, any integer, at the tail of a queue.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if no queue has the id.
     pub async fn push(&self, queue: QueueId, item: i64) -> Result<Answered<()>, CallError> {
         self.call(IntegerOp::Push { queue, item }).await.typed(pushed)
     }
 
-    /// Removes the item at the head of a queue; none where it is empty.
+    /// Removes the item at the head of a queue; none if it is empty.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if no queue has the id.
     pub async fn pop(&self, queue: QueueId) -> Result<Answered<Option<i64>>, CallError> {
         self.call(IntegerOp::Pop { queue }).await.typed(item)
     }
 
-    /// The item at the head of a queue, which stays there; none where the queue is empty.
+    /// The item at the head of a queue, which stays there; none if the queue is empty.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if no queue has the id.
     pub async fn top(&self, queue: QueueId) -> Result<Answered<Option<i64>>, CallError> {
         self.call(IntegerOp::Top { queue }).await.typed(item)
     }
@@ -246,7 +246,7 @@ impl Client {
     /// The number of items in a queue.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where no queue has the id.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if no queue has the id.
     pub async fn size(&self, queue: QueueId) -> Result<Answered<u64>, CallError> {
         self.call(IntegerOp::Size { queue }).await.typed(|answer| match answer {
             Answer::Size(size) => Some(size),
@@ -267,8 +267,8 @@ impl Client {
         self.inner.names.client()
     }
 
-    /// Goes on under another name, unless the name was the caller's: somebody else may repeat what was asked under this
-    /// one, and go on from there.
+    /// Switches to a new name, unless the caller chose the name. Another process may repeat a request under the old name,
+    /// and continue from there.
     pub(crate) fn leave_name(&self) {
         self.inner.names.leave();
     }
@@ -288,14 +288,14 @@ impl Client {
         self.inner.replicas.first()
     }
 
-    /// Has an operation executed, under the next name if it changes state.
+    /// Executes an operation, under the next name if it changes state.
     pub(crate) async fn call<A: Ask>(&self, ask: A) -> Called<A::Answer> {
         let mut unreached = |why: &Failure| {
             if let Some(tell) = &self.unreached {
                 tell(&why.message);
             }
         };
-        // Both types have no name below here: see `asking`.
+        // Both types are erased from here on: see `asking`.
         let stop: Pin<&mut (dyn Future<Output = ()> + Send)> = pin!(pending());
         let unreached: &mut (dyn FnMut(&Failure) + Send) = &mut unreached;
         let asking = Asking::new(ask);
@@ -303,9 +303,9 @@ impl Client {
         asking.answered(called)
     }
 
-    /// The same under this name, where there is one: tries of it may have been made before. Ends when `stop` does, and
-    /// then tells the name and what is known of the outcome. Where no replica can be reached at first, and the call goes
-    /// on trying, `unreached` is told why.
+    /// The same under this name, if there is one; it may have been tried before. Ends when `stop` completes, and then
+    /// returns the name and what is known of the outcome. If no replica can be reached at first and the call keeps trying,
+    /// `unreached` gets the reason.
     pub(crate) async fn call_until<A: Ask>(
         &self,
         ask: A,
@@ -369,8 +369,8 @@ impl Client {
             let request = ticket.request().clone();
             let ended = ended(&tried.result);
             ticket.end(ended);
-            // What no try can have executed is not executed, though the replicas could not know: another name will do. They refuse
-            // a number 1 only if it came late.
+            // If no try can have executed the request, it is safe to send under a new name, although the replicas could not
+            // know that. They refuse number 1 only if it arrived late.
             let renewed = *self.name() != *request.client;
             let safe = !tried.maybe_executed && (request.number > 1 || !was_late);
             if ended == Ended::Forgotten && renewed && safe {
@@ -452,8 +452,8 @@ impl Cluster for Calls<'_> {
 
 /// Calls of a [`Client`] under a name of the caller's choice: see [`Client::named`].
 ///
-/// Tries may have been made before under that name, so an outcome is [`Outcome::NotExecuted`] only where no try can
-/// ever have been, as of a queue id that no queue can have.
+/// The name may have been tried before. So the outcome is [`Outcome::NotExecuted`] only if no try can ever have been
+/// executed, as with a queue id that no queue can have.
 #[derive(Debug)]
 #[must_use]
 pub struct Named<'a> {

@@ -1,4 +1,4 @@
-//! The calls of `Monitor` that the commands make. Their answers have no place in the order, so their sequence is 0.
+//! The calls of `Monitor` that the commands make. They are not ordered, so their sequence is 0.
 
 use std::time::Duration;
 

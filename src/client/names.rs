@@ -1,12 +1,12 @@
 //! The names of a client's requests: which number comes next, and when.
 //!
-//! The replicas keep a client's last answers, so they can judge a number only while it is near the highest: a number
-//! is given out once all that are [`WINDOW`] or more below it have ended. Of a client they do not know they take
-//! number 1 alone: until that one was answered, nothing else is under way.
+//! The replicas keep only a client's last answers, so they can judge a number only while it is near the highest. So a number
+//! is issued only once all requests that are [`WINDOW`] or more below it have ended. From an unknown client the replicas
+//! accept only number 1: until that is answered, no other request is in flight.
 //!
-//! Nor is a number given out so far above one of unknown outcome, which may be asked for again: a client with a random
-//! name goes on under another one instead, so that the replicas keep what they know of this one; a name that was given
-//! stays, and the next number waits for a while.
+//! A number is also not issued that far above a request of unknown outcome, because that request may be repeated. A client
+//! with a random name switches to a new name instead, so that the replicas keep what they know of the old one. A given name
+//! never changes, and the next number waits for a while.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use super::random;
 use crate::operation::RequestName;
 
-/// How many numbers may be under way: as many answers as the replicas keep of a client.
+/// How many numbers may be in flight: as many answers as the replicas keep of a client.
 const WINDOW: u64 = 32;
 
 /// What became of a named request, as far as names care.
@@ -37,33 +37,33 @@ pub(super) enum Ended {
 /// Gives out the names.
 pub(super) struct Names {
     state: Mutex<State>,
-    /// Told whenever a request ends.
+    /// Notified whenever a request ends.
     ended: Notify,
-    /// How long a number of unknown outcome holds back others, where the name cannot be another.
+    /// How long a number of unknown outcome holds back others, if the name cannot change.
     grace: Duration,
 }
 
 struct State {
     client: Box<str>,
-    /// Whether the name is the caller's: then another must not take its place.
+    /// Whether the caller chose the name. Then it must not be replaced.
     given: bool,
     next: u64,
     /// Whether a request was executed under this name.
     known: bool,
-    /// The numbers under way.
+    /// The numbers in flight.
     open: BTreeSet<u64>,
-    /// The numbers of unknown outcome, and until when they hold back others of a given name.
+    /// The numbers of unknown outcome, and until when they hold back others if the name is given.
     unknown: BTreeMap<u64, Instant>,
 }
 
 impl Names {
-    /// Names of a client that nobody else is.
+    /// Names for a new client with a unique random name.
     pub(super) fn random() -> Self {
         Self::of(State::new(random::name().into(), 1), Duration::ZERO)
     }
 
-    /// Names of this client, the next of which has this number. With 1 it is new to the replicas. For as long as `grace`
-    /// a number whose outcome is unknown can be asked for again before those after it are too far above.
+    /// Names for this client, starting at number `next`. If that is 1, the client is new to the replicas. A request of
+    /// unknown outcome can be repeated for `grace`, before later numbers can push it out of the window.
     pub(super) fn given(client: Box<str>, next: u64, grace: Duration) -> Self {
         Self::of(State { given: true, known: next > 1, ..State::new(client, next) }, grace)
     }
@@ -79,25 +79,25 @@ impl Names {
             let taken = self.state().take(Instant::now());
             match taken {
                 Ok(request) => return Ticket { names: self, request, ended: false },
-                // Either will do.
+                // Wait until a request ends or the time is up.
                 Err(Some(until)) => drop(timeout_at(until, ended).await),
                 Err(None) => ended.await,
             }
         }
     }
 
-    /// A request is asked for by a name of the caller's choice, perhaps again, and perhaps of an earlier life of his: it
-    /// holds back others meanwhile, and while its outcome is unknown as long as any.
+    /// Notes a request under a name that the caller chose. It may be a retry, even from an earlier run of the program. It
+    /// holds back others while it is in flight, and then like any other request while its outcome is unknown.
     pub(super) fn again(&self, request: &RequestName, timeout: Duration) {
         let (mut state, now) = (self.state(), Instant::now());
-        // From one that is near the last there is no counting on: it is the caller's business alone.
+        // Counting on from a huge number could overflow, so such a request is left to the caller.
         if request.client == state.client && request.number < u64::MAX / 2 {
             if state.next.saturating_sub(request.number) <= WINDOW {
-                // Else the replicas have forgotten it anyway.
+                // Otherwise the replicas have forgotten it anyway.
                 state.unknown.insert(request.number, now + timeout + self.grace);
             }
             if state.unknown.len() as u64 > WINDOW {
-                // Those that are left hold back as much.
+                // The remaining ones hold back just as much.
                 state.unknown.pop_first();
             }
             // Its number is not given out again.
@@ -116,7 +116,7 @@ impl Names {
         }
     }
 
-    /// Goes on under another name, unless the name was given: what was asked under this one is left to whoever repeats it.
+    /// Switches to a new name, unless the name was given. The old name is left to the process that repeats its requests.
     pub(super) fn leave(&self) {
         let mut state = self.state();
         if !state.given {
@@ -130,7 +130,7 @@ impl Names {
     }
 
     fn end(&self, request: &RequestName, ended: Ended) {
-        // The first one holds back all: who comes after it is to have some of his time left.
+        // Request 1 holds back all others, so its grace is shorter: the calls behind it must have some time left.
         let grace = if request.number == 1 { self.grace / 2 } else { self.grace };
         self.state().end(request, ended, Instant::now() + grace);
         self.ended.notify_waiters();
@@ -147,12 +147,13 @@ impl State {
         Self { client, given: false, next, known: false, open, unknown }
     }
 
-    /// Another client, of which the replicas know nothing.
+    /// Switches to a new client name, which the replicas do not know.
     fn renew(&mut self) {
         *self = Self::new(random::name().into(), 1);
     }
 
-    /// The next name; or until when there is none, if no request ends before, where that is known.
+    /// The next name. If there is none yet, the error is the time until which to wait, if that is known. The end of a
+    /// request can cut the wait short.
     fn take(&mut self, now: Instant) -> Result<RequestName, Option<Instant>> {
         let free = match self.open.first() {
             Some(oldest) => self.known && self.next - oldest < WINDOW,
@@ -163,7 +164,7 @@ impl State {
         }
         if self.given {
             self.unknown.retain(|_, until| *until > now);
-            // Whether the replicas know the client shows when the first request is asked for again.
+            // Only a retry of the first request shows whether the replicas know the client.
             if let Some(until) = self.unknown.get(&1).filter(|_| !self.known) {
                 return Err(Some(*until));
             }
@@ -182,9 +183,9 @@ impl State {
         Ok(RequestName { client: self.client.clone(), number })
     }
 
-    /// A request has ended; where nobody knows how, it holds back others `until` then.
+    /// Notes that a request has ended. If its outcome is unknown, it holds back others up to the time `until`.
     fn end(&mut self, request: &RequestName, ended: Ended, until: Instant) {
-        // The request may be of a client that this one was before.
+        // The request may belong to an earlier name of this client.
         if request.client != self.client || !self.open.remove(&request.number) {
             return;
         }
@@ -193,13 +194,13 @@ impl State {
         }
         match ended {
             Ended::Executed => self.known = true,
-            // The replicas still take nothing but the first number.
+            // The replicas still accept only the first number.
             Ended::NotExecuted if !self.known && self.next == request.number + 1 => {
                 self.next = request.number;
             }
             Ended::NotExecuted => {}
             Ended::Unknown if self.given || self.known => {}
-            // A new client costs nothing, and is sure to be taken.
+            // A new client name costs nothing, and is sure to be accepted.
             Ended::Unknown | Ended::Forgotten if !self.given => self.renew(),
             Ended::Unknown | Ended::Forgotten => {}
         }
@@ -291,7 +292,7 @@ mod tests {
         let mut open: Vec<_> = (0..32).map(|_| take(&names)).collect();
         assert_eq!(open[31].request().number, 33);
         assert!(now(&names).is_none());
-        // A later one's end is no help to the oldest.
+        // The end of a later request does not move the window.
         open.remove(5).end(Ended::Executed);
         assert!(now(&names).is_none());
         open.remove(0).end(Ended::Executed);
@@ -310,7 +311,7 @@ mod tests {
             assert_eq!(*last.request(), RequestName { client: client.clone(), number });
             last.end(Ended::Executed);
         }
-        // It can still be asked for: the replicas hear no more of this client.
+        // It can still be repeated: the replicas get no more requests under this client name.
         let next = take(&names);
         assert_ne!(next.request().client, client);
         assert_eq!(next.request().number, 1);
@@ -331,7 +332,7 @@ mod tests {
         }
     }
 
-    /// A caller's own name stays: the number waits, and is asked for again meanwhile, or not.
+    /// A given name never changes: the next number waits, whether or not the request is repeated meanwhile.
     #[tokio::test(start_paused = true)]
     async fn one_of_unknown_outcome_holds_back_others_of_a_given_name_for_a_while() {
         let second = Duration::from_secs(1);
@@ -351,7 +352,7 @@ mod tests {
         }
     }
 
-    /// The replicas take nothing but the first request of a client that they do not know.
+    /// The replicas accept only the first request of a client that they do not know.
     #[tokio::test(start_paused = true)]
     async fn a_first_request_of_unknown_outcome_holds_back_all_of_a_given_name() {
         let names = Names::given("me".into(), 1, Duration::from_secs(1));
@@ -364,7 +365,7 @@ mod tests {
         let (second, third) = (take(&names), take(&names));
         assert_eq!((second.request().number, third.request().number), (2, 3));
 
-        // Nobody asks for it again: the next one tells.
+        // It is never repeated, so the next request finds out.
         let names = Names::given("me".into(), 1, Duration::from_secs(2));
         drop(take(&names));
         let started = Instant::now();
@@ -372,7 +373,7 @@ mod tests {
         assert_eq!(started.elapsed().as_secs(), 1);
     }
 
-    /// A program that writes down what it is about to do asks for it again in its next life.
+    /// A program that records what it is about to do repeats the request in its next run.
     #[tokio::test(start_paused = true)]
     async fn a_request_of_an_earlier_life_is_held_on_to_as_any_other() {
         let names = Names::given("me".into(), 8, Duration::from_secs(1));
@@ -389,7 +390,7 @@ mod tests {
         names.again(&further, Duration::ZERO);
         names.end_again(&further, Ended::Executed);
         assert_eq!(take(&names).request().number, 51, "a name is given out once");
-        // The replicas have forgotten this one: it holds back nobody.
+        // The replicas have forgotten this one, so it holds back nothing.
         names.again(&seventh, Duration::ZERO);
         assert_eq!(take(&names).request().number, 52);
     }
@@ -424,7 +425,7 @@ mod tests {
         assert_ne!(next.request().client, before);
         assert_eq!(next.request().number, 1);
         next.end(Ended::Executed);
-        // The replicas know this one: a later unknown outcome is no reason.
+        // The replicas know this client, so a later unknown outcome does not change its name.
         let client = names.client();
         take(&names).end(Ended::Unknown);
         assert_eq!(*take(&names).request(), RequestName { client, number: 3 });

@@ -3,7 +3,7 @@
 use ring::rand::{SystemRandom, generate};
 
 /// # Panics
-/// When the operating system gives none: nothing that names requests can go on then.
+/// When the operating system gives none. Requests cannot be named without them.
 fn bytes<const N: usize>() -> [u8; N]
 where
     [u8; N]: ring::rand::RandomlyConstructable,
@@ -16,7 +16,7 @@ pub(super) fn bits() -> u64 {
     u64::from_le_bytes(bytes())
 }
 
-/// A name that nobody else has, but by a chance of one in 2^128 or so: 32 hexadecimal digits.
+/// A random name of 32 hexadecimal digits. The chance of a collision is about one in 2^128.
 pub(super) fn name() -> String {
     format!("{:032x}", u128::from_le_bytes(bytes()))
 }

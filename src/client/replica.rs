@@ -18,13 +18,13 @@ pub(super) struct Replica {
     address: SocketAddr,
     credentials: Credentials,
     line: Mutex<LinkState>,
-    /// Held by the call that connects. Apart from the line, so that a call that has failed waits for nobody.
+    /// Held by the call that connects. It is separate from the link's state, so that a failed call never waits for it.
     connecting: tokio::sync::Mutex<()>,
 }
 
 struct LinkState {
     link: Option<Link>,
-    /// How many connections there were: names the present one.
+    /// How many connections have been made. It identifies the current one.
     made: u64,
 }
 
@@ -47,7 +47,7 @@ impl Replica {
         self.address == address && self.location == *location
     }
 
-    /// The connection, where there is one that is open.
+    /// The connection, if one is open.
     pub(super) fn connected(self: &Arc<Self>) -> Option<Connected> {
         let line = self.line();
         let link = line.link.clone().filter(Link::is_open)?;
@@ -75,7 +75,7 @@ impl Replica {
         Connected { replica: self.clone(), link, made }
     }
 
-    /// Has nobody use this connection any more, or one before it.
+    /// Drops the connection with this number, so that no further call uses it. A newer connection is kept.
     fn give_up(&self, made: u64) {
         let mut line = self.line();
         if line.made <= made {

@@ -113,7 +113,7 @@ fn connect(replica: Arc<Replica>) -> Step<Connected> {
     Step::new(location, "no connection in time", connecting)
 }
 
-/// Leads to the replicas behind a name: the `last` one first, or, where it was `tried`, not again.
+/// The step that resolves a name to its replicas. The `last` one comes first, or is skipped if it was already `tried`.
 fn look_up(host: Arc<Host>, last: Option<Arc<Replica>>, tried: bool) -> Step<Connected> {
     let location = host.endpoint().clone().into();
     let looking_up = async move {

@@ -26,7 +26,7 @@ use crate::proto::*;
 #[derive(Clone, Default)]
 pub(crate) struct Queues(Arc<Mutex<State>>);
 
-/// What came of an executed operation: its answer, or that there is no such queue.
+/// The result of an executed operation: its answer, or that there is no such queue.
 type Executed = (u64, Result<Answer, i64>);
 
 #[derive(Default)]
@@ -42,7 +42,7 @@ struct State {
 }
 
 impl Queues {
-    /// All items of all queues, in order of queue and place.
+    /// All items of all queues, in order of queue and position.
     pub(crate) fn items(&self) -> Vec<i64> {
         self.state().items.values().flatten().copied().collect()
     }
@@ -58,7 +58,7 @@ impl Queues {
 }
 
 impl State {
-    /// Executes, under one name once.
+    /// Executes an operation, only once for each name.
     fn execute(
         &mut self,
         action: IntegerOp,
@@ -132,7 +132,7 @@ fn done((sequence, result): Executed, duplicate: bool) -> Result<IntegerReply, S
 pub(crate) enum Behaviour {
     /// Executes and answers.
     Serve,
-    /// Answers `UNAVAILABLE` with this outcome; executes where the outcome is unknown.
+    /// Answers `UNAVAILABLE` with this outcome; executes if the outcome is unknown.
     Unavailable { outcome: &'static str },
     /// Refuses with this code and reason, and executes nothing.
     Refuse { code: Code, reason: &'static str },

@@ -14,7 +14,7 @@ pub struct History {
     pub calls: Vec<Call>,
     /// The calls of `Queues`.
     pub work: Vec<work::Call>,
-    /// The line of each, from 0, where the history is of a file.
+    /// The line of each call, from 0, if the history was read from a file.
     lines: Option<(Vec<usize>, Vec<usize>)>,
 }
 
@@ -27,7 +27,7 @@ pub struct Checks {
     pub timeout: Option<u64>,
 }
 
-/// How many calls are known to be executed, not to be, and neither.
+/// How many calls were executed, were not executed, or have an unknown outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Outcomes {
     pub(crate) executed: usize,
@@ -46,12 +46,12 @@ impl Outcomes {
 }
 
 impl History {
-    /// A history that is of no file. Findings name its calls by their places, those of `Queues` after the others.
+    /// A history that is not from a file. Findings name its calls by index; those of `Queues` come after the others.
     pub fn new(calls: Vec<Call>, work: Vec<work::Call>) -> Self {
         Self { calls, work, lines: None }
     }
 
-    /// Reads a history: a record a line. A byte order mark at its begin is ignored.
+    /// Reads a history: a record a line. A byte order mark at its start is ignored.
     ///
     /// # Errors
     /// The number of the first line that cannot be read, and why.
@@ -64,7 +64,7 @@ impl History {
                 if let Some(line) = work::JsonLine::read(line) {
                     let line = line?;
                     let call = line.call()?;
-                    // What began is known by now to have ended so.
+                    // This line gives the outcome of a call whose start an earlier line recorded.
                     if let Some(index) = begun.remove(&line.key()) {
                         (history.work[index], of_work[index]) = (call, number);
                         return Ok(());

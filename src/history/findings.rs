@@ -5,14 +5,14 @@ use std::fmt;
 /// How many findings of a class are kept; all are counted.
 const KEPT: usize = 10;
 
-/// What kind of wrong a finding is.
+/// The kind of violation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Class {
     /// An item whose push was answered was passed over and never came.
     Lost,
     /// An item came twice, or two calls have one sequence.
     Duplicated,
-    /// An answer that nothing explains: an item that nobody pushed, a queue that is not there, a sequence of nobody's.
+    /// An answer that nothing explains: an item that nobody pushed, a queue that is not there, a sequence that no call has.
     Unexpected,
     /// Items came in another order than they were pushed, or calls are ordered against real time.
     Reordered,
@@ -21,7 +21,7 @@ pub enum Class {
 }
 
 impl Class {
-    /// All classes, in the order in which they are told.
+    /// All classes, in the order in which they are reported.
     pub const ALL: [Self; 5] =
         [Self::Lost, Self::Duplicated, Self::Unexpected, Self::Reordered, Self::Stale];
 
@@ -37,10 +37,10 @@ impl Class {
     }
 }
 
-/// One thing that is wrong.
+/// One violation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Finding {
-    /// What kind of wrong.
+    /// The kind of violation.
     pub class: Class,
     /// The calls that show it, as indices into the history.
     pub calls: Vec<usize>,
@@ -53,7 +53,7 @@ pub struct Finding {
 pub struct Findings {
     counts: [usize; Class::ALL.len()],
     kept: Vec<Finding>,
-    /// How many calls were left out, whole or in part, because the history leaves open what they had to be answered.
+    /// How many calls were skipped, wholly or in part, because the history does not determine their correct answer.
     pub unchecked: usize,
     /// The queues whose calls were left out, because they use what the check does not know. In the order of their names.
     pub unjudged: Vec<String>,

@@ -39,7 +39,7 @@ pub struct Call<A = IntegerOp, R = Result<Answer, Rejection>> {
     pub action: A,
     /// When the call began.
     pub invoked: u64,
-    /// When it ended; none where no answer came: it may then be executed at any later time.
+    /// When it ended. None if no answer came: it may then be executed at any later time.
     pub returned: Option<u64>,
     /// What the caller knows.
     pub outcome: Outcome<R>,
@@ -52,7 +52,7 @@ pub struct Call<A = IntegerOp, R = Result<Answer, Rejection>> {
 pub enum Outcome<R = Result<Answer, Rejection>> {
     /// It was executed.
     Executed {
-        /// Its place in the order of all operations, from 1.
+        /// Its position in the order of all operations, from 1.
         sequence: u64,
         /// What it was answered.
         result: R,
@@ -64,8 +64,8 @@ pub enum Outcome<R = Result<Answer, Rejection>> {
 }
 
 impl<A, R> Call<A, R> {
-    /// The end of the call, for comparisons: later than everything where it is not known. What is not known to be
-    /// executed may be at any later time.
+    /// The end of the call, for comparisons. If it is not known, it is later than everything: a call that is not known to be
+    /// executed may be executed at any later time.
     fn ended(&self) -> u64 {
         match self.outcome {
             Outcome::Unknown => u64::MAX,
@@ -73,14 +73,14 @@ impl<A, R> Call<A, R> {
         }
     }
 
-    /// Whether it may have been executed or not.
+    /// Whether its outcome is unknown.
     fn is_unknown(&self) -> bool {
         matches!(self.outcome, Outcome::Unknown)
     }
 }
 
 impl Call {
-    /// The answer, where the call is known to be executed and was not rejected.
+    /// The answer, if the call is known to be executed and was not rejected.
     fn answer(&self) -> Option<Answer> {
         match self.outcome {
             Outcome::Executed { result: Ok(answer), .. } => Some(answer),

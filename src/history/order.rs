@@ -1,4 +1,4 @@
-//! The calls of both services in one order: each place is that of one call, and none contradicts real time.
+//! The calls of both services in one order. Each position belongs to one call, and none contradicts real time.
 
 use super::tries::Tried;
 use super::work::{self, Shared};
@@ -39,7 +39,7 @@ impl<'a> Both<'a> {
         Self { calls: Tried::of(calls), work: Tried::of(work), shared }
     }
 
-    /// All that were executed, in order: where two calls have one sequence, the first of them.
+    /// All executed calls, in order. If two calls have the same sequence, only the first is included.
     pub(super) fn order(&self) -> Vec<Placed> {
         let mut order = self.places();
         order.dedup_by_key(|placed| placed.sequence);
@@ -74,7 +74,7 @@ impl<'a> Both<'a> {
         order
     }
 
-    /// When each call began that may have a place that no other has: those of unknown outcome, and further tries.
+    /// The start times of what can fill a gap in the order: calls of unknown outcome, and retries.
     pub(super) fn begun(&self) -> Vec<u64> {
         let mut begun = self.calls.idle.clone();
         begun.extend(&self.work.idle);
@@ -95,7 +95,7 @@ impl<'a> Both<'a> {
     }
 }
 
-/// No call had ended before one began that comes earlier in the order.
+/// No call may end before the start of a call that is ordered before it.
 fn check_real_time(order: &[Placed], findings: &mut Findings) {
     let mut latest: Option<&Placed> = None;
     for placed in order {

@@ -27,7 +27,7 @@ struct QueueCalls {
     tops: Vec<(usize, i64)>,
     empties: Vec<usize>,
     unknown_pops: usize,
-    /// When items may begin to be gone without a pop that is known to have taken them.
+    /// From when on items can disappear without a known pop.
     gone_from: u64,
 }
 
@@ -116,7 +116,7 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
-    /// What came was pushed, and before the call that brought it had ended; what was seen was not gone.
+    /// Each returned item was pushed, and before the end of the call that returned it. No item was seen after it was gone.
     fn sources(&self, findings: &mut Findings) {
         for (call, item) in self.queue.pops.iter().chain(&self.queue.tops) {
             match self.queue.items.get(item) {
@@ -151,13 +151,13 @@ impl Check<'_> {
         }
     }
 
-    /// When the item's pop began: later than everything where none is known.
+    /// When the item's pop began: later than everything if none is known.
     fn popped_from(&self, item: &Item) -> u64 {
         item.pops.iter().map(|pop| self.calls[*pop].invoked).min().unwrap_or(u64::MAX)
     }
 
-    /// No item overtakes one that was pushed before it: of those whose push had ended when an item's push began, none
-    /// is popped by a call that began after the item's pop had ended, and all of them are popped.
+    /// No item overtakes an earlier one. If A's push ended before B's push began and B is popped, then A is popped too, by a
+    /// call that began before B's pop ended.
     fn order(&self, findings: &mut Findings) {
         let mut earlier: Vec<&Item> = self.queue.items.values().collect();
         earlier.sort_unstable_by_key(|item| self.calls[item.push].ended());
@@ -215,7 +215,7 @@ impl Check<'_> {
             .filter(|(since, until)| since < until)
             .collect();
         present.sort_unstable();
-        // Times in which there was something, one after the other.
+        // The intervals in which the queue was not empty, in order.
         let mut held: Vec<(u64, u64)> = Vec::new();
         for (since, until) in present {
             match held.last_mut() {

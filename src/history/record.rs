@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Call, Outcome, Tries};
 use crate::operation::{Answer, IntegerOp, Rejection};
 
-/// The most tries that are believed: each takes memory when they are checked.
+/// The most tries that a record can claim: each takes memory in the check.
 const MAX_TRIES: u64 = 100_000;
 
 /// One line.
@@ -21,7 +21,7 @@ pub(crate) struct Record<'a> {
     pub arguments: Arguments,
     /// When the call began, in nanoseconds of one monotonic clock.
     pub invoked_ns: u64,
-    /// When it was answered; null where no answer came.
+    /// When it was answered; null if no answer came.
     pub returned_ns: Option<u64>,
     /// The answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -29,7 +29,7 @@ pub(crate) struct Record<'a> {
     /// Or why there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorRecord<'a>>,
-    /// Its place in the order of all operations, where it is known to be executed.
+    /// Its position in the order of all operations, if it is known to be executed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<u64>,
     /// Whether the answer is that of an earlier try.
@@ -38,7 +38,7 @@ pub(crate) struct Record<'a> {
     /// How often it was asked under its request's name, from 1.
     #[serde(default = "once", skip_serializing_if = "is_once")]
     pub tries: u64,
-    /// Whom it asked.
+    /// The endpoint that it called.
     #[serde(default)]
     pub endpoint: Cow<'a, str>,
 }
@@ -71,7 +71,7 @@ pub(crate) enum Arguments {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 pub(crate) enum ResultRecord {
-    /// Create, and id: -1 where no queue has the label.
+    /// Create, and id: -1 if no queue has the label.
     Queue { queue_id: i64 },
     /// Pop and top.
     Item { item: i64 },
@@ -205,10 +205,10 @@ impl Record<'_> {
     }
 }
 
-/// How a call was tried whose line says all this.
+/// Builds a call's tries from the fields of its line.
 ///
 /// # Errors
-/// What of it cannot be.
+/// Says which fields are invalid.
 pub(super) fn tries_of<R>(
     (invoked, returned): (u64, Option<u64>),
     count: u64,

@@ -1,5 +1,5 @@
-//! Calls that were tried more than once under one request name: for the checks they are one call, and its further tries
-//! take places in the order at which nothing happens.
+//! Calls that were tried more than once under one request name. The checks treat them as one call. Its other tries take
+//! positions in the order at which nothing happens.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -9,8 +9,7 @@ use super::{Call, Outcome};
 /// How a call was tried.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Tries {
-    /// How often it was asked, from 1: each try may have a place in the order, one of them at most that of the
-    /// execution.
+    /// How often it was tried, from 1. Each try may have a position in the order, and at most one of them is executed.
     pub count: u64,
     /// Whether the answer is that of an earlier try, be it of this call or of another one in the history.
     pub duplicate: bool,
@@ -24,7 +23,7 @@ impl Tries {
 /// A history in which no two calls are tries of one name.
 pub(super) struct Tried<'a, A: Clone, R: Clone> {
     pub(super) calls: Cow<'a, [Call<A, R>]>,
-    /// When each try began that may have a place at which nothing happened.
+    /// The start time of each try that may have a position at which nothing happened.
     pub(super) idle: Vec<u64>,
     /// How many calls the history has.
     pub(super) count: usize,
@@ -33,8 +32,8 @@ pub(super) struct Tried<'a, A: Clone, R: Clone> {
 }
 
 impl<'a, A: Clone + PartialEq, R: Clone + PartialEq> Tried<'a, A, R> {
-    /// Takes calls together whose answers are one: a call that was executed, and duplicates that say the same. What does
-    /// not agree stays apart, for the checks to find.
+    /// Merges an executed call with the duplicates that report the same answer. Calls that disagree stay separate, for the
+    /// checks to find.
     pub(super) fn of(calls: &'a [Call<A, R>]) -> Self {
         let count = calls.len();
         if calls.iter().all(|call| call.tries == Tries::ONE) {
@@ -79,8 +78,8 @@ impl<'a, A: Clone + PartialEq, R: Clone + PartialEq> Tried<'a, A, R> {
     }
 }
 
-/// Whether calls that have one sequence can be tries of one name: one at most was executed there, all others say that
-/// they are duplicates, what they asked and were answered is the same, and none was answered before that one began.
+/// Whether calls with the same sequence can be tries of one name. At most one was executed there, and all others are marked
+/// as duplicates. They have the same request and answer, and none was answered before the executed one began.
 fn agree<A: PartialEq, R: PartialEq>(calls: &[Call<A, R>], same: &[usize]) -> bool {
     let first = &calls[same[0]];
     let mut executed = same.iter().filter(|index| !calls[**index].tries.duplicate);
@@ -94,8 +93,8 @@ fn agree<A: PartialEq, R: PartialEq>(calls: &[Call<A, R>], same: &[usize]) -> bo
         })
 }
 
-/// The one call of which all these are tries. It was executed after the try that was executed began, where that is
-/// known, and before any of them was answered.
+/// Merges these tries into one call. It was executed after the start of the executed try, if that is known, and before any
+/// of them was answered.
 fn together<A: Clone, R: Clone>(
     calls: &[Call<A, R>],
     same: &[usize],
@@ -106,12 +105,12 @@ fn together<A: Clone, R: Clone>(
     let whole = same.len() == 1 && call.tries.count > 1;
     for index in same {
         let Call { invoked, tries, .. } = calls[*index];
-        // One of its tries was executed: its own, or the one that it has in itself.
+        // Whether one of this line's tries is the executed one, which is not idle.
         let own = Some(index) == executed || whole;
         idle.extend((u64::from(own)..tries.count).map(|_| invoked));
     }
     if executed.is_none() && !whole {
-        // What was executed is a try that was not answered, and that may have begun long before.
+        // The executed try was not answered, and may have begun long before.
         call.invoked = 0;
     }
     call.returned = same.iter().filter_map(|index| calls[*index].returned).min();

@@ -1,4 +1,4 @@
-//! The metrics: their names, and what they say of one moment.
+//! The metrics: their names, and their values at one moment.
 
 use std::fmt;
 use std::time::SystemTime;
@@ -34,7 +34,7 @@ impl Scrape {
     /// The page.
     ///
     /// # Errors
-    /// None that a string has.
+    /// Never: writing to a string cannot fail.
     pub(super) fn page(self, format: Format) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("ftqueue");
         registry.register_collector(Box::new(self));

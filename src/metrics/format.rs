@@ -42,7 +42,7 @@ impl Format {
     /// Writes down what is registered.
     ///
     /// # Errors
-    /// None that a string has.
+    /// Never: writing to a string cannot fail.
     pub(super) fn encode(self, registry: &Registry) -> Result<String, fmt::Error> {
         let mut page = String::new();
         match self {

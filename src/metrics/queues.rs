@@ -8,7 +8,7 @@ use crate::operation::Name;
 use crate::runtime::{ItemEvents, QueueLength, QueueStats};
 use crate::text::shown;
 
-/// Where items stand, in the order in which they are counted.
+/// The item states, in the order in which they are counted.
 const STATES: [&str; 4] = ["ready", "leased", "delayed", "dead"];
 
 /// Writes what is in the queues.
@@ -137,7 +137,7 @@ fn by_state(items: &[u64; 4]) -> impl Iterator<Item = (&'static str, i64)> {
     STATES.into_iter().zip(items.map(whole))
 }
 
-/// How long ago the next item was pushed; zero where there is none, and none where nobody knows.
+/// How long ago the next item was pushed. Zero if there is no such item, and none if its push time is not known.
 fn age_of_next(queue: &QueueLength, now: SystemTime) -> Option<Duration> {
     let [ready, ..] = queue.items;
     match queue.pushed_at {
@@ -146,7 +146,7 @@ fn age_of_next(queue: &QueueLength, now: SystemTime) -> Option<Duration> {
     }
 }
 
-/// How long a time is past, given in milliseconds since 1970. Zero where it is to come: a clock was set back.
+/// The age of a time given in milliseconds since 1970. Zero if it is in the future, because a clock was set back.
 fn age(pushed_at: u64, now: SystemTime) -> Duration {
     let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
     now.saturating_sub(Duration::from_millis(pushed_at))

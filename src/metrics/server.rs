@@ -37,7 +37,7 @@ const MAX_REQUEST: usize = 8 << 10;
 /// How long to wait when the system has no more descriptors or memory for a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How much of the time the replica may spend on looking at its queues: one part in so many.
+/// The replica spends at most one part in this many of its time on scanning its queues.
 const LOOKS: u32 = 10;
 
 /// What the page is made of.
@@ -46,19 +46,19 @@ struct Source {
     observers: Observers,
     durability: Durability,
     security: Security,
-    /// What the queues had when they were looked at last.
+    /// The result of the last scan of the queues.
     queues: Mutex<Option<Look>>,
 }
 
-/// A look at all queues.
+/// A scan of all queues.
 struct Look {
     stats: QueueStats,
-    /// When it counts no more.
+    /// When it expires.
     ends: Instant,
 }
 
 impl Source {
-    /// What is in the queues. Of many that takes a while, so who asks too often gets the same again.
+    /// The queues' statistics. Scanning many queues takes a while, so frequent scrapes get a cached result.
     async fn queues(&self) -> Result<QueueStats, Refusal> {
         let mut last = self.queues.lock().await;
         let begun = Instant::now();

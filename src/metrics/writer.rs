@@ -14,7 +14,7 @@ use prometheus_client::registry::Unit;
 /// The labels of a sample: names and values.
 type Labels<'a, const N: usize> = [(&'static str, &'a str); N];
 
-/// Who writes metric families down. Their names get the prefix `ftqueue_`, and the suffix of their unit or type.
+/// Writes metric families. Their names get the prefix `ftqueue_`, and the suffix of their unit or type.
 pub(super) struct Families<'a>(pub(super) DescriptorEncoder<'a>);
 
 impl Families<'_> {

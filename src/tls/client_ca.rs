@@ -21,7 +21,7 @@ const MAX_KEPT: usize = 8_192;
 const MAX_CHAIN: usize = 5;
 /// How long verifying may take in each [`PERIOD`], because the ring shares the thread.
 const MAX_SPENT: Duration = Duration::from_millis(100);
-/// The time of a refusal counts so many times: anybody can make bad certificates.
+/// The time of a refusal is multiplied by this, because anybody can make bad certificates.
 const BAD_COUNTS: u32 = 5;
 const PERIOD: Duration = Duration::from_millis(200);
 
@@ -55,7 +55,8 @@ pub(crate) struct ClientCa {
 
 #[derive(Default)]
 struct Kept {
-    /// With their ends. By chain and not by connection: a thousand workers with one certificate cost one verification.
+    /// Verdicts and their expiry times. They are kept by chain, not by connection: a thousand workers with one certificate
+    /// cost one verification.
     verdicts: BTreeMap<[u8; 32], (Instant, Verdict)>,
     /// What counts towards [`MAX_SPENT`] in this period.
     spent: Duration,

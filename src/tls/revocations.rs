@@ -122,7 +122,7 @@ impl List {
         verify_signature(ca.public_key(), &algorithm, &signature, &self.signed).is_ok()
     }
 
-    /// Whether it is by the certificate's issuer, and not by another CA of that name. In doubt nobody gets in.
+    /// Whether it is by the certificate's issuer, and not by another CA of that name. In doubt, the caller is refused.
     fn covers(
         &self,
         certificate: &X509Certificate<'_>,

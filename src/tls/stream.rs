@@ -44,7 +44,7 @@ impl AsyncRead for Stream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.io().poll_read(context, buffer).map(|read| match read {
-            // An end without TLS's goodbye, as when a process is killed. HTTP notices by itself if a message is cut.
+            // An end without TLS's `close_notify`, as when a process is killed. HTTP notices by itself if a message is cut.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
             read => read,
         })

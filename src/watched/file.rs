@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-/// The largest file, in bytes: a path can lead anywhere. It has room for about 20,000 callers.
+/// The largest file, in bytes: a path can lead anywhere. That is enough for about 20,000 callers.
 const MAX_BYTES: u64 = 4 << 20;
 
 /// A file and its content. It has no `Debug`, because the content can be secret.
@@ -31,7 +31,7 @@ impl File {
         Ok(file)
     }
 
-    /// Finds a token or key that was given in place of its file, before an error shows it as a path.
+    /// Finds a token or key that was given instead of its file, before an error shows it as a path.
     ///
     /// # Errors
     /// Says so, without the path.

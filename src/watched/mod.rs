@@ -142,7 +142,7 @@ pub(crate) struct Watching {
 impl Watching {
     /// Has the files read at once. It does not wait for that.
     pub(crate) fn read_now(&self) {
-        // If there is no room, the thread was already told.
+        // If the channel is full, the thread was already woken.
         self.wake.try_send(()).ok();
     }
 

@@ -20,7 +20,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// How many characters are logged of a method's name, which the caller chooses.
 const MAX_CALL: usize = 32;
 
-/// A caller, if it is known, and a reason. Strangers share one key for each reason, so they cannot make the table grow.
+/// A caller, if it is known, and a reason. Unknown callers share one key for each reason, so they cannot make the table
+/// grow.
 type Key = (Option<String>, &'static str);
 
 /// Logs and counts refusals. Cheap to clone.

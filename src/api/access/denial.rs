@@ -1,4 +1,4 @@
-//! Why a caller is not let in.
+//! Why a caller is refused.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use crate::text::shown;
 pub(crate) enum Denial {
     /// The call came without TLS.
     TlsRequired { had_token: bool },
-    /// Nothing says who calls.
+    /// The call has no credentials.
     CredentialsMissing { advice: &'static str },
     /// The header has no whole token.
     TokenMalformed,

@@ -1,4 +1,4 @@
-//! Who calls: the one place that turns a connection and its headers into a caller, for gRPC and for the metrics page.
+//! Authentication: turns a connection and its headers into a caller, for both gRPC and the metrics page.
 
 use std::io;
 use std::net::SocketAddr;
@@ -50,7 +50,7 @@ pub(crate) struct Pass {
 }
 
 impl Gate {
-    /// Whether it lets every call in without a look.
+    /// Whether it admits every call without a check.
     pub(in crate::api) fn is_open(&self) -> bool {
         self.tls.is_none() && !self.asks_who()
     }

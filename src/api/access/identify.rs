@@ -1,4 +1,4 @@
-//! Leads each gRPC call through the gate, before it gets a place and before its body is read.
+//! Passes each gRPC call through the gate, before it gets a permit and before its body is read.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Who calls, whether they are let in, and the record of it.
+//! Authentication, access control and the audit log.
 
 pub(super) mod audit;
 pub(super) mod denial;

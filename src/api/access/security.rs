@@ -28,7 +28,7 @@ impl Security {
     /// The fingerprint of the well-known key, if it is given as a key.
     pub(crate) const WELL_KNOWN: &str = "well-known";
 
-    /// What is open to strangers, for people.
+    /// Warnings about what is exposed without authentication.
     pub(crate) fn open_doors(&self) -> impl Iterator<Item = &'static str> {
         let gate = &self.gate;
         let anonymous = gate.callers.as_ref().and_then(|roster| roster.get().anonymous.clone());

@@ -1,7 +1,7 @@
-//! So many calls in progress and no more, on all connections together: a call that was begun and not finished costs
-//! memory, and a caller may begin as many on each connection as it has streams. Streams of answers, which last for as long
-//! as their callers like, have places of their own: those who watch the health of a replica for hours take none of those
-//! who call it. And whoever looks how a replica is gets an answer when it is overloaded, too: some places are kept for that.
+//! Limits the calls in progress on all connections together. An unfinished call costs memory, and a caller can begin as many
+//! on each connection as it has streams. Response streams last as long as their callers like, so they have their own
+//! permits: a health watch that runs for hours takes none from ordinary calls. Some permits are reserved for probes of the
+//! replica's state, so that an overloaded replica still answers them.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,26 +18,26 @@ use crate::api::errors::Failure;
 use crate::api::transport::origin::Origin;
 use crate::runtime::Refusal;
 
-/// The calls that are answered by a stream that need not end. That of a backup ends, and there is one at a time.
+/// The calls whose response stream need not end. A backup's stream does end, and only one runs at a time.
 const STREAMS: [&str; 3] = [
     "/grpc.health.v1.Health/Watch",
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
     "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 ];
 
-/// The call whose answer the replica makes bit by bit: that it lasts need not be its caller's doing.
+/// The replica produces this call's answer piece by piece, so a long duration need not be the caller's fault.
 const BACKUP: &str = "/ftqueue.v1.FTQueueAdmin/Backup";
 
-/// What is asked of a replica to see how it is.
+/// The calls that probe a replica's state.
 const LOOKS: [&str; 3] = [
     "/grpc.health.v1.Health/Check",
     "/ftqueue.v1.FTQueueAdmin/Status",
     "/ftqueue.v1.Monitor/GetOverview",
 ];
-/// How many places are kept for those who look. Each is had for a moment, unless its caller reads no answer.
+/// How many permits are reserved for probes. Each is held only briefly, unless its caller does not read the answer.
 const KEPT_FOR_LOOKS: usize = 64;
 
-/// Admits calls as long as there are places.
+/// Admits calls while permits are available.
 #[derive(Clone)]
 pub(in crate::api) struct Admission {
     calls: Permits,
@@ -54,7 +54,7 @@ struct Permits {
 }
 
 impl Admission {
-    /// With so many places for calls, and so many for streams, of which only some can be of reflection.
+    /// Takes the limits on calls, on streams, and on reflection streams among those.
     pub(in crate::api) fn new(calls: usize, streams: usize, reflections: usize) -> Self {
         let permits = |limit| Permits { free: Arc::new(Semaphore::new(limit)), limit };
         Self {
@@ -124,7 +124,7 @@ where
         };
         let answer = self.service.call(request);
         Box::pin(async move {
-            // The place goes with the body: an answer that its caller does not read stays in memory.
+            // The body holds the permit: an answer that its caller does not read stays in memory.
             Ok(answer.await?.map(|body| {
                 let held = (place, reflection, unread.map(|unread| unread.add()));
                 Body::new(body.map_frame(move |frame| {

@@ -1,7 +1,7 @@
-//! How much the gRPC port takes on, by the replica's memory.
+//! The limits of the gRPC port, derived from the replica's memory.
 //!
-//! Calls, long requests and unread answers together get about an eighth of the memory. A request or an answer is in
-//! memory twice for a while, encoded and decoded, so the rooms count double. Connections and streams come on top.
+//! Calls, long requests and unread answers together get about an eighth of the memory. A request or an answer is in memory
+//! twice for a while, encoded and decoded, so their budgets count double. Connections and streams come on top.
 
 use crate::operation::work::limits::{MAX_ERROR, MAX_ITEMS, MAX_NAME, MAX_PUSH};
 
@@ -17,7 +17,7 @@ pub(in crate::api) struct Capacity {
     pub connections: usize,
     /// Calls in progress on all connections. One that was begun and not finished takes 12 to 20 KiB.
     pub calls: usize,
-    /// Open streams of health and reflection. One for each connection, as a client that checks health by itself has it.
+    /// Open health and reflection streams. One for each connection, which a client with built-in health checking uses.
     pub streams: usize,
     /// How many of those can be of reflection. HTTP/2 buffers up to 650 KiB for one whose caller does not read.
     pub reflections: usize,
@@ -45,7 +45,7 @@ impl Capacity {
         }
     }
 
-    /// How many of the calls can be receives. However many workers wait, `Push` and `Ack` have room.
+    /// How many of the calls can be receives. However many workers wait, `Push` and `Ack` still get permits.
     pub(in crate::api) fn receives(&self) -> usize {
         self.calls / 4 * 3
     }

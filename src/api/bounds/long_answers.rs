@@ -1,6 +1,6 @@
 //! The memory of long answers, which stay here until their callers read them.
 //!
-//! An answer waits for room before it is encoded. Each connection can take only a share, so a caller that reads nothing
+//! An answer waits for memory before it is encoded. Each connection can take only a share, so a caller that reads nothing
 //! holds up only itself.
 
 use std::sync::{Arc, OnceLock};
@@ -14,10 +14,10 @@ use tonic::codegen::http::Response;
 use super::capacity::Capacity;
 use super::unread::Unread;
 
-/// An answer of up to so many bytes needs no room.
+/// Answers up to this length, in bytes, need no reservation.
 pub(in crate::api) const SHORT: usize = 4 << 10;
 
-/// The room for the long answers of all connections.
+/// The memory budget for the long answers of all connections.
 pub(in crate::api) struct LongAnswers {
     free: Arc<Semaphore>,
     /// What one connection can take of it, in bytes.
@@ -27,7 +27,7 @@ pub(in crate::api) struct LongAnswers {
 /// What is left of a connection's share. Its first long answer sets the size.
 pub(in crate::api) struct Share(OnceLock<Arc<Semaphore>>);
 
-/// The room that one answer has taken. It goes into the extensions of the response, for [`hold`].
+/// The part of the budget that one answer holds. It goes into the extensions of the response, for [`hold`].
 #[derive(Clone)]
 pub(in crate::api) struct Budget {
     _taken: Arc<[OwnedSemaphorePermit; 2]>,
@@ -46,7 +46,7 @@ impl LongAnswers {
         Self { free, share: capacity.answers_of_connection() }
     }
 
-    /// Waits for room for so many bytes, on the connection that has this share and these unread answers.
+    /// Waits until `bytes` are available. `share` and `unread` belong to the answer's connection.
     pub(in crate::api) async fn take(
         &self,
         bytes: usize,
@@ -62,7 +62,7 @@ impl LongAnswers {
     }
 }
 
-/// Ties an answer's room to its bytes: HTTP/2 keeps them until the caller reads, long after the body is dropped.
+/// Ties an answer's reservation to its bytes: HTTP/2 keeps them until the caller reads, long after the body is dropped.
 pub(in crate::api) fn hold(mut response: Response<Body>) -> Response<Body> {
     let Some(room) = response.extensions_mut().remove::<Budget>() else {
         return response;

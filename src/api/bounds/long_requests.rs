@@ -1,8 +1,8 @@
 //! The memory of long requests. Counting calls does not bound it: 16,384 pushes of 1 MiB would be 16 GiB.
 //!
-//! A request takes its room as soon as its length is known, before its message is read, and keeps it until it is answered.
-//! If there is no room it is refused. It must not wait: its unread bytes would fill the window of its connection, and stop
-//! the requests there that do have room.
+//! A request reserves memory as soon as its length is known, before its message is read, and keeps it until it is answered.
+//! If the budget is used up, the request is refused. It must not wait: its unread bytes would fill its connection's window,
+//! and block the requests there that do have a reservation.
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,14 +16,14 @@ use super::capacity::Capacity;
 use super::push_fields::PushFields;
 use crate::api::errors::{Failure, Unread};
 
-/// A request of up to so many bytes needs no room.
+/// Requests up to this length, in bytes, need no reservation.
 const SHORT: usize = 4 << 10;
-/// Requests of up to so many bytes have a room of their own, which longer ones cannot fill.
+/// Requests up to this length, in bytes, have their own budget, which longer ones cannot use up.
 const MEDIUM: usize = 64 << 10;
 /// What gRPC puts before a message: a flag, and four bytes for its length.
 const PREFIX: usize = 5;
 
-/// The room for the long requests of all connections.
+/// The memory budgets for the long requests of all connections.
 #[derive(Clone)]
 pub(in crate::api) struct LongRequests {
     medium: Budget,
@@ -37,7 +37,7 @@ struct Budget {
     limit: usize,
 }
 
-/// The room that one request has taken, if any. Dropping it gives the room back.
+/// The memory that one request has reserved, if any. Dropping it releases the reservation.
 pub(in crate::api) type Taken = Arc<OnceLock<OwnedSemaphorePermit>>;
 
 impl LongRequests {
@@ -46,7 +46,7 @@ impl LongRequests {
         Self { medium: room(capacity.medium_requests), long: room(capacity.long_requests) }
     }
 
-    /// Makes a body fail unless it is one message of at most `limit` bytes for which there is room.
+    /// Makes a body fail unless it is one message of at most `limit` bytes that fits the budget.
     pub(in crate::api) fn watch(
         &self,
         body: Body,

@@ -1,4 +1,4 @@
-//! What calls in progress can take: places and memory.
+//! Limits on calls in progress: permits and memory.
 
 pub(super) mod admission;
 pub(super) mod capacity;

@@ -1,27 +1,27 @@
-//! Answers that wait for their callers to read them: each has its place among the calls until then.
+//! Answers that their callers have not read yet. Each holds its call's permit until then.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// The answers of one connection that are not read yet. Time goes by in turns: how long each waits need not be measured.
+/// The unread answers of one connection. They are counted by turns, so that no answer needs its own timer.
 #[derive(Debug, Default)]
 pub(in crate::api) struct Unread {
-    /// This turn's place in `answers`.
+    /// The current turn's index in `answers`.
     turn: AtomicUsize,
-    /// How many are left of this turn, and of those before it.
+    /// How many answers of the current turn and of the previous turn are unread.
     answers: [AtomicUsize; 2],
 }
 
 impl Unread {
-    /// An answer is there.
+    /// Counts a new unread answer.
     pub(in crate::api) fn add(self: &Arc<Self>) -> Answer {
         let turn = self.turn.load(Relaxed);
         self.answers[turn].fetch_add(1, Relaxed);
         Answer { unread: Arc::clone(self), turn }
     }
 
-    /// Begins the next turn, unless an answer is left of the one before this. Says whether that is so: it was there for all of
-    /// this turn.
+    /// Returns true if an answer of the previous turn is still unread: it has waited through the whole current turn.
+    /// Otherwise begins the next turn.
     pub(in crate::api) fn has_waited_for_a_turn(&self) -> bool {
         let next = 1 - self.turn.load(Relaxed);
         if self.answers[next].load(Relaxed) > 0 {
@@ -32,7 +32,7 @@ impl Unread {
     }
 }
 
-/// An answer that is read, or given up, once this is dropped.
+/// An unread answer. Dropping this marks it as read or abandoned.
 #[derive(Debug)]
 pub(in crate::api) struct Answer {
     unread: Arc<Unread>,

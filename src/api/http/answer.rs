@@ -1,7 +1,7 @@
 //! An answer in JSON, which takes about as much memory as its protobuf does.
 //!
-//! The room for answers counts protobuf's bytes, but JSON writes up to six bytes for one byte of text. So an answer waits with
-//! one byte in place of each escape, and a piece is expanded only when the connection can take it.
+//! The budget for answers counts protobuf's bytes, but JSON writes up to six bytes for one byte of text. So an answer waits
+//! with one byte in place of each escape, and a piece is expanded only when the connection can take it.
 
 use std::convert::Infallible;
 use std::io::{self, Write};

@@ -73,7 +73,7 @@ impl Bridge {
         self.methods.get(path).ok_or_else(|| Refusal::unknown_path(path))
     }
 
-    /// Calls the method that `head` names. `message` is awaited only once the caller is known and the call has a place.
+    /// Calls the method that `head` names. `message` is awaited only once the caller is known and the call has a permit.
     pub(super) async fn pass(
         &self,
         mut head: Parts,
@@ -97,7 +97,7 @@ impl Bridge {
         collected.trailers().map(failed).transpose()?;
         let mut answer = collected.to_bytes();
         answer.advance(PREFIX.min(answer.len()));
-        // These two hold the call's place and the answer's room, until the caller has read it.
+        // These two hold the call's permit and the answer's memory reservation until the caller has read it.
         let held = (body, answer.clone());
         Ok(match format {
             Format::Protobuf => ([(CONTENT_TYPE, PROTOBUF)], owning(answer, held)).into_response(),
@@ -126,7 +126,7 @@ pub(super) async fn call(
     }
     let has_items = ["Push", "Commit"].contains(&method.name());
     let limit = match method.parent_service().name() {
-        // Strangers can call it, so it must not take room.
+        // Anybody can call it without credentials, so it must not use the budget.
         "Health" => crate::api::MAX_REQUEST,
         _ if has_items => LONGEST_PUSH,
         _ => LONGEST_OTHER,
@@ -140,7 +140,7 @@ pub(super) async fn call(
     bridge.pass(head, message, format).await
 }
 
-/// A form of another site can send neither of these types, and its scripts only with a permission that is never given.
+/// A cross-site form can send neither of these types. A cross-site script needs a CORS permission, which is never given.
 fn format(headers: &HeaderMap) -> Option<Format> {
     let content_type = headers.get(CONTENT_TYPE)?.to_str().ok()?.split(';').next()?;
     match &*content_type.trim().to_ascii_lowercase() {

@@ -17,14 +17,14 @@ use crate::text::beginning;
 pub(super) const LONGEST_PUSH: usize = 2 << 20;
 /// The longest other body, in bytes.
 pub(super) const LONGEST_OTHER: usize = 128 << 10;
-/// The first bytes of a body need no room.
+/// The first bytes of a body do not count against the budget.
 const SHORT: usize = 16 << 10;
 /// The most bytes of gzip that are inflated at a time.
 const STEP: usize = 32 << 10;
 /// How many characters a refusal has of the parser's error, which can quote the request.
 const QUOTED: usize = 400;
 
-/// The room for the long bodies that are being read.
+/// The memory budget for the long bodies that are being read.
 #[derive(Clone)]
 pub(super) struct Budget {
     free: Arc<Semaphore>,
@@ -40,8 +40,8 @@ impl Budget {
         Self { free: Arc::new(Semaphore::new(limit)), limit, inflating: Arc::default() }
     }
 
-    /// Reads a body of up to `limit` bytes. It takes room as it arrives, so a caller cannot take any by a mere header.
-    /// A body in gzip has the same limit once it is inflated.
+    /// Reads a body of up to `limit` bytes. Memory is reserved as the bytes arrive, so a header alone reserves none. A body
+    /// in gzip has the same limit once it is inflated.
     pub(super) async fn read(
         &self,
         mut body: Body,

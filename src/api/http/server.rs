@@ -55,7 +55,7 @@ pub(in crate::api) async fn serve(
 }
 
 async fn stopped(mut stopping: watch::Receiver<bool>) {
-    // An error means that nobody is left to tell: that is a stop too.
+    // An error means that the sender is gone, which also counts as a stop.
     stopping.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
 }
 
@@ -86,7 +86,8 @@ async fn talk(mut connection: Connection, router: Router, stopping: watch::Recei
             }
         }
     }
-    // Until the writing side is closed, the caller takes the connection for open, and its next request would be discarded below.
+    // Until the writing side is closed, the caller believes that the connection is open, and its next request would be
+    // discarded below.
     drop(connection.shutdown().await);
     // To close a socket with unread bytes resets it, and a caller that is still sending would not see why it was refused.
     drop(timeout(LINGER, tokio::io::copy(&mut connection, &mut tokio::io::sink())).await);

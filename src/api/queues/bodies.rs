@@ -16,8 +16,7 @@ const BODY_LOST: &str = "body lost";
 /// How long its release may take. Otherwise its lease ends by itself.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Puts bodies in the place of stubs, as far as they come within the time that is `left`. Says what became of each
-/// stub that remains, in their order.
+/// Replaces stubs with the bodies that arrive within the time `left`. Returns the status of each remaining stub, in order.
 pub(super) async fn complete(
     replica: &Handle,
     items: &mut [Item],
@@ -41,7 +40,7 @@ pub(super) async fn complete(
 /// Completes a page of items. Only an item whose body is lost keeps its stub.
 ///
 /// # Errors
-/// If a body did not come. An empty one in its place would pass for the truth with programs that know no `body_lost`.
+/// If a body did not arrive. Programs that do not know `body_lost` would take an empty body for the real one.
 pub(super) async fn complete_page(
     replica: &Handle,
     items: &mut Vec<Item>,

@@ -1,4 +1,4 @@
-//! How the calls of `Queues` keep to the room for long requests and answers.
+//! How the calls of `Queues` stay within the memory budgets for long requests and answers.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -30,16 +30,16 @@ const MAX_OTHER: usize = 64 << 10;
 /// What a queue takes in an answer, or an item besides its content and error, in bytes: a name and numbers.
 const PER_ROW: usize = MAX_NAME + 200;
 
-/// How long received items can wait for room and for their bodies, however short their leases are.
+/// How long received items can wait for memory and for their bodies, however short their leases are.
 const LEAST_WAIT: Duration = Duration::from_millis(200);
 
-/// Serves `Queues` within the room for long requests and answers.
+/// Serves `Queues` within the memory budgets for long requests and answers.
 pub(in crate::api) fn bounded(service: QueuesService, capacity: &Capacity) -> Bounded {
     let server = QueuesServer::new(service).max_decoding_message_size(MAX_PUSH);
     Bounded { server, requests: Arc::new(LongRequests::new(capacity)) }
 }
 
-/// The service that [`bounded`] makes. Its clones share the room.
+/// The service that [`bounded`] makes. Its clones share the budgets.
 #[derive(Clone)]
 pub(in crate::api) struct Bounded {
     server: QueuesServer<QueuesService>,
@@ -75,7 +75,7 @@ impl Service<http::Request<Body>> for Bounded {
     }
 }
 
-/// The room of one call's answer.
+/// The memory reserved for one call's answer.
 pub(super) struct Reservation<'a> {
     answers: &'a LongAnswers,
     origin: Arc<Origin>,
@@ -85,13 +85,13 @@ pub(super) struct Reservation<'a> {
 }
 
 impl<'a> Reservation<'a> {
-    /// No room yet, for a call that may take `timeout` from now on.
+    /// An empty reservation, for a call that may take `timeout` from now on.
     pub(super) fn of<T>(request: &Request<T>, timeout: Duration, answers: &'a LongAnswers) -> Self {
         let origin = Arc::clone(request.extensions().get().expect("each connection has one"));
         Self { answers, origin, begun: Instant::now(), timeout, room: None }
     }
 
-    /// Waits for room for a page of so many queues, before the call is executed. Gives the time that is left for the call.
+    /// Reserves memory for a page of `most` queues, before the call is executed. Returns the time that is left for the call.
     pub(super) async fn for_queues(&mut self, most: u32) -> Result<Duration, Failure> {
         self.take(most as usize * PER_ROW, false).await.map(|()| self.left())
     }
@@ -102,14 +102,14 @@ impl<'a> Reservation<'a> {
         self.take(longest, false).await.map(|()| self.left())
     }
 
-    /// The same for a page of schedules. Half as much again as its item is plenty for the texts of one.
+    /// The same for a page of schedules. Half the size of a schedule's item is plenty for its other texts.
     pub(super) async fn for_schedules(&mut self, most: u32) -> Result<Duration, Failure> {
         let longest = MAX_PUSH.min(most as usize * MAX_SCHEDULED * 3 / 2);
         self.take(longest, false).await.map(|()| self.left())
     }
 
-    /// Waits for room for items that were handed out: a receive cannot hold room while it waits for them. Then
-    /// reads the bodies that they lack. The items are given back if the call ends, or half of a lease has passed.
+    /// Reserves memory for items that were handed out: a receive cannot hold a reservation while it waits for items. Then
+    /// reads the missing bodies. The items are given back if the call ends, or half of a lease has passed.
     pub(super) async fn for_received(
         &mut self,
         items: &mut Vec<Item>,
@@ -133,7 +133,7 @@ impl<'a> Reservation<'a> {
         Ok(())
     }
 
-    /// The response, with its room.
+    /// The response, which holds the reservation.
     pub(super) fn respond<T>(self, message: T) -> Response<T> {
         let mut response = Response::new(message);
         if let Some(room) = self.room {

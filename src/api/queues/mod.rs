@@ -1,4 +1,4 @@
-//! The gRPC service `Queues`: its requests become operations, and what comes of those becomes responses.
+//! The gRPC service `Queues`: turns requests into operations, and their results into responses.
 
 mod bodies;
 mod memory;
@@ -37,13 +37,13 @@ use crate::runtime::{Refusal, Wait, WaitsSince};
 /// The service of one replica.
 pub(super) struct QueuesService {
     executor: Executor,
-    /// Places of those who wait for items: however many there are, `Push` and `Ack` have room.
+    /// Permits for receives. However many workers wait for items, `Push` and `Ack` are still admitted.
     receives: Semaphore,
     max_receives: usize,
     answers: LongAnswers,
 }
 
-/// What came of a call.
+/// The result of a call.
 struct Answered {
     work: Arc<JobOp>,
     done: JobReply,
@@ -287,7 +287,7 @@ impl Queues for QueuesService {
             unanswerable(&answered.done)
         };
         bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
-        // It can have left while its body was read.
+        // The item can have been removed while its body was read.
         let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
         let item = Some(response::item(items.pop().ok_or(gone)?, as_text));
         Ok(room.respond(GetItemResponse { item, sequence }))
@@ -384,7 +384,7 @@ impl Queues for QueuesService {
     }
 }
 
-/// The queue or the lease that a rejection is about. The state machine tells only its place in the call.
+/// The queue or the lease that a rejection is about. The state machine gives only its index in the call.
 fn subject(work: &JobOp, rejection: Rejection) -> Option<(&'static str, String)> {
     match rejection {
         Rejection::QueueAtLimit { batch, .. } => {

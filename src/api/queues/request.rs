@@ -1,4 +1,4 @@
-//! What a request of `Queues` must keep to before it becomes an operation.
+//! Validates a request of `Queues` before it becomes an operation.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,12 +15,12 @@ use crate::operation::work::limits::{
 use crate::operation::work::{By, ReceiveExtras, Released, State, Which};
 use crate::proto;
 
-/// How many queues or items a page has where nobody says.
+/// The default page size for queues and items.
 const PAGE: u32 = 100;
-/// How much longer than its wait a receive may take that has no deadline.
+/// How much longer than its wait a receive without a deadline may take.
 const BESIDES_WAIT: Duration = Duration::from_secs(10);
 
-/// Collects what is wrong with a request, all of it. What it gives is right only if nothing is.
+/// Collects all violations in a request. The values that its methods return are valid only if there are none.
 #[derive(Default)]
 pub(super) struct Check {
     names: request::Check,
@@ -33,7 +33,7 @@ impl Check {
         self.violations.push(Violation::OutOfRange { field, allowed });
     }
 
-    /// A request's name, where it has one.
+    /// A request's name, if it has one.
     pub(super) fn request(&mut self, name: Option<proto::RequestName>) -> Option<RequestName> {
         self.names.name(name)
     }
@@ -58,7 +58,7 @@ impl Check {
         names.map(|(place, name)| self.name(&format!("queues[{place}]"), name)).collect()
     }
 
-    /// What a list of queues begins with.
+    /// The name prefix by which a list of queues is filtered.
     pub(super) fn prefix(&mut self, prefix: String) -> Box<str> {
         if prefix.len() > MAX_NAME {
             self.wrong("prefix", format!("is longer than {MAX_NAME} bytes, as long as names are"));
@@ -71,7 +71,7 @@ impl Check {
         if !(1..=MAX_IDS).contains(&ids.len()) {
             self.wrong(field, format!("has {} numbers, but may have 1 to {MAX_IDS}", ids.len()));
         }
-        // The second one would be told that it is lost.
+        // A duplicate would be reported as lost.
         if ids.iter().collect::<BTreeSet<_>>().len() < ids.len() {
             self.wrong(field, "has a number twice: give each one once");
         }
@@ -113,7 +113,7 @@ impl Check {
         self.violations.len() == before
     }
 
-    /// How long a receive is to wait.
+    /// How long a receive waits for items.
     pub(super) fn wait(&mut self, wait: Option<&prost_types::Duration>) -> Option<Duration> {
         let read = proto::length(*wait?);
         if read.is_none() {
@@ -147,7 +147,7 @@ impl Check {
     pub(super) fn page_size(&mut self, size: i32) -> u32 {
         match u32::try_from(size) {
             Ok(0) => PAGE,
-            // More than there may be is no mistake by the usual rules of paging.
+            // By the usual rules of paging, a size above the limit is not an error.
             Ok(size) => size.min(u32::try_from(MAX_TOUCHED).unwrap_or(u32::MAX)),
             Err(_) => {
                 self.wrong("page_size", format!("is {size}, but may be 0 to {MAX_TOUCHED}"));
@@ -173,7 +173,7 @@ impl Check {
         }
     }
 
-    /// A state, where one is asked for.
+    /// A state, if one is asked for.
     pub(super) fn state(&mut self, state: i32) -> Option<State> {
         match proto::item::State::try_from(state) {
             Ok(proto::item::State::Unspecified) => None,
@@ -214,7 +214,7 @@ impl Check {
         }
     }
 
-    /// What comes with a receive.
+    /// A receive's extras: its acks and the worker's name.
     pub(super) fn extras(&mut self, acks: Vec<u64>, worker: String) -> ReceiveExtras {
         self.any_ids("acks", &acks);
         ReceiveExtras {
@@ -231,7 +231,7 @@ impl Check {
     }
 }
 
-/// How long a receive may take, and how long it may wait for items of that: the answer must come before the deadline.
+/// A receive's timeout, and how much of it can be spent waiting for items. The answer must arrive before the deadline.
 pub(super) fn wait_of<T>(request: &Request<T>, wait: Option<Duration>) -> (Duration, Duration) {
     let header = request.metadata().get(deadline::HEADER).and_then(|value| value.to_str().ok());
     let since = request.extensions().get::<Arrived>().map_or(Duration::ZERO, |at| at.elapsed());
@@ -244,7 +244,7 @@ pub(super) fn wait_of<T>(request: &Request<T>, wait: Option<Duration>) -> (Durat
     (timeout, wait.map_or(most, |wait| wait.min(most)))
 }
 
-/// An error of a worker: what is too long is cut, for who reports a failure must not fail at that.
+/// Truncates a worker's error if it is too long: reporting a failure must not itself fail.
 pub(super) fn cut(mut error: String) -> Box<str> {
     let mut end = error.len().min(MAX_ERROR);
     while !error.is_char_boundary(end) {
@@ -254,7 +254,7 @@ pub(super) fn cut(mut error: String) -> Box<str> {
     error.into()
 }
 
-/// A duration in whole seconds, rounded up; none where it is negative, or far too long.
+/// A duration in whole seconds, rounded up; none if it is negative, or far too long.
 pub(super) fn seconds(duration: prost_types::Duration) -> Option<u32> {
     let duration = proto::length(duration)?;
     let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);

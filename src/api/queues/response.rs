@@ -19,7 +19,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
     let (options, push_time) = (content.options(), content.push_time());
     let due = options.due(push_time);
     let time_left = match (state, due) {
-        // The state does not know the calendar's time.
+        // The state machine does not know wall-clock time.
         (State::Delayed, Some(due)) if lease == 0 => {
             Some(Duration::from_millis(due.saturating_sub(now())))
         }
@@ -79,7 +79,7 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto
     }
 }
 
-/// The fields `body` and `text`. Only one has the body, so an answer takes the same room in both forms.
+/// The fields `body` and `text`. Only one has the body, so an answer takes the same space in both forms.
 fn body(content: &Content, as_text: bool) -> (Bytes, Option<String>) {
     match as_text.then(|| str::from_utf8(content.body())) {
         Some(Ok(text)) => (Bytes::new(), Some(text.to_owned())),
@@ -95,7 +95,7 @@ fn text(text: Option<Arc<str>>) -> String {
     text.as_deref().unwrap_or_default().to_owned()
 }
 
-/// A page of items that goes on after the id `next`. It is cut to [`MAX_ANSWER`] bytes, but has at least one item.
+/// A page of items that continues after the id `next`. It is cut to [`MAX_ANSWER`] bytes, but has at least one item.
 ///
 /// The state machine counts only bodies and headers. Errors and names can take as much again.
 pub(super) fn page(

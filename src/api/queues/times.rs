@@ -1,4 +1,4 @@
-//! Between protobuf's times and milliseconds. What comes in is rounded up, so that nothing is early.
+//! Conversions between protobuf's times and milliseconds. Input is rounded up, so that nothing happens early.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

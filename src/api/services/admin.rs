@@ -1,4 +1,4 @@
-//! What operators and tools need: how the replica is, backups, checks of bodies, and changes of the list of replicas.
+//! The service for operators and tools: status, backups, body checks, and changes to the list of replicas.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::proto::{
 };
 use crate::runtime::{Backups, Durability, Handle};
 
-/// The service beside the calls.
+/// The admin service.
 pub(in crate::api) struct Admin {
     replica: Handle,
     backups: Backups,
@@ -29,7 +29,7 @@ pub(in crate::api) struct Admin {
 }
 
 impl Admin {
-    /// Of the replica behind the handle.
+    /// The service of the replica behind the handle.
     pub(in crate::api) fn new(
         replica: Handle,
         backups: Backups,

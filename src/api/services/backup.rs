@@ -13,15 +13,15 @@ use crate::operation::{IntegerOp, Operation};
 use crate::proto::BackupResponse;
 use crate::runtime::{Backups, Handle, Piece, Pieces};
 
-/// With more missing bodies, another replica makes the backup far sooner.
+/// If more bodies than this are missing, another replica can make the backup much sooner.
 const FEW_MISSING: u64 = 100;
 
 /// A backup on its way to a caller.
 pub(in crate::api) type BackupStream =
     Pin<Box<dyn Stream<Item = Result<BackupResponse, Status>> + Send>>;
 
-/// Has a read executed, and then a backup made of everything up to it. Whatever was answered anywhere before the call is
-/// before the read; and a replica that is cut off refuses as it refuses any call.
+/// Executes a read, then backs up everything up to it. Every operation that any replica answered before this call is ordered
+/// before the read. A replica that is cut off refuses the read like any other call.
 pub(in crate::api) async fn begin(
     replica: &Handle,
     backups: &Backups,
@@ -31,7 +31,7 @@ pub(in crate::api) async fn begin(
     if timeout.is_zero() {
         return Err(Failure::Refused(no_time()));
     }
-    // Its answer does not matter, only its place.
+    // Only its sequence matters, not its answer.
     let read = Operation::new(IntegerOp::Id { label: 0 }, None);
     let executed = replica.submit(read, timeout).await.map_err(Failure::Refused)?;
     let usage = replica.report().await.map(|report| report.service.usage).unwrap_or_default();

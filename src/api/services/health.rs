@@ -33,17 +33,17 @@ pub(in crate::api) struct Health {
     readiness: watch::Receiver<Readiness>,
 }
 
-/// What is asked by a name.
+/// What a service name asks about.
 #[derive(Clone, Copy)]
 enum Question {
     Readiness,
     Liveness,
-    /// No name that is known, now or later.
+    /// The name is not known, and never will be.
     Unknown,
 }
 
 impl Health {
-    /// Of the replica whose readiness this is.
+    /// The service for the replica with this readiness.
     pub(in crate::api) fn new(readiness: watch::Receiver<Readiness>) -> Self {
         Self { readiness }
     }
@@ -58,8 +58,9 @@ impl Question {
         }
     }
 
-    /// A replica that answers at all is alive: its calls, its ring and this service share one thread. So one that catches up,
-    /// lacks a majority, waits for its disk or is stopping is not restarted for that: it would only begin again.
+    /// A replica that answers at all is alive: its calls, its ring and this service share one thread. So a replica that
+    /// catches up, lacks a majority, waits for its disk or is stopping is not restarted for that: it would only have to
+    /// start over.
     fn answer(self, readiness: &Readiness) -> ServingStatus {
         match (self, readiness) {
             (Self::Liveness, _) | (Self::Readiness, Readiness::Ready) => ServingStatus::Serving,
@@ -83,7 +84,7 @@ impl health_server::Health for Health {
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
 
-    /// Tells the status and each change of it, until the replica has stopped: nobody who watches holds that up.
+    /// Sends the status and each change to it. The stream ends when the replica stops, so a watcher cannot delay the stop.
     async fn watch(
         &self,
         request: Request<HealthCheckRequest>,
@@ -114,7 +115,7 @@ mod tests {
         Request::new(HealthCheckRequest { service: name.to_owned() })
     }
 
-    /// What is told to one who watches while the replica begins to serve, and stops.
+    /// The statuses that a watcher gets while the replica begins to serve and then stops.
     async fn watched(name: &str) -> Vec<ServingStatus> {
         let not_ready = |why: &str| Readiness::NotReady(Reason::Starting, why.to_owned());
         let (readiness, watched) = watch::channel(not_ready("starting"));

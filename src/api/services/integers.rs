@@ -13,7 +13,7 @@ use crate::proto::{
     QTopRequest, QTopResponse,
 };
 
-/// What `QId` answers where no queue has the label.
+/// What `QId` answers if no queue has the label.
 const NO_QUEUE: i64 = -1;
 
 /// The gRPC service of one replica.
@@ -21,7 +21,7 @@ pub(in crate::api) struct Service {
     executor: Executor,
 }
 
-/// What came of an operation that could be done.
+/// The result of an operation that was not rejected.
 struct IntegerReply {
     answer: Answer,
     sequence: u64,

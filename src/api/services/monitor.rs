@@ -43,7 +43,7 @@ impl Service {
         Self { monitor, security, answers: LongAnswers::new(capacity) }
     }
 
-    /// Waits for room for so many bytes, and then for the answer, until the call's deadline.
+    /// Reserves memory for an answer of this size, and then waits for the answer, until the call's deadline.
     async fn answer<R, A>(
         &self,
         request: &Request<R>,

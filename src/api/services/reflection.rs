@@ -1,4 +1,4 @@
-//! Reflection over all that is served, and over the details that errors carry, so that tools show them in clear.
+//! Reflection over all services, and over the types of error details, so that tools can decode them.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -18,9 +18,9 @@ use tower::util::BoxCloneSyncService;
 
 use crate::proto;
 
-/// Where tools ask that know the first version of reflection.
+/// The path that tools use for the v1alpha version of reflection.
 const VERSION_1_ALPHA: &str = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo";
-/// Where all are answered.
+/// The path at which both versions are answered.
 const VERSION_1: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
 
 /// tonic-reflection, called within this process.
@@ -51,7 +51,7 @@ pub(in crate::api) fn service() -> Result<ServerReflectionServer<Reflection>, Er
     Ok(ServerReflectionServer::new(Reflection { library }))
 }
 
-/// Leads callers of the first version to the second: their messages are the same.
+/// Redirects v1alpha requests to v1: their messages are the same.
 pub(in crate::api) fn in_one_version<B>(mut request: http::Request<B>) -> http::Request<B> {
     if request.uri().path() == VERSION_1_ALPHA {
         *request.uri_mut() = http::Uri::from_static(VERSION_1);

@@ -24,7 +24,7 @@ pub(super) fn list(request: &SetReplicasRequest) -> Result<Vec<(ReplicaId, Strin
     list.map_err(|why| Failure::ListInvalid { why })
 }
 
-/// Has the cluster want this list, as the configuration with this number.
+/// Asks the cluster to change to this list, as the configuration with this number.
 ///
 /// # Errors
 /// If the list is invalid, the cluster objects, or the replica refuses.

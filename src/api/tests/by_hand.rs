@@ -14,7 +14,7 @@ use tower::ServiceExt as _;
 
 use super::{Edge, LONG, execute, reason_and_outcome};
 
-/// The headers of what is answered to a call of `QId`, and its status, if it is refused. None when the client gave up first.
+/// Calls `QId`. Returns the response's headers, and its status if the call is refused. None if the client gave up first.
 async fn call(
     edge: &Edge,
     headers: &[(&str, &str)],
@@ -36,7 +36,7 @@ fn message(compressed: u8) -> Body {
     Body::new(Full::new(Bytes::copy_from_slice(&[compressed, 0, 0, 0, 0])))
 }
 
-/// A body that ends neither after these bytes nor later.
+/// A body that sends these bytes and then never ends.
 fn endless(beginning: &'static [u8]) -> Body {
     let beginning = tokio_stream::once(Ok::<_, Status>(Frame::data(Bytes::from_static(beginning))));
     Body::new(StreamBody::new(beginning.chain(tokio_stream::pending())))

@@ -1,4 +1,4 @@
-//! The edge with a made-up replica behind it: what the real one rarely does, done at will.
+//! Tests of the API against a fake replica, which does on demand what a real one rarely does.
 
 mod any_request;
 mod by_hand;
@@ -38,7 +38,7 @@ use crate::types::ReplicaId;
 
 /// Far beyond what anything here takes.
 pub(super) const LONG: Duration = Duration::from_secs(30);
-/// How many calls may wait for the made-up replica.
+/// How many calls may wait for the fake replica.
 const ROOM: usize = 2;
 
 pub(super) struct Edge {
@@ -106,7 +106,7 @@ pub(super) fn reason_and_outcome(status: &Status) -> (String, String) {
     (info.reason, info.metadata["outcome"].clone())
 }
 
-/// Answers every call at its deadline, as the real replica does: nobody else is there to answer with.
+/// Refuses every call at its deadline, as a real replica does when it has no majority.
 async fn refuse_at_the_deadline(mut submissions: mpsc::Receiver<Submission>) {
     while let Some(Submission { timeout, answer, .. }) = submissions.recv().await {
         tokio::spawn(async move {
@@ -162,7 +162,7 @@ async fn a_full_replica_refuses_and_says_so() {
         let mut client = client.clone();
         waiting.push(tokio::spawn(async move { client.q_size(size(None)).await }));
     }
-    // One of them finds no room; the others wait on, for nobody takes them.
+    // One of them finds the queue full. The others keep waiting, because nothing takes them from it.
     let refused = async {
         loop {
             if let Some(at) = waiting.iter().position(|call| call.is_finished()) {
@@ -179,7 +179,7 @@ async fn a_full_replica_refuses_and_says_so() {
     assert_eq!(limit, &ROOM.to_string());
 }
 
-/// Answers every call as a cluster does that has executed nothing else.
+/// Answers every call like a cluster that has executed nothing else.
 pub(super) async fn execute(mut submissions: mpsc::Receiver<Submission>) {
     let mut queues = Queues::new(Limits::DEFAULT);
     while let Some(Submission { operation, answer, .. }) = submissions.recv().await {
@@ -260,7 +260,7 @@ async fn a_stopping_replica_says_whether_the_call_was_taken() {
     assert_eq!(reason_and_outcome(&status), expected);
 }
 
-/// Answers the read that a backup begins with, at this place. That of the empty log is 0, which no cluster answers.
+/// Answers a backup's initial read with this sequence. The empty log's sequence is 0, which no real cluster answers.
 fn answer_read(submission: Submission, sequence: u64) {
     let result = Ok(Reply::Integer(Answer::Label(None)));
     submission.answer.send(Ok(Executed { sequence, duplicate: false, result })).unwrap();
@@ -289,7 +289,7 @@ async fn a_replica_makes_one_backup_at_a_time() {
     another_can_be_made(&mut edge, client).await;
 }
 
-/// Waits until the place of an earlier backup is free, and has a read asked for.
+/// Waits until an earlier backup has released its permit and a new one has submitted its read.
 async fn another_can_be_made(edge: &mut Edge, mut client: FtQueueAdminClient<Channel>) {
     let asking = async {
         while let Err(status) = client.backup(BackupRequest {}).await {
@@ -363,7 +363,7 @@ async fn health_follows_the_replica_to_its_end() {
         }
     }
 
-    // One who watches does not hold up the end.
+    // A watcher does not delay the shutdown.
     let mut client = HealthClient::new(edge.channel().await);
     let request = HealthCheckRequest { service: String::new() };
     let mut watch = client.watch(request).await.unwrap().into_inner();

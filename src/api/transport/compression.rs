@@ -17,7 +17,7 @@ const ACCEPTED: &str = "grpc-accept-encoding";
 /// The name of no compression.
 const NONE: &str = "identity";
 
-/// Has a request refused when one of its messages is compressed, and not for what its header announces, as tonic would.
+/// Refuses a request only if one of its messages is compressed. tonic would refuse it for its header alone.
 pub(in crate::api) fn look_at_messages(mut request: Request<Body>) -> Request<Body> {
     if request.headers().get(ENCODING).is_none_or(|encoding| encoding == NONE) {
         return request;

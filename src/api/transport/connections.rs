@@ -1,4 +1,4 @@
-//! The connections of callers: so many and no more, and none that never says anything, or never reads what it is answered.
+//! Callers' connections. Limits their number, and closes those that never send anything or never read their answers.
 
 use std::io;
 use std::net::SocketAddr;
@@ -29,25 +29,26 @@ const BEGIN_WITHIN: Duration = Duration::from_secs(10);
 const BEGINNING: usize = 24 + 9;
 /// About how many bytes a connection reads before other tasks have their turn.
 ///
-/// Callers cancel calls whose deadlines passed. After this thread stood still, thousands of cancelled calls can arrive at once.
-/// h2 reads all that is there before it hands out the first call. Without this limit it would take the caller for an attacker
-/// and close the connection (see [`crate::api::MAX_RESETS`]), and the ring, which shares the thread, would wait for all of them.
+/// Callers cancel calls whose deadlines passed. After this thread stood still, thousands of cancelled calls can arrive at
+/// once. h2 reads all that is there before it hands out the first call. Without this limit it would mistake the caller for
+/// an attacker and close the connection (see [`crate::api::MAX_RESETS`]), and the ring, which shares the thread, would wait
+/// for all of them.
 const TURN: usize = 16 << 10;
 /// What tokio lets a task do in a turn, in its own unit: a read counts as one, however long it is.
 const TURN_BUDGET: usize = 128;
-/// How long an answer may wait to be read: at least so long, and at most twice.
+/// How long an answer can stay unread: at least this long, and at most twice as long.
 const READ_WITHIN: Duration = Duration::from_secs(20);
 /// How long to wait when the system has no more descriptors or memory for a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How often the log says that callers speak TLS to a port without it.
 const HINT_EVERY: Duration = Duration::from_secs(60);
 
-/// The places for connections. The gRPC port and the HTTP port share them.
+/// The permits for connections. The gRPC port and the HTTP port share them.
 #[derive(Clone)]
 pub(in crate::api) struct Permits(Arc<Semaphore>);
 
 impl Permits {
-    /// So many, or as many as the limit on open files allows.
+    /// `most` permits, or fewer if the limit on open files requires it.
     pub(in crate::api) fn up_to(most: usize) -> Self {
         Self(Arc::new(Semaphore::new(room(most))))
     }
@@ -61,23 +62,23 @@ struct Limits {
     read_within: Duration,
 }
 
-/// A caller's connection. It holds its place among the connections until it is dropped.
+/// A caller's connection. It holds a permit until it is dropped.
 pub(in crate::api) struct Connection {
     stream: Stream,
-    /// How many bytes are missing until it has begun.
+    /// How many bytes of the preface and the first frame are still missing.
     missing: usize,
     origin: Arc<Origin>,
-    /// When to see next whether it goes on.
+    /// When to check next whether the connection has stalled.
     next_look: Pin<Box<Sleep>>,
     read_within: Duration,
     _place: OwnedSemaphorePermit,
 }
 
-/// The connections that are ready for HTTP. Each holds a place, which bounds their number.
+/// The connections that are ready for HTTP. Each holds a permit, which bounds their number.
 pub(in crate::api) type Incoming = UnboundedReceiverStream<io::Result<Connection>>;
 
-/// The connections that arrive, as far as there is room: one too many is closed at once, so that its caller can try
-/// another replica instead of waiting.
+/// Accepts connections up to the limit. A connection beyond it is closed at once, so that its caller can try another replica
+/// instead of waiting.
 pub(in crate::api) fn accept(
     listener: TcpListener,
     protocol: Protocol,
@@ -114,7 +115,7 @@ fn accept_within(
     incoming.into()
 }
 
-/// The next connection for which there is a place.
+/// The next connection for which there is a permit.
 async fn admit(
     listener: &TcpListener,
     permits: &Arc<Semaphore>,
@@ -126,7 +127,7 @@ async fn admit(
                 Err(_) => debug!(%peer, "connection refused: the limit is reached"),
             },
             Err(error) => {
-                // Out of descriptors, most likely: at once would be a busy loop.
+                // Most likely out of descriptors. Retrying at once would be a busy loop.
                 warn!(%error, "cannot accept a connection: is the limit on open files reached?");
                 sleep(ACCEPT_PAUSE).await;
             }
@@ -164,7 +165,7 @@ fn hint_at_tls(peer: SocketAddr) {
     }
 }
 
-/// How many connections there is room for, up to `most`: raises the limit on descriptors as far as it may be.
+/// How many connections the descriptor limit allows, up to `most`. Raises that limit as far as needed and allowed.
 fn room(most: usize) -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = most as u64 + OTHER_DESCRIPTORS;
@@ -198,7 +199,7 @@ impl Connected for Connection {
 }
 
 impl Connection {
-    /// What comes of waiting for the caller: an error when he has had his time.
+    /// Waits for the caller, and fails once its time is up.
     fn wait<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
         while self.next_look.as_mut().poll(context).is_ready() {
             if self.missing > 0 || self.origin.unread.has_waited_for_a_turn() {
@@ -257,7 +258,8 @@ impl AsyncWrite for Connection {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // The answers were flushed before. TLS's goodbye is not worth keeping a place for a caller that does not read.
+        // The answers were already flushed. TLS's `close_notify` is not worth holding a permit for a caller that does not
+        // read.
         let polled = Pin::new(&mut self.stream).poll_shutdown(context);
         if polled.is_pending() { Poll::Ready(Ok(())) } else { polled }
     }
@@ -298,7 +300,7 @@ mod tests {
         accept_within(limits, listener, Arc::default(), Permits::up_to(1))
     }
 
-    /// A caller, and his connection, which has begun.
+    /// Both ends of a connection that has begun.
     async fn begun() -> (TcpStream, Connection) {
         let (listener, address) = bind().await;
         let mut connections = pin!(accept_one(listener));

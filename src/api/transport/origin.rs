@@ -18,7 +18,7 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    /// Of a connection from this address whose handshake, if any, is over.
+    /// The origin of a connection from this address. Its handshake, if any, is complete.
     pub(crate) fn of(stream: &Stream, address: SocketAddr) -> Self {
         let is_tls = matches!(stream, Stream::Tls(_));
         Self { address, is_tls, chain: stream.chain(), unread: Arc::default(), share: Share::new() }

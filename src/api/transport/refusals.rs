@@ -1,5 +1,5 @@
-//! What tonic refuses before the service sees it, said as the service says its own refusals: with a code that tells
-//! whose fault it was, and an ErrorInfo.
+//! Rewrites the refusals that tonic makes before the service sees a request. Like the service's own, they get a code that
+//! says whose fault it was, and an ErrorInfo.
 
 use tonic::body::Body;
 use tonic::codegen::http;
@@ -10,7 +10,7 @@ use crate::api::errors::{Failure, Unread};
 
 /// Replaces a refusal of tonic's; leaves everything else as it is.
 pub(in crate::api) fn explain(response: http::Response<Body>) -> http::Response<Body> {
-    // An answer has its status in the trailers: for it this is one look for a header.
+    // A normal answer has its status in the trailers, so it costs only this one header lookup.
     let Some(status) = Status::from_header_map(response.headers()) else { return response };
     match unread(&status) {
         Some(unread) => Status::from(Failure::Unread(unread)).into_http(),

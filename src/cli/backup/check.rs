@@ -1,4 +1,4 @@
-//! Whether what came is a backup, and why there is none.
+//! Checks that the received data is a backup, and says why a backup failed.
 
 use std::io::{self, Read};
 use std::path::Path;
@@ -9,11 +9,11 @@ use crate::storage::{self, BackupHeader, BackupReader};
 
 /// Why there is no backup.
 pub(super) enum NotMade {
-    /// By a replica, or on the way to one.
+    /// A replica refused, or the call failed on the way.
     Call(Failure),
-    /// By this side, for people.
+    /// A local failure, with a message for people.
     Here(String),
-    /// What came, or what this side's disk made of it, is no backup: why, for people.
+    /// The data as received, or as read back from disk, is not a valid backup. The text says why.
     Damaged(String),
 }
 

@@ -98,7 +98,7 @@ pub(crate) struct BackupArguments {
 pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
     let mut signals = Signals::new()?;
     let mut endpoint = &arguments.endpoints[0];
-    // What it has written so far goes with it.
+    // An interrupt discards what was written so far.
     let made = tokio::select! {
         made = back_up_from_any(&arguments, &mut endpoint) => made,
         _ = signals.next() => Err(NotMade::Here("interrupted".to_owned())),
@@ -121,7 +121,7 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
             (not_made.exit(), object)
         }
         Err(not_made) => {
-            // Whoever reads the exit code need not read this.
+            // The exit code reports the failure even if this write fails.
             writeln!(io::stderr(), "{}", text(&not_made, &arguments, endpoint)).unwrap_or_default();
             return Ok(not_made.exit());
         }
@@ -130,7 +130,8 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
     Ok(exit)
 }
 
-/// Tries the replicas in turn, and again while that can help and there is time. `called` becomes the one that the result is about.
+/// Tries the replicas in turn, and repeats while that can help and time is left. Sets `called` to the replica that the
+/// result is about.
 async fn back_up_from_any<'a>(
     arguments: &'a BackupArguments,
     called: &mut &'a Endpoint,
@@ -161,7 +162,7 @@ async fn back_up_from_any<'a>(
             made => return made,
         }
     }
-    // A replica's own word tells more than a failure to reach another.
+    // A replica's own refusal is more informative than a failure to reach another.
     let told = failures.into_iter().min_by_key(|(_, failure)| failure.cause);
     let (endpoint, failure) = told.expect("there is an endpoint");
     *called = endpoint;
@@ -187,7 +188,7 @@ async fn back_up(
         return pass_on(pieces, out, &progress("writing")).await;
     }
     must_be_free(file, *force)?;
-    // Before a replica is troubled.
+    // Create the file first, so that a local error costs the replica nothing.
     let unfinished = WholeFile::create(file)?;
     let pieces = call(endpoint, &credentials.get(), *timeout).await.map_err(NotMade::Call)?;
     take(pieces, unfinished.writer()?, &progress("writing")).await?;
@@ -196,14 +197,14 @@ async fn back_up(
     Ok(summary)
 }
 
-/// Whether there is nothing in the way of a new file that may be replaced.
+/// Fails if the path exists, unless it is a regular file and `replace` is set.
 fn must_be_free(file: &Path, replace: bool) -> Result<(), NotMade> {
     let there = match fs::symlink_metadata(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         there => there?,
     };
     if !there.is_file() {
-        // A device would be gone for everybody, and a link may be somebody else's.
+        // Replacing a device would remove it for everybody, and a link may belong to another user.
         let why = "it is a link, or no file: name the file itself, or a new one";
         return Err(NotMade::Here(why.to_owned()));
     }
@@ -251,7 +252,7 @@ impl NotMade {
         match self {
             Self::Call(failure) => match failure.cause {
                 FailureCause::NotConnected | FailureCause::NotSent => Exit::Unreachable,
-                // Whether the read was executed makes no difference to anybody.
+                // It does not matter whether the read was executed.
                 _ => Exit::Refused,
             },
             Self::Here(_) => Exit::Unreachable,
@@ -362,7 +363,7 @@ mod tests {
         (endpoint, served)
     }
 
-    /// What comes of a backup of these pieces, and of the file.
+    /// Backs up from these pieces. Returns the result, and the contents of the files that are left.
     async fn back_up_from(sent: Vec<Piece>) -> (Result<Summary, NotMade>, Vec<Vec<u8>>) {
         let (endpoint, served) = replica_with(sent).await;
         let directory = tempfile::tempdir().unwrap();
@@ -380,7 +381,7 @@ mod tests {
         (made, files.map(|file| fs::read(file.unwrap().path()).unwrap()).collect())
     }
 
-    /// What comes of a backup of these pieces that is written to `out`.
+    /// The result of streaming a backup of these pieces to `out`.
     async fn pass_on_from(sent: Vec<Piece>, out: File) -> Result<Summary, NotMade> {
         let (endpoint, served) = replica_with(sent).await;
         let pieces = call(&endpoint, &Credentials::default(), Duration::from_secs(30))
@@ -461,7 +462,7 @@ mod tests {
             assert!(files.is_empty());
         }
 
-        // An error in the middle, or when all has come but the word that this was all.
+        // An error in the middle, or after all data but before the end of the stream.
         for sent in [20, good.len()] {
             let mut ends_badly = pieces(&good[..sent]);
             ends_badly.push(Err(Status::unavailable("its disk is gone")));
@@ -495,7 +496,7 @@ mod tests {
         assert_eq!(exit(), Exit::Unreachable);
         fs::write(&file, "no backup").unwrap();
         assert_eq!(exit(), Exit::Damaged);
-        // Each read of it fails as one of a bad sector does.
+        // Each read of it fails, as on a bad sector.
         fs::remove_file(&file).unwrap();
         std::os::unix::fs::symlink("/proc/self/mem", &file).unwrap();
         assert_eq!(exit(), Exit::Damaged);

@@ -1,4 +1,4 @@
-//! What a backup is, as the commands say it.
+//! The summary of a backup that commands print.
 
 use std::path::PathBuf;
 
@@ -12,16 +12,16 @@ use crate::storage::BackupHeader;
 pub(crate) struct Summary {
     /// Where it is, or `-`.
     pub(crate) file: PathBuf,
-    /// What it is of.
+    /// Which state it holds.
     pub(crate) header: BackupHeader,
     /// Its length.
     pub(crate) bytes: u64,
-    /// What tells it from all others.
+    /// The checksum that identifies it.
     pub(crate) check: [u8; 16],
 }
 
 impl Summary {
-    /// The check as both forms have it.
+    /// The checksum as the text and the JSON show it.
     pub(crate) fn check_in_hex(&self) -> String {
         format!("{:032x}", u128::from_be_bytes(self.check))
     }

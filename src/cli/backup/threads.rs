@@ -44,7 +44,7 @@ pub(super) async fn feed<T: Send + 'static>(
         progress.expect(total_bytes);
         progress.advance(piece.len());
         if send.send(piece).await.is_err() {
-            // The thread says why it wants no more.
+            // The thread's result says why it stopped receiving.
             break;
         }
     }

@@ -1,4 +1,4 @@
-//! A file that is there whole or not at all.
+//! A file that appears complete or not at all.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FlockOperation, OFlags, flock};
 use rustix::io::Errno;
 
-/// What is added to a file's name until it is whole. Nobody else calls a file so: what has that name was left by one that was
-/// killed, and may go.
+/// The suffix of a file's name until the file is complete. No other program uses it, so a file with that name was left by a
+/// killed run and can be overwritten.
 const UNFINISHED: &str = ".ftqueue-unfinished";
-/// What somebody put there to have it written elsewhere is no file to begin.
+/// Do not follow a symbolic link that somebody planted to redirect the write.
 const NO_LINK: i32 = OFlags::NOFOLLOW.bits().cast_signed();
 
-/// A file under another name, until it is whole. Dropped before that, it goes.
+/// A file that has a temporary name until it is complete. It is removed if it is dropped before that.
 pub(crate) struct WholeFile {
     path: PathBuf,
     unfinished: PathBuf,
@@ -26,14 +26,13 @@ impl WholeFile {
     /// Begins the file that will be at `path`.
     ///
     /// # Errors
-    /// As the operating system says; and where another process is writing one of that name. What one left that was killed is
-    /// begun anew.
+    /// An I/O error, or another process is writing a file of that name. A file left by a killed run is truncated and reused.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let mut unfinished = path.as_os_str().to_owned();
         unfinished.push(UNFINISHED);
         let unfinished = PathBuf::from(unfinished);
         let file = loop {
-            // What it holds is nobody else's business.
+            // Only the owner may read its contents.
             let mut options = File::options();
             options.write(true).create(true).truncate(false).mode(0o600).custom_flags(NO_LINK);
             let file = options.open(&unfinished)?;
@@ -42,7 +41,7 @@ impl WholeFile {
                 let why = format!("{} is being written", unfinished.display());
                 return Err(io::Error::other(why));
             }
-            // Whoever held it may have given it its name, or removed it, in the meantime.
+            // The previous lock holder may have renamed or removed it in the meantime.
             if is_at(&file, &unfinished)? {
                 break file;
             }
@@ -51,7 +50,7 @@ impl WholeFile {
         Ok(Self { path: path.to_owned(), unfinished, file, kept: false })
     }
 
-    /// Where it is while it is not whole.
+    /// Its path until it is complete.
     pub(crate) fn unfinished(&self) -> &Path {
         &self.unfinished
     }
@@ -59,7 +58,7 @@ impl WholeFile {
     /// Another handle of it, for a thread that writes it.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// An I/O error.
     pub(crate) fn writer(&self) -> io::Result<File> {
         self.file.try_clone()
     }
@@ -67,15 +66,15 @@ impl WholeFile {
     /// Makes durable what was written.
     ///
     /// # Errors
-    /// As the operating system says.
+    /// An I/O error.
     pub(crate) fn sync(&self) -> io::Result<()> {
         self.file.sync_all()
     }
 
-    /// Gives it its name, durably; in the place of another file only if told to.
+    /// Renames the file to its final name, durably. Replaces an existing file only if `replace` is set.
     ///
     /// # Errors
-    /// As the operating system says; the file goes then.
+    /// An I/O error. The file is then removed.
     pub(crate) fn keep(mut self, replace: bool) -> io::Result<()> {
         if replace {
             fs::rename(&self.unfinished, &self.path)?;
@@ -88,7 +87,7 @@ impl WholeFile {
     }
 }
 
-/// Whether a file is the one that has a path.
+/// Whether the path refers to this open file.
 fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     let (file, there) = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
@@ -103,7 +102,7 @@ fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
     {
         use rustix::fs::{CWD, RenameFlags, renameat_with};
         match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
-            // A file system that cannot look and rename in one step.
+            // A file system that cannot check and rename atomically.
             Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {}
             renamed => return Ok(renamed?),
         }
@@ -124,7 +123,7 @@ impl Write for WholeFile {
 impl Drop for WholeFile {
     fn drop(&mut self) {
         if !self.kept {
-            // Whoever sees it will see by its name that it is not whole.
+            // If this fails, the name still shows that the file is incomplete.
             fs::remove_file(&self.unfinished).ok();
         }
     }
@@ -155,7 +154,7 @@ mod tests {
         assert!(second.contains("file.ftqueue-unfinished is being written"), "{second}");
         drop(file);
         assert!(names(directory.path()).is_empty());
-        // Left by one that was killed.
+        // Left by a killed run.
         fs::write(directory.path().join("file.ftqueue-unfinished"), "half of another").unwrap();
         begun(&path, "one").keep(false).unwrap();
         assert_eq!(names(directory.path()), ["file"]);

@@ -1,4 +1,4 @@
-//! One caller of one replica: every call once, timed and written down.
+//! A caller of one replica. Each call is tried once, timed and recorded.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use crate::operation::IntegerOp;
 pub(super) struct Caller {
     /// Its number among the run's callers.
     pub number: u32,
-    /// Whom it calls: an index into the run's endpoints …
+    /// The replica that it calls: an index into the run's endpoints.
     pub endpoint: usize,
-    /// … and how.
+    /// The connection to that replica.
     pub connection: Connection,
     /// How long each call may take.
     pub timeout: Duration,

@@ -15,7 +15,7 @@ pub(super) struct Drain {
     progress: Option<Instant>,
 }
 
-/// How long no pop may be answered before the queues are given up.
+/// How long pops can go unanswered before the drain is abandoned.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Drain {
@@ -35,7 +35,7 @@ impl Drain {
         Some((queue, IntegerOp::Pop { queue }))
     }
 
-    /// Learns what came of a pop.
+    /// Records the result of a pop.
     pub(super) fn note(&mut self, queue: QueueId, result: &Result<Answered, Failure>) {
         if let Ok(Answered { answer, .. }) = result {
             self.progress = Some(Instant::now());

@@ -17,7 +17,7 @@ pub(super) struct EchoServers {
 
 /// How long a server may take to say where it listens.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest line it may say it in.
+/// The longest line in which it can print its address.
 const MAX_LINE: u64 = 128;
 
 impl EchoServers {

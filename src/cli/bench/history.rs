@@ -26,11 +26,11 @@ pub(super) struct Entry {
     pub returned_ns: u64,
     /// How it ended.
     pub result: Result<Answered, Failure>,
-    /// Whom it asked: an index into the run's endpoints.
+    /// The replica that it called: an index into the run's endpoints.
     pub endpoint: usize,
 }
 
-/// How many calls may wait to be written. Beyond, the load waits: a history is complete or it is worth nothing.
+/// How many calls can wait to be written. Beyond that the load waits, because an incomplete history is worthless.
 const WAITING: usize = 16_384;
 /// How long a call may stay out of the file, so that others can follow the load by it.
 const LATE: Duration = Duration::from_millis(50);
@@ -73,7 +73,7 @@ impl History {
         Self { recorder: Recorder { entries }, writer }
     }
 
-    /// What takes calls for it.
+    /// A handle that adds calls to it.
     pub(super) fn recorder(&self) -> Recorder {
         self.recorder.clone()
     }
@@ -127,7 +127,7 @@ fn record<'a>(entry: &'a Entry, endpoints: &'a [Endpoint]) -> Record<'a> {
         op: op_name(entry.action).into(),
         arguments: entry.action.into(),
         invoked_ns: entry.invoked_ns,
-        // Where no answer came the operation may be executed at any later time.
+        // Without an answer, the operation may be executed at any later time.
         returned_ns: answered.then_some(entry.returned_ns),
         result: entry.result.as_ref().ok().map(|answered| answered.answer.into()),
         error: entry.result.as_ref().err().map(error),

@@ -1,4 +1,4 @@
-//! A person's wish to end a run early.
+//! Signals that end a run early.
 
 use std::future::pending;
 use std::io;
@@ -11,15 +11,15 @@ pub(super) struct Interrupt {
 }
 
 impl Interrupt {
-    /// Minds the signals from now on.
+    /// Handles the signals from now on.
     ///
     /// # Errors
-    /// When they cannot be minded.
+    /// When the handlers cannot be installed.
     pub(super) fn new() -> io::Result<Self> {
         Ok(Self { signals: Some(Signals::new()?) })
     }
 
-    /// One that never comes.
+    /// An interrupt that never comes.
     #[cfg(test)]
     pub(super) fn never() -> Self {
         Self { signals: None }

@@ -19,7 +19,7 @@ use super::setup::Setup;
 use crate::client::{Connection, Failure};
 use crate::operation::QueueId;
 
-/// What came of a load.
+/// The result of a load.
 pub(super) struct Loaded {
     /// The figures.
     pub summary: Summary,
@@ -27,7 +27,7 @@ pub(super) struct Loaded {
     pub interrupted: bool,
     /// Whether every call that was begun was waited for.
     pub complete: bool,
-    /// Whether the queues were popped empty, if they were to be.
+    /// Whether the queues were drained, if that was requested.
     pub drained: bool,
 }
 
@@ -150,7 +150,7 @@ struct Client {
 /// connect would otherwise do nothing but fail.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(100));
 
-/// How many items a client may push before they are not distinct from another's: more than it can.
+/// The size of each client's range of item values. No client can push that many, so items stay distinct.
 const ITEMS_PER_CLIENT: i64 = 1 << 40;
 
 /// Clients by number: round robin over the endpoints, and over the connections of each.

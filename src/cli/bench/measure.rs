@@ -1,4 +1,4 @@
-//! What is counted and timed during a load, and what is made of it.
+//! The counts and latencies of a load, and their summary.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -50,7 +50,7 @@ impl Measurements {
         self.times.values().map(Histogram::len).sum()
     }
 
-    /// What it comes to, having measured for so long.
+    /// The summary of a measurement that lasted this long.
     pub(super) fn summary(&self, measured: Duration) -> Summary {
         let mut all = histogram();
         for times in self.times.values() {

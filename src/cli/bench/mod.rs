@@ -1,4 +1,4 @@
-//! `ftqueue bench`: load, and what a cluster makes of it.
+//! `ftqueue bench`: puts load on a cluster and measures it.
 
 mod caller;
 mod drain;
@@ -157,7 +157,7 @@ pub(crate) async fn run(arguments: BenchArguments) -> io::Result<Exit> {
     let history = arguments.history.as_deref().map(|file| begin(file, &load)).transpose()?;
     let recorder = history.as_ref().map(History::recorder);
     let result = load::run(&load, recorder, &arguments.progress(), &mut interrupt).await;
-    // What was recorded is written, whatever came of the load.
+    // Write what was recorded, however the load ended.
     let written = history.map(History::finish);
     let Loaded { summary, interrupted, complete, drained } = match result {
         Ok(loaded) => loaded,
@@ -236,7 +236,7 @@ async fn echo(load: &Load, progress: &Progress, interrupt: &mut Interrupt) -> Op
     loaded.map(|loaded| loaded.summary).map_err(complain).ok()
 }
 
-/// How many operations per second for each of the echo's; to three places.
+/// The throughput as a fraction of the echo servers', to three decimal places.
 fn ratio(summary: &Summary, echo: &Summary) -> Option<f64> {
     let echo = echo.all.ops_per_second;
     (echo > 0.0).then(|| (summary.all.ops_per_second / echo * 1_000.0).round() / 1_000.0)

@@ -1,4 +1,4 @@
-//! What a load is to be.
+//! The parameters of a load.
 
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use super::measure::{OperationSummary, Summary};
 use super::mix::Mix;
 use super::plan::Load;
 
-/// All that came of a run.
+/// All results of a run.
 #[derive(Serialize)]
 pub(super) struct Report<'a> {
     #[serde(flatten)]
@@ -20,7 +20,7 @@ pub(super) struct Report<'a> {
     /// The same load on bare gRPC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub echo: Option<&'a Summary>,
-    /// Operations per second here by those there.
+    /// The cluster's operations per second, divided by the echo servers'.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ratio_to_echo: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -94,7 +94,7 @@ impl Setup {
     }
 }
 
-/// A label that nobody else uses, but by a chance of one in 2^64 or so.
+/// A random label. The chance of a collision is about one in 2^64.
 fn random_label() -> Result<i64, Failure> {
     let mut bytes = [0; 8];
     let filled = SystemRandom::new().fill(&mut bytes);

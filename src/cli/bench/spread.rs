@@ -1,4 +1,4 @@
-//! Which replicas a load goes to where one name stands for several.
+//! Spreads a load over all replicas behind one name.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -11,8 +11,8 @@ use crate::client::Endpoint;
 /// How long a name may take to be resolved, and each of its addresses to take a connection.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The endpoints, with the addresses of its replicas in place of each name that has several: all clients would else call
-/// the first of them.
+/// The endpoints, with each name that has several addresses replaced by those. Otherwise all clients would call the first
+/// address.
 pub(super) async fn spread(endpoints: Vec<Endpoint>) -> Vec<Endpoint> {
     let mut spread = Vec::new();
     for endpoint in endpoints {
@@ -55,7 +55,7 @@ mod tests {
         let [first, second, nobody] =
             [&first.endpoint, &second.endpoint, &nobody.endpoint].map(address);
         assert_eq!(listening(vec![first, nobody, second, first]).await, [first, second]);
-        // Nothing stands for others here.
+        // None of these resolves to several replicas.
         let endpoints: Vec<Endpoint> = vec![first.into(), nobody.into()];
         assert_eq!(spread(endpoints.clone()).await, endpoints);
     }

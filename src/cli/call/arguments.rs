@@ -131,7 +131,7 @@ Example:
 }
 
 impl<Further: Args> Call<Further> {
-    /// The operations to execute, in order, and their names where the caller gives them.
+    /// The operations to execute, in order, and their names if the caller gives them.
     pub(crate) fn requests(&self) -> Vec<(IntegerOp, Option<RequestName>)> {
         let first = match self {
             Self::Create { name, .. }
@@ -194,7 +194,7 @@ pub(crate) struct NameArguments {
 }
 
 impl NameArguments {
-    /// The name, where one was given.
+    /// The name, if one was given.
     pub(crate) fn request(&self) -> Option<RequestName> {
         let (client, number) = (self.client.clone()?, self.number?);
         Some(RequestName { client, number })

@@ -27,8 +27,8 @@ use crate::text::shown_json;
 /// Runs the command. A signal ends it with what is known by then.
 ///
 /// # Errors
-/// When signals cannot be waited for, or what was read cannot be written. Where that is an answer that would be lost, a line
-/// says how to get it again.
+/// When signals cannot be waited for, or the output cannot be written. If an answer would be lost by that, a message says
+/// how to get it again.
 pub(crate) async fn run(call: Call<CallArguments>) -> io::Result<Exit> {
     let CallArguments { connection, output } = call.further();
     let client = connection.client();
@@ -46,7 +46,7 @@ pub(crate) async fn run(call: Call<CallArguments>) -> io::Result<Exit> {
     }
 }
 
-/// One object a line for each call, whatever came of it, up to the first that failed.
+/// Prints one JSON object a line for each call, whatever its result, up to the first failure.
 async fn call_for_machines(
     requests: &[(IntegerOp, Option<RequestName>)],
     client: &Client,
@@ -94,7 +94,7 @@ fn judge(
     if forgotten >= last { Some(called) } else { resumed.judge(called) }
 }
 
-/// An operation was executed, and nobody will read its answer.
+/// Handles an operation that was executed, but whose answer could not be written.
 fn answer_unwritten(
     request: &(IntegerOp, Option<RequestName>),
     called: &Called,
@@ -119,7 +119,7 @@ fn answer_unwritten(
     }
 }
 
-/// Tells a person something. Whether anybody is there to read it changes nothing about the call.
+/// Prints a message for people. A failed write does not affect the call.
 fn tell(err: &mut impl Write, text: &str) {
     writeln!(err, "{text}").unwrap_or_default();
 }

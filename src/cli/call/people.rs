@@ -1,4 +1,4 @@
-//! One operation for a person: what he is told while it is tried, and what became of it.
+//! One operation for a person: the messages while it is tried, and its outcome.
 
 use std::future::Future;
 use std::io::Write;
@@ -16,11 +16,12 @@ use crate::history::op_name;
 use crate::operation::{Answer, IntegerOp, QueueId, RequestName};
 use crate::text::shown;
 
-/// How long a person waits at most for something that he did not ask for.
+/// The longest wait for an extra read that the user did not ask for.
 const ASIDE: Duration = Duration::from_secs(1);
 
-/// Has one operation executed, under its name where it has one. Gives the answer's value, or what went wrong, in words.
-/// Says at once if no replica can be reached, and how many items went with a queue: to `err`, since scripts read the value.
+/// Executes one operation, under its name if it has one. Returns the answer's value, or a message that says what went wrong.
+/// Reports at once if no replica can be reached, and how many items a destroyed queue held. Both go to `err`, since scripts
+/// read the value.
 pub(crate) async fn execute_for_people(
     request: &(IntegerOp, Option<RequestName>),
     client: &Client,
@@ -54,7 +55,7 @@ pub(crate) async fn execute_for_people(
     (called, text)
 }
 
-/// A read that makes the answer to another call clearer; nothing where it is not answered soon.
+/// An extra read that helps explain another call's answer. None if it is not answered soon.
 async fn ask(client: &Client, action: IntegerOp) -> Option<Answered> {
     let nobody = Notify::new();
     let asking = client.call_until(action, None, nobody.notified(), |_| nobody.notify_one());
@@ -159,7 +160,7 @@ fn failed(
     explain(op_name(action), &message, unknown, failure, &called.location, client)
 }
 
-/// What went wrong with a call, why, and what became of the operation: a line each. `unknown` is what to say where that is not
+/// What went wrong with a call, why, and what became of the operation: a line each. `unknown` is what to say if that is not
 /// known.
 pub(crate) fn explain(
     op: &str,
@@ -209,7 +210,7 @@ pub(crate) fn explain(
     format!("{op} failed: {message}\n  reason   {reason}{code}{from}\n  outcome  {outcome}{hint}")
 }
 
-/// What to do where no replica can be reached.
+/// What to do if no replica can be reached.
 fn how_to_reach(client: &Client) -> String {
     if client.endpoints().any(is_dev_cluster) {
         return "start a cluster with `ftqueue cluster`, or name another with --endpoints"

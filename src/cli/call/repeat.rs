@@ -1,12 +1,12 @@
-//! How a call is repeated by its name, in words to paste: it counts once.
+//! The command line that repeats a call under its name, so that it counts once.
 
 use crate::cli::output::paste::{quoted, quoted_visibly, typed};
 use crate::client::{Called, Endpoint, Outcome};
 use crate::history::op_name;
 use crate::operation::{IntegerOp, RequestName};
 
-/// The words that get an answer again that could not be written, where there is no other way: an item that was popped is
-/// in no queue any more.
+/// The command that fetches an unwritten answer again, if there is no other way to get it: a popped item is no longer in any
+/// queue.
 pub(crate) fn words_for_answer(
     request: &(IntegerOp, Option<RequestName>),
     called: &Called,
@@ -16,8 +16,8 @@ pub(crate) fn words_for_answer(
     Some(words_by_name(std::slice::from_ref(request), name))
 }
 
-/// The words that repeat a call of unknown outcome by its name, and what was to come after it under the numbers after
-/// its own; nothing where there is nothing to repeat, or no use in it.
+/// The command that repeats a call of unknown outcome under its name, followed by the remaining calls under the next
+/// numbers. None if there is nothing to repeat, or repeating would not help.
 pub(crate) fn words_to_repeat(
     requests: &[(IntegerOp, Option<RequestName>)],
     called: &Called,

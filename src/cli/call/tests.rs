@@ -75,7 +75,7 @@ async fn people_see_the_value_alone() {
     }
 }
 
-/// Somebody who acts once he is told something.
+/// A reader that acts as soon as it gets a message.
 #[derive(Default)]
 struct Reader {
     read: Vec<u8>,
@@ -164,7 +164,7 @@ async fn a_label_that_is_given_as_an_id_is_recognised() {
         let expected = " failed: there is no queue 7; 7 is a label: its queue is 1\n";
         assert!(err.contains(expected), "{err}");
     }
-    // A machine asks what it wants to know.
+    // With `--json`, no extra read is made.
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let line = |words: &str| words.to_owned();
     let requests = unnamed(&[push]);
@@ -203,7 +203,7 @@ async fn an_answer_that_cannot_be_written_is_not_lost() {
     for (requests, client, expected, told) in [
         (&pop, &client, Exit::Unknown, repeat),
         (&pop, &silent, Exit::Unknown, repeat),
-        // That it ended well says it all: with another code a script would push for ever.
+        // Success is all that a script needs to know. With any other exit code it would push for ever.
         (&pushed, &client, Exit::Ok, "push was executed"),
     ] {
         for json in [false, true] {
@@ -219,7 +219,7 @@ async fn an_answer_that_cannot_be_written_is_not_lost() {
             assert!(err.contains(told), "{err}");
         }
     }
-    // Nobody to tell, either.
+    // The error output cannot be written either.
     let stop = pin!(pending());
     let line = |words: &str| words.to_owned();
     let top = unnamed(&[IntegerOp::Pop { queue: 2 }]);

@@ -23,7 +23,8 @@ impl Directory {
             Some(path) => path,
             None => std::env::temp_dir().join(format!("ftqueue-cluster-{}", std::process::id())),
         };
-        // Others have no business with a user's queues. A temporary one must be new: whoever made it first would own it.
+        // Other users must not read the queues. A temporary directory must be new: otherwise another user could create it
+        // first and own it.
         let made = DirBuilder::new().recursive(!temporary).mode(0o700).create(&path);
         made.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         let path = fs::canonicalize(path)?;

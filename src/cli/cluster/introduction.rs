@@ -1,4 +1,4 @@
-//! What a person is told of a cluster that serves: how to call it, and how to see it lose a replica.
+//! The introduction that a running cluster prints: how to call it, and how to watch it lose a replica.
 
 use super::directory::Directory;
 use super::process::{Process, Starter};

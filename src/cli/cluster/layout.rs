@@ -1,4 +1,4 @@
-//! Who listens where on this machine.
+//! The addresses of the replicas on this machine.
 
 use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, UdpSocket};
 
@@ -10,7 +10,7 @@ use crate::runtime::Address;
 pub(super) struct Layout {
     replicas: u8,
     base_port: u16,
-    /// Where each replica serves metrics; none where they do not.
+    /// Where each replica serves metrics; empty if they do not.
     metrics: Vec<Address>,
     /// The port of each replica's page.
     pages: Vec<u16>,
@@ -58,7 +58,7 @@ impl Layout {
         0..self.replicas
     }
 
-    /// Where the replicas serve metrics, by id; empty where they do not.
+    /// Where the replicas serve metrics, by id; empty if they do not.
     pub(super) fn metrics(&self) -> &[Address] {
         &self.metrics
     }
@@ -105,7 +105,7 @@ impl Layout {
         replicas.join(",")
     }
 
-    /// Looks whether all ports are free, now.
+    /// Checks that all ports are free right now.
     ///
     /// # Errors
     /// Names the first that is not.

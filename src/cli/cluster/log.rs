@@ -1,4 +1,4 @@
-//! What the replicas log, as a person sees it who watches the cluster.
+//! Follows the replicas' logs for the person who watches the cluster.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -15,7 +15,7 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Follows a log from its present end: before that is what an earlier run wrote.
+    /// Follows a log from its current end. What is before that belongs to an earlier run.
     ///
     /// # Errors
     /// When it can neither be read nor made.
@@ -27,7 +27,7 @@ impl Log {
 
     /// The lines that have come since the last time.
     pub(super) fn news(&mut self) -> Vec<String> {
-        // For people, so it is as good as can be had.
+        // Best effort: the output is only for people.
         (&mut self.file).take(MOST).read_to_end(&mut self.unfinished).ok();
         let end =
             self.unfinished.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
@@ -36,8 +36,8 @@ impl Log {
     }
 }
 
-/// What matters of a line to somebody who tries the cluster out: warnings, errors, and what is no line of the log, such as
-/// the last words of a process.
+/// The part of a line that matters to somebody who tries out the cluster: warnings, errors, and output that is not a log
+/// line, such as a process's last message.
 pub(super) fn matters(line: &str) -> Option<&str> {
     let mut rest = line.splitn(2, ' ');
     let (time, rest) = (rest.next()?, rest.next().unwrap_or_default().trim_start());

@@ -99,7 +99,7 @@ fn replicas(text: &str) -> Result<u8, String> {
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long replicas may take to stop before they are killed.
 const STOP_PATIENCE: Duration = Duration::from_secs(10);
-/// How long a replica that ended stays away, so that one that ends at once does not keep the machine busy.
+/// The delay before a replica is restarted, so that a crash loop does not keep the machine busy.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// How often the replicas' logs are looked at.
 const LOG_INTERVAL: Duration = Duration::from_millis(200);
@@ -137,7 +137,7 @@ pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
     let served = cluster.serve(&mut signals, &directory).await;
     let stopped = cluster.stop(&mut signals).await?;
     if !stopped || cluster.starter.log.is_some() {
-        // Else all that they can tell is that the last ones missed the first ones.
+        // Otherwise the logs would show only that the last replicas to stop missed the first ones.
         cluster.show_logs();
     }
     let exit = match served? {
@@ -156,7 +156,7 @@ pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
     Ok(exit)
 }
 
-/// Tells what happened. The terminal may be gone, and that ends nothing.
+/// Prints an event. A closed terminal is not an error.
 fn say(line: &str) {
     drop(writeln!(io::stdout(), "{line}"));
 }
@@ -195,8 +195,8 @@ impl StopSignals {
         }
     }
 
-    /// Waits until somebody loses patience: for the second Ctrl-C or SIGTERM. SIGHUP is no sign of that: the shell and the
-    /// kernel each send one when a terminal is closed, and systemd sends one with SIGTERM.
+    /// Waits for the second Ctrl-C or SIGTERM. SIGHUP does not count: the shell and the kernel each send one when a terminal
+    /// is closed, and systemd sends one with SIGTERM.
     async fn second(&mut self) {
         while self.told < 2 {
             self.signals.next().await;
@@ -212,11 +212,11 @@ struct Cluster {
     logs: Vec<Log>,
     /// Says that some process ended; not which.
     ended: Signal,
-    /// The replicas that are to be started again: when, which, and when they ended.
+    /// The replicas to restart: when, which, and when they ended.
     restarts: Vec<(Instant, u8, Instant)>,
-    /// Lines for people that take a moment to find out.
+    /// Tasks that each take a moment to produce a line for people.
     news: JoinSet<String>,
-    /// Who waits for the return of a replica, by id.
+    /// The tasks that wait for restarted replicas to serve, by id.
     returns: Vec<Option<AbortHandle>>,
 }
 
@@ -274,7 +274,7 @@ impl Cluster {
                 () = signals.next() => true,
                 _ = self.ended.recv() => false,
                 Some(line) = self.news.join_next() => {
-                    // None of a replica that ended again before it was back.
+                    // The task is aborted if its replica ends again before it serves.
                     if let Ok(line) = line {
                         say(&line);
                     }
@@ -300,7 +300,7 @@ impl Cluster {
         Ok(exit)
     }
 
-    /// Starts those again whose time has come.
+    /// Restarts the replicas whose delay is over.
     fn start_again(&mut self) -> io::Result<()> {
         let now = Instant::now();
         for (_, id, lost) in self.restarts.extract_if(.., |(at, ..)| *at <= now) {
@@ -343,7 +343,7 @@ impl Cluster {
                 tokio::time::sleep(HEALTH_INTERVAL).await;
             }
         }
-        // Somebody else may have taken a port since it was found free, and may be the one who answered.
+        // Another process may have taken a port since it was found free, and may be the one that answered.
         let all_run = self.newly_ended()?.is_empty();
         Ok(if all_run { Exit::Ok } else { refuse(Exit::Unreachable, DID_NOT_START) })
     }
@@ -359,7 +359,7 @@ impl Cluster {
         Ok(ended)
     }
 
-    /// Tells of each process that ended since the last time, and has it started again; gives how they ended.
+    /// Reports each process that has ended since the last call, and schedules its restart. Returns their exit statuses.
     fn take_ended(&mut self) -> io::Result<Vec<ExitStatus>> {
         let (now, replicas) = (Instant::now(), self.processes.len());
         let ended = self.newly_ended()?;
@@ -371,7 +371,7 @@ impl Cluster {
             let left = self.processes.iter().filter(|process| process.runs());
             let left = left.map(|process| self.starter.layout.endpoint(process.id)).collect();
             let what = events::how(id, status);
-            // Before it is back.
+            // End the wait before the replica is restarted.
             let timeout = RESTART_DELAY - HEALTH_INTERVAL;
             let admin = self.starter.certs.as_ref().map(Folder::admin).unwrap_or_default();
             self.news.spawn(events::after_loss(what, left, admin, replicas, timeout));
@@ -385,8 +385,8 @@ impl Cluster {
         Ok(ended.into_iter().map(|(_, status)| status).collect())
     }
 
-    /// Stops all processes: asks them, waits, and kills those that are left, or all when it is told once more. Says
-    /// whether each ended as it should.
+    /// Stops all processes: asks them to stop, waits, and kills the rest. A second signal kills them at once. Returns
+    /// whether all ended cleanly.
     async fn stop(&mut self, signals: &mut StopSignals) -> io::Result<bool> {
         self.processes.iter().for_each(Process::ask_to_stop);
         let all_ended = async {
@@ -415,13 +415,12 @@ impl Cluster {
     }
 }
 
-/// Whether somebody ended a replica so: it did nothing wrong, and there is nothing to look at.
+/// Whether this status means that somebody stopped or killed the replica. Then there is no fault to investigate.
 fn was_ended(status: ExitStatus) -> bool {
     status.success() || status.signal() == Some(rustix::process::Signal::KILL.as_raw())
 }
 
-/// Whether a replica that ended so may serve when it is started again. With some codes it says that a person has to look
-/// at something first.
+/// Whether a restart can help after this exit status. Some codes mean that an operator must look at something first.
 fn may_run_again(status: ExitStatus) -> bool {
     let hopeless = Exit::Usage.code()..=Exit::Damaged.code();
     status.code().is_none_or(|code| !hopeless.contains(&u8::try_from(code).unwrap_or(0)))

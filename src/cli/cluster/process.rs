@@ -16,7 +16,7 @@ use crate::cli::secure::folder::Folder;
 pub(super) struct Starter {
     /// The program that has the `serve` command.
     pub program: PathBuf,
-    /// Who listens where.
+    /// The replicas' addresses.
     pub layout: Layout,
     /// The cluster key, 64 hex digits: by the environment, since anyone may list a process's arguments.
     pub key: String,
@@ -28,7 +28,7 @@ pub(super) struct Starter {
     pub directory: PathBuf,
     /// The memory of each, in bytes.
     pub memory: u64,
-    /// What they log, where that is not the default.
+    /// What they log, if that is not the default.
     pub log: Option<String>,
 }
 
@@ -36,7 +36,7 @@ pub(super) struct Starter {
 pub(super) struct Process {
     /// The replica.
     pub id: u8,
-    /// The process's id, which is another's once it has ended.
+    /// The process id. The system can reuse it once the process has ended.
     pub pid: u32,
     child: Child,
     /// How it ended, once it has.
@@ -102,7 +102,7 @@ impl Starter {
 }
 
 impl Process {
-    /// Looks whether the process has ended; tells it once.
+    /// Checks whether the process has ended. Returns its status only once.
     ///
     /// # Errors
     /// When the operating system cannot say.
@@ -119,7 +119,7 @@ impl Process {
         self.ended.is_none()
     }
 
-    /// Asks it to stop. One that has just ended needs no asking.
+    /// Asks it to stop. It is no error if the process has just ended.
     pub(super) fn ask_to_stop(&self) {
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
         if let (true, Some(pid)) = (self.runs(), pid) {

@@ -132,8 +132,8 @@ fn trimmed(flag: &Arg, value: &OsStr) -> OsString {
     }
 }
 
-/// The items of a list, without blanks around them and without empty ones. A list with nothing else is given back whole, so that
-/// it is refused and does not turn into the default.
+/// The items of a list, without blanks around them and without empty ones. A list with nothing else is returned unchanged,
+/// so that it is refused and does not turn into the default.
 pub(crate) fn list(text: &str, delimiter: char) -> Vec<&str> {
     let items: Vec<_> =
         text.split(delimiter).map(str::trim).filter(|item| !item.is_empty()).collect();

@@ -7,13 +7,13 @@ use crate::cli::serve::secret;
 
 /// How the names of all settings begin.
 const PREFIX: &str = "FTQUEUE_";
-/// How the names begin of what `ftqueue work` tells its commands of an item, and of its headers.
+/// The prefixes of the variables in which `ftqueue work` passes an item and its headers to a command.
 pub(in crate::cli) const ITEM: &str = "FTQUEUE_ITEM_";
 /// See [`ITEM`].
 pub(in crate::cli) const HEADER: &str = "FTQUEUE_HEADER_";
-/// What the files in `deploy` read, and what `cargo run` sets since `build.rs` does.
+/// Variables that the files in `deploy` read, or that `cargo run` sets because `build.rs` does.
 const OF_OTHERS: [&str; 3] = ["FTQUEUE_BINARY", "FTQUEUE_IMAGE", "FTQUEUE_VERSION"];
-/// How similar two names are, of 1, if one is taken for the other misspelt: as clap does with flags.
+/// The similarity, from 0 to 1, at which a name counts as a misspelling of another. clap uses the same for flags.
 const SIMILAR: f64 = 0.7;
 
 /// A warning for each of these names that no command reads.

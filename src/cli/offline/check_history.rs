@@ -1,4 +1,4 @@
-//! `ftqueue check-history`: whether what callers were answered can be the answers of a correct service.
+//! `ftqueue check-history`: checks a recorded call history for linearizability.
 
 use std::fs::File;
 use std::io::{self, BufReader, Write as _};
@@ -47,11 +47,11 @@ pub(crate) struct CheckHistoryArguments {
     json: bool,
 }
 
-/// What the checks came to.
+/// The result of all checks.
 #[derive(Serialize)]
 struct Verdict<'a> {
     calls: usize,
-    /// Of those: how many are known to be executed, not to be, and neither.
+    /// Of those, how many were executed, were not executed, or have an unknown outcome.
     executed: usize,
     not_executed: usize,
     unknown: usize,

@@ -39,10 +39,10 @@ pub(crate) struct InspectArguments {
     json: bool,
 }
 
-/// How often a log is read again whose files go meanwhile.
+/// How many times a log is read if its files disappear during the read.
 const LOOKS: u32 = 5;
 
-/// Why there is nothing to tell, for people, and the exit code that says it.
+/// Why the inspection failed: the exit code, and a message for people.
 type Refused = (Exit, String);
 
 /// Runs the command.
@@ -109,7 +109,7 @@ fn inspect_log(
     let folder = Folder::new(&arguments.path);
     let mut scanned = scan(&folder, None, &mut print);
     for _ in 0..LOOKS {
-        // Files of a replica that runs go when a snapshot takes their place, perhaps after the look at their names.
+        // A running replica deletes files when a snapshot replaces them, possibly after they were listed here.
         let gone = matches!(&scanned, Err(Error::Failed { source, .. }) if source.kind() == io::ErrorKind::NotFound);
         if !gone || arguments.entries {
             break;

@@ -1,4 +1,4 @@
-//! `ftqueue recover`: an operator's word that what a disk lost is lost.
+//! `ftqueue recover`: lets an operator accept the loss of data on a disk.
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -77,21 +77,21 @@ pub(crate) struct RecoverArguments {
     output: OutputArguments,
 }
 
-/// What came of it.
+/// The result of a recovery.
 enum Recovered {
-    /// So much can be read; nothing was changed.
+    /// This much can be read. Nothing was changed.
     Readable { held: Box<Snapshot> },
-    /// The log is sound, and what says whose it is is not; nothing was changed.
+    /// The log is intact, but the file that names its owner is not. Nothing was changed.
     OwnerUnwritten,
-    /// What can be read is all that counts from now on.
+    /// The loss was accepted: from now on only what could be read counts.
     Accepted { held: Box<Snapshot> },
-    /// The log is sound; the file that says whose it is was not, and is rewritten.
+    /// The log is intact. The file that names its owner was not, and has been rewritten.
     OwnerWritten,
     /// There is nothing to do.
     NotLost(DiskState),
 }
 
-/// Why there was none.
+/// Why a recovery failed.
 enum Failure {
     Storage(storage::Error),
     /// Nothing says whose directory it is.
@@ -125,7 +125,7 @@ pub(crate) fn run(arguments: &RecoverArguments) -> io::Result<Exit> {
     Ok(exit)
 }
 
-/// What came of it, for people and for machines; or why there is nothing to do.
+/// The result, for people and for machines; or why there is nothing to do.
 fn tell(owner: &Owner, recovered: &Recovered) -> Result<(String, Value), &'static str> {
     let Owner { cluster, replica } = owner;
     let whose = format!("replica {} of cluster {cluster}", replica.0);
@@ -233,7 +233,7 @@ fn recover(arguments: &RecoverArguments) -> Result<(Owner, Recovered), Failure> 
         let readable = loss.map(|loss| Recovered::Readable { held: Box::new(loss.into_held()) });
         return Ok((owner, readable.unwrap_or(Recovered::OwnerUnwritten)));
     }
-    // In an earlier tenure, the next start would take the disk for that of another machine.
+    // With an earlier generation, the next start would mistake the disk for another machine's.
     let generation = match &loss {
         _ if found => last.generation(),
         Some(loss) => loss.held().generation_of(owner.replica),
@@ -244,7 +244,7 @@ fn recover(arguments: &RecoverArguments) -> Result<(Owner, Recovered), Failure> 
         }
     };
     let last = last.max(Incarnation::first_of(generation));
-    // First: a start that finds nobody's directory does not trust what is in it.
+    // This comes first: a start does not trust the contents of a directory without an owner.
     let incarnation = directory.begin_incarnation(&owner, last, unix_milliseconds())?;
     let recovered = match loss {
         Some(loss) => Recovered::Accepted { held: Box::new(loss.accept(incarnation)?) },

@@ -227,9 +227,9 @@ fn read_all(
 
 /// The log of a cluster that begins with these queues.
 ///
-/// Its first view's number is the backup's: of two logs whose entries have one number and one view, replicas believe
-/// that they are the same. So they are only if both are from the same backup, and no cluster that began with nothing,
-/// whose views are numbered from 1, has such an entry.
+/// The first view's number is derived from the backup's checksum. Replicas assume that entries with the same number and view
+/// are identical. With this view number, that happens only for logs from the same backup. A cluster that began empty numbers
+/// its views from 1, so it has no such entry.
 fn replacement(queues: Queues, check: [u8; 16]) -> Replacement {
     let [one, two, three, four, ..] = check;
     let round = u64::from(u32::from_be_bytes([one, two, three, four])) + (1 << 32);
@@ -237,8 +237,8 @@ fn replacement(queues: Queues, check: [u8; 16]) -> Replacement {
         .make_replacement()
 }
 
-/// What comes next if the replicas have their settings in their environment, as the compose file gives them: there only the
-/// cluster's name changes.
+/// The next steps if the replicas get their settings from the environment, as in the compose file. Then only the cluster's
+/// name changes.
 fn settings_lines(arguments: &RestoreArguments) -> String {
     let name = &arguments.cluster_name;
     format!(
@@ -248,7 +248,7 @@ fn settings_lines(arguments: &RestoreArguments) -> String {
     )
 }
 
-/// The line that starts the replica, but for what the backup cannot know.
+/// The command that starts the replica, except for what the backup cannot know.
 fn serve_line(arguments: &RestoreArguments) -> String {
     let RestoreArguments { data, id, cluster_name, .. } = arguments;
     let program = std::env::current_exe().map_or_else(|_| "ftqueue".to_owned(), |it| typed(&it));

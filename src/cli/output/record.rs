@@ -1,4 +1,4 @@
-//! A call as JSON: what `--json` prints, in the words of histories.
+//! A call as JSON: what `--json` prints, with the field names of histories.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -22,11 +22,11 @@ pub(crate) struct CallRecord<'a> {
     error: Option<FailureRecord<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     sequence: Option<u64>,
-    /// Of what has a name.
+    /// Set for named requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     duplicate: Option<bool>,
     endpoint: &'a str,
-    /// Which replica it was, where the endpoint is a name that has several addresses.
+    /// Which replica it was, if the endpoint is a name that has several addresses.
     #[serde(skip_serializing_if = "Option::is_none")]
     address: Option<SocketAddr>,
 }
@@ -56,7 +56,7 @@ impl<'a> CallRecord<'a> {
     }
 }
 
-/// The place in the order of all operations of one that is known to be executed.
+/// The operation's sequence, if it is known to have been executed.
 pub(crate) fn sequence(result: &Result<Answered, Failure>) -> Option<u64> {
     match result {
         Ok(answered) => Some(answered.sequence),

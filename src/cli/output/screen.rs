@@ -3,8 +3,8 @@
 /// The width that every terminal has.
 pub(crate) const WIDTH: u16 = 80;
 
-/// A paragraph in lines of that width. Words that are longer have a line of their own. What a replica said may be part of
-/// it, so nothing but letters gets through.
+/// A paragraph in lines of that width. Words that are longer have a line of their own. It can contain text from a replica,
+/// so control characters are removed.
 pub(crate) fn wrapped(paragraph: &str) -> String {
     let mut lines = vec![String::new()];
     for word in paragraph.split_whitespace() {

@@ -83,7 +83,7 @@ pub(super) async fn receive(arguments: ReceiveArguments) -> io::Result<Exit> {
     }
     for item in items {
         if let Err(error) = write(&item, output.json) {
-            // Nobody knows of this item: others can have it at once. If that fails, they get it when its lease ends.
+            // No reader got this item, so release it at once. If that fails, other workers get it when its lease ends.
             drop(caller.client.release(&[item.lease], Release::untried()).await);
             tell(&format!("item {} could not be written, and is given back", item.id));
             return Err(error);

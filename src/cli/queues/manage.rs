@@ -13,7 +13,7 @@ use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, ItemState, QueueUpdate, Remove};
 use crate::operation::work::limits::MAX_IDS;
 
-/// How many items a call touches at most: where it touched as many, there may be more.
+/// The most items that one call touches. If a call reaches this number, there may be more.
 const MOST: u32 = 1_000;
 
 /// A queue, and how it is called.
@@ -121,7 +121,7 @@ pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
             return Ok(exit);
         }
     }
-    // Leased ones come last: what is handed out meanwhile is found there.
+    // Leased items come last, so that items handed out meanwhile are still found.
     let states = ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one));
     interruptible(remove(&queue, states.map(Chosen::State))).await
 }

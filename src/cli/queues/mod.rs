@@ -125,7 +125,7 @@ async fn interruptible(calls: impl Future<Output = io::Result<Exit>>) -> io::Res
     }
 }
 
-/// Who makes a command's calls, and for whom the output is.
+/// The client that makes a command's calls, and the output format.
 struct Caller {
     client: Client,
     json: bool,
@@ -179,7 +179,7 @@ fn print(record: &impl Serialize) -> io::Result<()> {
     writeln!(io::stdout(), "{line}")
 }
 
-/// Tells a person something. Whether anybody is there to read it changes nothing about the calls.
+/// Prints a message for people. A failed write does not affect the calls.
 fn tell(text: &str) {
     writeln!(io::stderr(), "{text}").unwrap_or_default();
 }

@@ -6,7 +6,7 @@ use super::{Caller, named, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Client, QueueInfo, QueueUpdate};
 
-/// How similar two names are, of 1, if one is taken for the other misspelt: as clap does with flags.
+/// The similarity, from 0 to 1, at which a name counts as a misspelling of another. clap uses the same for flags.
 const SIMILAR: f64 = 0.7;
 /// How many pages of names are compared, of 1,000 each.
 const PAGES: usize = 10;
@@ -14,7 +14,7 @@ const PAGES: usize = 10;
 /// Changes the settings of a queue that exists. `Client::update_queue` would make one.
 ///
 /// # Errors
-/// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.
+/// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
 pub(super) async fn set(
     client: &Client,
     queue: &str,

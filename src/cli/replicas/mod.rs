@@ -68,7 +68,7 @@ enum Action {
 /// Why the command did not get what it wanted.
 struct Stopped {
     exit: Exit,
-    /// The replica's reason, or one of this side.
+    /// The replica's reason, or a local one.
     reason: String,
     message: String,
 }

@@ -30,7 +30,7 @@ type Ended = io::Result<Result<(), Stopped>>;
 impl Ask for SetReplicasRequest {
     type Answer = u64;
 
-    /// The number of the configuration does what a name would.
+    /// The configuration's number makes the call idempotent, as a request name would.
     fn is_named(&self) -> bool {
         false
     }
@@ -102,7 +102,7 @@ async fn follow(
     let mut lines = Lines { output, last: String::new(), at: Instant::now() };
     let (mut seen, mut progressed, mut has_advised) = (String::new(), Instant::now(), false);
     loop {
-        // A replica that is behind still tells the list before.
+        // A replica that is behind still reports the previous list.
         let known = watch.look().await.ok().map(|known| known.configuration);
         let known = known.filter(|known| known.number >= number);
         if let Some(known) = &known {

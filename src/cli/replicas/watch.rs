@@ -32,7 +32,7 @@ impl Watch {
     /// The latest list that any replica knows.
     ///
     /// # Errors
-    /// Why none told one.
+    /// Why no replica reported a list.
     pub(super) async fn look(&mut self) -> Result<Known, Stopped> {
         let (mut told, mut failures) = (Vec::new(), Vec::new());
         for (endpoint, answer) in ask_all(self.given.clone(), &self.credentials).await {

@@ -1,4 +1,4 @@
-//! The gRPC address that a replica tells the others, and they their clients.
+//! The gRPC address that a replica advertises to the other replicas, which pass it on to their clients.
 
 use std::net::SocketAddr;
 

@@ -1,5 +1,5 @@
-//! The log of a replica: lines on standard error, written by a thread of its own. Whoever reads them may stall, as a log
-//! collector does that hangs, and no replica waits for that: past so many lines the rest is lost.
+//! A replica's log: lines on standard error, written by a separate thread. The reader can stall, as a hung log collector
+//! does, and the replica must not wait for it. So once the buffer is full, further lines are dropped.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{Mutex, PoisonError, mpsc};
@@ -85,8 +85,8 @@ fn names_span(part: &str) -> bool {
     part.contains('[')
 }
 
-/// Logs from now on what passes the filter. A line that cannot be written, since the disk is full or whoever read it is
-/// gone, is lost, and nothing else is: to say so on standard error would fail as the line did, and end the replica.
+/// Starts logging what passes the filter. A line that cannot be written, because the disk is full or the reader is gone, is
+/// silently dropped. Reporting that on standard error would fail in the same way, and end the replica.
 ///
 /// # Errors
 /// Says what is wrong with the filter, or that there is a log already.
@@ -111,14 +111,14 @@ pub(super) fn begin(filter: &str, format: Format) -> Result<(), String> {
         .map_err(|error| format!("no log: {error}"))
 }
 
-/// Waits until all lines are written, a second at most: before the process ends.
+/// Waits up to a second for all lines to be written. Call it before the process ends.
 pub(in crate::cli) fn end() {
     let writer = WRITER.lock().unwrap_or_else(PoisonError::into_inner).take();
     // If the log is stalled, the guard says so on standard output, which can be the same stalled pipe.
     with_timeout(move || drop(writer));
 }
 
-/// Writes a line without the log, before the process ends. Nobody may be there to read it; the exit code tells it, too.
+/// Writes a last line directly, bypassing the log. If the write fails, the exit code still reports the failure.
 pub(in crate::cli) fn say_last(line: String) {
     with_timeout(move || drop(writeln!(io::stderr(), "{line}")));
 }

@@ -33,7 +33,7 @@ impl FromStr for Members {
             }
         }
         let members = Self(members);
-        // Their number first, then their ids. Any id will do to ask.
+        // Check their number first, then their ids. Any member's id will do as the local one.
         Config::new(ReplicaId(0), members.0.len())?;
         Config::with_list(members.0[0].0, members.texts())?;
         Ok(members)
@@ -78,7 +78,7 @@ mod tests {
             let error = text.parse::<Members>().unwrap_err();
             assert!(error.contains(reason), "{text}: {error}");
         }
-        // The last is every id that there can be.
+        // 256 is the number of all possible ids.
         for count in [11, 256] {
             let many: Vec<_> = (0..count).map(|id| format!("{id}=a:{}", id + 1)).collect();
             let error = many.join(",").parse::<Members>().unwrap_err();

@@ -36,8 +36,8 @@ use crate::types::{Incarnation, ReplicaId};
 use crate::watched::{Watcher, Watching};
 use crate::wire::{ClusterId, ClusterKey};
 
-/// Runs a replica until it is told to stop. The log begins with the warnings, unless it was another `ftqueue` that started
-/// the replica, and gave them itself.
+/// Runs a replica until it is told to stop. The log begins with the warnings, unless another `ftqueue` started the replica
+/// and has already printed them.
 pub(crate) fn run(arguments: ServeArguments, warnings: &[String]) -> Exit {
     let warnings = if arguments.stop_with_stdin { &[] } else { warnings };
     let log_format = arguments.log_format;
@@ -101,7 +101,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         let owner = Owner { cluster: arguments.cluster_name, replica: config.id };
         let (last, distrusted) = match directory.last_incarnation(&owner) {
             Ok(last) => (last, None),
-            // There are others to ask what it held.
+            // The other replicas can supply what the directory held.
             Err(damage @ storage::Error::Damaged { .. }) if config.replicas > 1 || config.joins => {
                 let told = directory.owner_and_last_incarnation();
                 (told.map_or(Incarnation(0), |(_, last)| last), Some(damage))
@@ -109,7 +109,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             Err(error) => return Err(error.into()),
         };
         if distrusted.is_some() {
-            // Before the directory looks as if all were well.
+            // Mark it before a new incarnation makes the directory look intact.
             storage::distrust(&mut directory.folder()).map_err(|source| {
                 let path = directory.path().to_owned();
                 storage::Error::Failed { doing: "marking what is in", path, source }
@@ -140,7 +140,8 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         let stop_with_stdin = arguments.stop_with_stdin;
         let ended =
             run_until_told(start, sockets, backups, security, key, memory, stop_with_stdin).await;
-        // The next start is after that one. But a later tenure is another machine's, or must begin with a lost disk.
+        // The next start must get a higher incarnation than that one. But a later generation belongs to another machine, or
+        // must begin with a lost disk.
         if let Err(Failure::Outlived(incarnation)) = &ended
             && incarnation.generation() == directory.owner_and_last_incarnation()?.1.generation()
         {
@@ -180,7 +181,7 @@ async fn read_at_hangups(mut hangups: Signal, files: Option<Watching>) {
     }
 }
 
-/// The wall clock, for the incarnation's sake only; zero before 1970.
+/// The wall clock, used only to number incarnations; zero before 1970.
 pub(super) fn unix_milliseconds() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)

@@ -24,7 +24,7 @@ const CLOSE_TIME: Duration = Duration::from_secs(1);
 /// The exit code of a process that panicked, as Rust has it.
 const PANICKED: i32 = 101;
 
-/// Runs the replica and its API until a signal comes, and then ends both: calls first, connections after.
+/// Runs the replica and its API until a signal arrives. Then ends the calls first, and the connections after them.
 pub(super) async fn run_until_told(
     start: Start,
     sockets: Sockets,
@@ -51,7 +51,8 @@ pub(super) async fn run_until_told(
         signal = signals.next() => {
             info!(signal, "stopped before the log was read");
             logs::end();
-            // At once, with the lock on the directory: the log is still being read, and tidied up, which may end anywhere.
+            // Exit at once, while the directory is still locked. The log is still being read and cleaned up, which is safe
+            // to interrupt anywhere.
             std::process::exit(0);
         }
     };
@@ -116,13 +117,13 @@ pub(super) async fn run_until_told(
     }
 }
 
-/// Waits for the event loop, which bounds its own end but for the disk's, and a little for the connections.
+/// Waits for the event loop, and then briefly for the connections. The loop bounds its own shutdown, except for disk I/O.
 async fn end<A>(
     mut ring: JoinHandle<Result<(), runtime::Failure>>,
     api: JoinHandle<A>,
     durability: Durability,
 ) -> Result<(), Failure> {
-    // The bound is the event loop's; this one holds if that fails to keep it.
+    // The event loop has its own time limit. This one is the fallback if the loop fails to keep it.
     match (tokio::time::timeout(DRAIN_TIME + CLOSE_TIME, &mut ring).await, durability) {
         (Ok(ended), _) => joined(ended)?,
         (Err(_), Durability::Fsync) => {
@@ -152,8 +153,9 @@ fn ended_early<E: std::fmt::Display>(
     }
 }
 
-/// A task's result. A panic in a task is a broken invariant: it ends the process, at once. To unwind from here would wait for
-/// all that still runs, such as a look-up of a name that hangs, and those who watch the process would take it for well.
+/// A task's result. A panic in a task means a broken invariant, and ends the process at once. Unwinding from here would wait
+/// for everything that still runs, such as a hung name lookup, and a supervisor would consider the process healthy
+/// meanwhile.
 fn joined<T>(ended: Result<T, JoinError>) -> T {
     ended.unwrap_or_else(|_| {
         logs::end();
@@ -161,10 +163,10 @@ fn joined<T>(ended: Result<T, JoinError>) -> T {
     })
 }
 
-/// The end of standard input; never, where it is not to be watched.
+/// Completes at the end of standard input; never, unless it is `watched`.
 async fn stdin_ended(watched: bool) {
     if watched {
-        // An error means that nothing more comes: the end too.
+        // An error means that no more input comes, so it counts as the end.
         stdin::ended().await.unwrap_or_default();
     } else {
         std::future::pending().await
@@ -172,7 +174,7 @@ async fn stdin_ended(watched: bool) {
 }
 
 async fn told_to_stop(mut stopping: watch::Receiver<bool>) {
-    // An error means that nobody is left to tell: that is a stop too.
+    // An error means that the sender is gone, which also counts as a stop.
     stopping.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
 }
 
@@ -180,7 +182,7 @@ async fn told_to_stop(mut stopping: watch::Receiver<bool>) {
 mod tests {
     use super::*;
 
-    /// An event loop that waits for its disk as long as this, and connections that are closed.
+    /// Shuts down with an event loop that waits this long for its disk, and with connections that are already closed.
     async fn end_with_disk_that_takes(time: Duration, durability: Durability) -> bool {
         let ring = tokio::spawn(async move {
             tokio::time::sleep(time).await;

@@ -21,7 +21,7 @@ const KEY_ID: u8 = 0;
 pub(in crate::cli) struct Secrets([u8; BYTES], Option<[u8; BYTES]>);
 
 impl Secrets {
-    /// What is known to all is no secret: it makes sealed datagrams checked for damage, and nothing more.
+    /// A key that everybody knows is no secret. Sealing with it only detects corrupt datagrams.
     pub(in crate::cli) const WELL_KNOWN: Self = Self(*b"ftqueue's well-known development", None);
 
     /// Reads one or two lines of 64 hexadecimal digits.

@@ -1,4 +1,4 @@
-//! The TCP ports of a replica. They are taken at the start, and listen only once it can answer.
+//! The TCP ports of a replica. They are bound at the start, and listen only once it can answer.
 
 use std::io;
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use crate::runtime::Address;
 /// How many connections may wait to be accepted.
 const BACKLOG: u32 = 1_024;
 
-/// Where the process is called. Until it can answer, those who connect are refused, and try another replica at once.
+/// The process's bound sockets. Until it can answer, connections are refused, so callers try another replica at once.
 pub(super) struct Sockets {
     /// For the monitor: the cluster's name, and the seconds between two values of a history.
     pub(super) cluster: String,
@@ -22,7 +22,7 @@ pub(super) struct Sockets {
     pub(super) metrics: Option<Socket>,
 }
 
-/// An address that was taken, and what is to be served on it.
+/// A bound address, and what will be served on it.
 pub(super) struct Socket {
     what: &'static str,
     address: Address,
@@ -35,13 +35,13 @@ impl Socket {
         !self.bound.local_addr().is_ok_and(|local| local.ip().to_canonical().is_loopback())
     }
 
-    /// The address as it is, with the port that the system chose if it was left to it.
+    /// The bound address, with the port that the system chose if none was given.
     pub(super) fn local(&self) -> String {
         self.bound.local_addr().map_or_else(|_| self.address.to_string(), |local| local.to_string())
     }
 }
 
-/// Takes the first address that can be taken, IPv4 ones first, as most callers do.
+/// Binds the first address that can be bound. IPv4 comes first, as it does for most callers.
 pub(super) async fn bind(what: &'static str, address: &Address) -> Result<Socket, Failure> {
     let cannot = |error| cannot_serve(what, address, &error);
     let mut found = address.resolve().await.map_err(cannot)?;
@@ -68,7 +68,7 @@ fn cannot_serve(what: &str, address: &Address, error: &io::Error) -> Failure {
     Failure::Start(format!("{what} cannot be served on {address}: {error}"))
 }
 
-/// From now on those who connect are heard. Somebody else may have begun that on the same address meanwhile.
+/// Starts listening. This can fail if another process has begun to listen on the same address meanwhile.
 pub(super) fn listen(Socket { what, address, bound }: Socket) -> Result<TcpListener, Failure> {
     bound.listen(BACKLOG).map_err(|error| cannot_serve(what, &address, &error))
 }

@@ -26,7 +26,7 @@ pub(super) struct Lines {
     read: mpsc::Receiver<io::Result<Option<String>>>,
 }
 
-/// The longest line that is read from a pipe, in bytes: some 3,000 items.
+/// The longest line that is read from a pipe, in bytes: about 3,000 items.
 const MAX_LINE: u64 = 64 * 1024;
 
 impl Lines {

@@ -51,9 +51,9 @@ pub(crate) async fn run(arguments: ShellArguments) -> io::Result<Exit> {
     converse(&arguments.connection, lines, signal, &mut io::stdout(), &mut io::stderr()).await
 }
 
-/// Executes line after line. At a terminal a failure is the person's business; from a pipe it decides the exit code. A
-/// `signal`, which gives its number, ends the call that is under way with what is known by then, and the shell; at a
-/// terminal an interrupt ends the call alone.
+/// Executes line after line. A failure sets the exit code only if the input is a pipe, not at a terminal. `signal` yields a
+/// signal's number. A signal ends the call in flight, which reports what is known by then, and ends the shell. At a terminal
+/// an interrupt ends only the call.
 async fn converse(
     connection: &ConnectionArguments,
     mut lines: Lines,
@@ -115,7 +115,7 @@ async fn converse(
     Ok(first_failure.filter(|_| !interactive).unwrap_or(Exit::Ok))
 }
 
-/// Has operations executed, up to the first that fails; prints what came of each. Breaks off where nobody will see that.
+/// Executes operations up to the first failure, and prints each result. Stops early if the output cannot be written.
 async fn execute_all(
     requests: &[(IntegerOp, Option<RequestName>)],
     client: &Client,
@@ -144,7 +144,7 @@ async fn execute_all(
                 writeln!(err, "{text}")?;
                 if let Some(words) = words_to_repeat(&requests[done..], &called) {
                     writeln!(err, "  repeat   {words}")?;
-                    // That line has the numbers from this call's on.
+                    // The printed command uses this call's number and those after it.
                     client.leave_name();
                 }
                 return Ok(ControlFlow::Continue(Exit::of_failure(failure)));
@@ -203,7 +203,7 @@ mod tests {
             timeout: Duration::from_secs(5),
         };
         let lines = Lines::of("pop 1\npop 1\n".as_bytes());
-        // There is no room in it.
+        // The output buffer has no space.
         let (mut out, mut err): (&mut [u8], _) = (&mut [], Vec::new());
         let exit = converse(&connection, lines, async || pending().await, &mut out, &mut err);
         assert_eq!(exit.await.unwrap(), Exit::Unknown);

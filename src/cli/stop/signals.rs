@@ -47,8 +47,8 @@ impl Signals {
 
 /// Has the signals end this process until the command handles them itself.
 ///
-/// The kernel does that for all processes but number 1, which ignores what it does not handle. In a container each command
-/// can be number 1.
+/// The kernel does that for all processes except PID 1, which ignores what it does not handle. In a container each command
+/// can be PID 1.
 ///
 /// # Errors
 /// When the system refuses.

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 /// Watches standard input from now on; what is returned is ready when it ends. What comes before the end is ignored.
 ///
-/// Reading blocks, and cannot be called off: the thread that does it ends with the process.
+/// Reading blocks, and cannot be cancelled: the thread that does it ends with the process.
 pub(crate) fn ended() -> oneshot::Receiver<()> {
     let (end, ended) = oneshot::channel();
     std::thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! The calls of `Queues` as a client's tries make them: which have names, and which can be tried again without one.
+//! The calls of `Queues` as single tries: which have request names, and which can be retried without one.
 
 use std::time::Duration;
 
@@ -56,8 +56,8 @@ macro_rules! named {
     };
 }
 
-/// A call without a name. Whether it can be tried again though it may have been executed is said of each. `new` names what
-/// a request has that an older replica would ignore.
+/// A call without a name. Each says whether it can be retried after it may have been executed. `new` names what a request
+/// has that an older replica would ignore.
 macro_rules! nameless {
     ($request:ident, $response:ident, $method:literal, repeatable: $is_repeatable:literal
         $(, wait: $wait:ident)? $(, new: $new:ident)?) => {
@@ -121,14 +121,14 @@ impl Ask for PushRequest {
 
 named!(CommitRequest, CommitResponse, "Commit");
 named!(AckRequest, AckResponse, "Ack");
-// No item is lost if an answer is: its lease ends by itself, and the item is handed out again.
+// A lost answer loses no item: the lease ends by itself, and the item is handed out again.
 nameless!(ReceiveRequest, ReceiveResponse, "Receive", repeatable: true, wait: wait_of);
-// Twice is as good as once.
+// Renewing is idempotent.
 nameless!(RenewRequest, RenewResponse, "Renew", repeatable: true);
 nameless!(SetQueueRequest, SetQueueResponse, "SetQueue", repeatable: true, new: policy);
 nameless!(SetScheduleRequest, SetScheduleResponse, "SetSchedule", repeatable: true);
 nameless!(DeleteScheduleRequest, DeleteScheduleResponse, "DeleteSchedule", repeatable: true);
-// What was released has another lease when it is handed out again, so the second try finds nothing to release.
+// A released item has another lease when it is handed out again, so the second try finds nothing to release.
 nameless!(ReleaseRequest, ReleaseResponse, "Release", repeatable: true);
 // Between two tries somebody may make a queue of the same name.
 nameless!(DeleteQueueRequest, DeleteQueueResponse, "DeleteQueue", repeatable: false);
@@ -136,7 +136,7 @@ nameless!(ListQueuesRequest, ListQueuesResponse, "ListQueues", repeatable: true)
 nameless!(ListItemsRequest, ListItemsResponse, "ListItems", repeatable: true);
 nameless!(GetItemRequest, GetItemResponse, "GetItem", repeatable: true);
 nameless!(ListSchedulesRequest, ListSchedulesResponse, "ListSchedules", repeatable: true);
-// The second try would do it to other items, or count none.
+// A second try would affect other items, or count none.
 nameless!(RemoveItemsRequest, RemoveItemsResponse, "RemoveItems", repeatable: false, new: key);
 nameless!(RetryItemsRequest, RetryItemsResponse, "RetryItems", repeatable: false);
 

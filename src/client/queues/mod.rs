@@ -52,9 +52,9 @@ impl Client {
     /// An item that is skipped because of its [key](NewJob::key) has the id 0.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_AT_LIMIT`, `ITEMS_FULL` or `QUEUES_FULL` if there is no room. Options such as a
-    /// delay are never ignored: until all replicas know them, the reason is `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`. A delay or
-    /// a ttl fails with `CLOCKS_DIFFER` while the replicas disagree about the time.
+    /// A [`CallError`]; its reason is `QUEUE_AT_LIMIT`, `ITEMS_FULL` or `QUEUES_FULL` if there is no capacity left. Options
+    /// such as a delay are never ignored: until all replicas know them, the reason is `METHOD_UNKNOWN` or
+    /// `UPGRADE_UNDER_WAY`. A delay or a ttl fails with `CLOCKS_DIFFER` while the replicas disagree about the time.
     pub async fn send_jobs<I: Into<NewJob>>(
         &self,
         queue: &str,
@@ -69,7 +69,7 @@ impl Client {
     /// work again, or the item was removed. Counts once, however often it is tried.
     ///
     /// # Errors
-    /// A [`CallError`], as of each call.
+    /// A [`CallError`], as for any call.
     pub async fn ack(&self, leases: &[u64]) -> Result<Answered<Vec<u64>>, CallError> {
         self.call(ack(leases)).await.typed(|answer| Some(answer.lost))
     }
@@ -77,7 +77,7 @@ impl Client {
     /// Starts leases again (up to 100), for `lease` or as long as at first. Gives those that no longer count: stop that work.
     ///
     /// # Errors
-    /// A [`CallError`], as of each call.
+    /// A [`CallError`], as for any call.
     pub async fn renew(
         &self,
         leases: &[u64],
@@ -91,7 +91,7 @@ impl Client {
     /// this very call released are among them.
     ///
     /// # Errors
-    /// A [`CallError`], as of each call.
+    /// A [`CallError`], as for any call.
     pub async fn release(
         &self,
         leases: &[u64],
@@ -106,8 +106,8 @@ impl Client {
     /// Changes a queue's settings and policy, all or none, and gives the queue as it is then. Makes the queue if there is none.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUES_FULL` if there is no room. Until all replicas know policies, an update with one
-    /// fails with `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`.
+    /// A [`CallError`]; its reason is `QUEUES_FULL` if there is no capacity left. Until all replicas know policies, an
+    /// update with one fails with `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`.
     pub async fn update_queue(
         &self,
         queue: &str,
@@ -127,11 +127,11 @@ impl Client {
         called.typed(|answer| answer.queue.map(QueueInfo::from))
     }
 
-    /// Deletes a queue with its schedules and all its items, leased ones too. Not tried again where it may have been executed: somebody could
-    /// have made the queue again.
+    /// Deletes a queue with its schedules and all its items, leased ones too. Not tried again if it may have been executed:
+    /// somebody could have made the queue again.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
     pub async fn delete_queue(&self, queue: &str) -> Result<Answered<()>, CallError> {
         let request = DeleteQueueRequest { queue: queue.to_owned() };
         self.call(request).await.typed(|_| Some(()))
@@ -141,7 +141,7 @@ impl Client {
     /// before ended (its `next`).
     ///
     /// # Errors
-    /// A [`CallError`], as of each call.
+    /// A [`CallError`], as for any call.
     pub async fn describe_queues(
         &self,
         prefix: &str,
@@ -160,7 +160,7 @@ impl Client {
     /// before ended (its `next`). Changes nothing.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
     pub async fn list_jobs(
         &self,
         queue: &str,
@@ -210,10 +210,10 @@ impl Client {
         self.call(request).await.typed(|answer| Some(answer.removed))
     }
 
-    /// Removes items, leased ones too, and gives their number. Not tried again where it may have been executed.
+    /// Removes items, leased ones too, and gives their number. Not tried again if it may have been executed.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
     pub async fn remove_items(
         &self,
         queue: &str,
@@ -229,10 +229,10 @@ impl Client {
     }
 
     /// Makes dead items ready, and gives their number; their attempts count from 0. Those with these ids, up to 100; without
-    /// ids the first 1,000: for more, see [`Self::retry_all`]. Not tried again where it may have been executed.
+    /// ids the first 1,000: for more, see [`Self::retry_all`]. Not tried again if it may have been executed.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` where there is no such queue.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
     pub async fn retry_items(&self, queue: &str, ids: &[u64]) -> Result<Answered<u32>, CallError> {
         let request = RetryItemsRequest { queue: queue.to_owned(), ids: ids.to_vec() };
         self.call(request).await.typed(|answer| Some(answer.retried))

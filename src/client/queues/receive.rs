@@ -1,4 +1,4 @@
-//! Receiving jobs, and the acks that ride on it.
+//! Receiving jobs, and the acks that are sent with a receive.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,11 +18,11 @@ impl Client {
     /// Leases items to the caller: of the first of these queues (up to 8) that has any. Waits if there are none, also for
     /// queues that do not exist yet. No items: the wait is over, or one of the [acks](ReceiveOptions::acks) is lost.
     ///
-    /// No item can be lost. If an answer is, or if this call is dropped, the lease of its items ends by itself, and others get
-    /// them. So a receive is tried again like a read.
+    /// No item can be lost. If an answer is lost or this call is dropped, the leases end by themselves, and other workers
+    /// get the items. So a receive is retried like a read.
     ///
     /// # Errors
-    /// A [`CallError`], as of each call. The acks may have been executed all the same: repeat them with [`Self::ack`].
+    /// A [`CallError`], as for any call. The acks may have been executed all the same: repeat them with [`Self::ack`].
     pub async fn receive_jobs(
         &self,
         queues: &[&str],

@@ -14,7 +14,7 @@ impl Client {
     /// stays dead. After each step, `progress` gets the number so far.
     ///
     /// More than 1,000 items are listed first, which needs the right `read`. Without it, as many items are retried as were
-    /// dead, but one that dies again can take the place of another.
+    /// dead, but one that dies again can be retried instead of another.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue. What earlier steps did stays.

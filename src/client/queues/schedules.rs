@@ -96,8 +96,8 @@ impl Client {
     /// same cron and time zone as before, the next time stays, so every start of a program can repeat this call.
     ///
     /// # Errors
-    /// A [`CallError`]. Its reason is `SCHEDULES_FULL`, `QUEUES_FULL` or `ITEMS_FULL` if there is no room, and `CLOCKS_DIFFER`
-    /// if the replicas disagree about the time.
+    /// A [`CallError`]. Its reason is `SCHEDULES_FULL`, `QUEUES_FULL` or `ITEMS_FULL` if there is no capacity left, and
+    /// `CLOCKS_DIFFER` if the replicas disagree about the time.
     pub async fn set_schedule(
         &self,
         queue: &str,
@@ -113,7 +113,7 @@ impl Client {
     /// Deletes a schedule. Succeeds if there is none. Jobs that it has sent stay in the queue.
     ///
     /// # Errors
-    /// A [`CallError`], as of each call.
+    /// A [`CallError`], as for any call.
     pub async fn delete_schedule(
         &self,
         queue: &str,

@@ -65,7 +65,7 @@ pub struct Item {
     /// When it was sent, by the clock of the replica that was called; nothing for integers pushed by
     /// [`Client::push`](crate::Client::push).
     pub push_time: Option<SystemTime>,
-    /// Where it stands.
+    /// Its state.
     pub state: ItemState,
 }
 
@@ -89,7 +89,7 @@ impl From<proto::Item> for Item {
     }
 }
 
-/// Where an item stands.
+/// The state of an item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum ItemState {
@@ -106,7 +106,7 @@ pub enum ItemState {
 }
 
 impl ItemState {
-    /// All that there are. Items that are handed out meanwhile are met in the last one.
+    /// All known states. `Leased` comes last, so that a scan in this order finds the items that are handed out meanwhile.
     pub(crate) const ALL: [Self; 4] = [Self::Ready, Self::Delayed, Self::Dead, Self::Leased];
 
     /// The word for it: `ready`, `leased`, `delayed`, `dead`.
@@ -235,7 +235,7 @@ impl Release {
         Self { error: error.into(), ..Self::default() }
     }
 
-    /// The work was not begun: this counts as no attempt, and the item gets its old place in the queue.
+    /// The work was not begun: this counts as no attempt, and the item gets its old position in the queue.
     pub fn untried() -> Self {
         Self { untried: true, ..Self::default() }
     }
@@ -246,7 +246,7 @@ impl Release {
         Self { delay: Some(delay), ..self }
     }
 
-    /// There is no hope, and no further attempt: the item is dead at once.
+    /// The failure is permanent: the item is dead at once, with no further attempt.
     #[must_use]
     pub fn dead(self) -> Self {
         Self { dead: true, ..self }

@@ -1,7 +1,7 @@
 //! One call as a series of tries: at which replica, for how long, and what is known in the end.
 //!
-//! A round tries each replica once, the one that answered last first. After a round there is a pause. Rounds go on to
-//! the deadline, unless no replica knows the method.
+//! A round tries each replica once, starting with the replica that answered last. A pause follows each round. Rounds
+//! continue until the deadline, unless no replica knows the method.
 
 mod round;
 
@@ -16,7 +16,7 @@ use super::backoff::Backoff;
 use super::failure::{Failure, FailureCause, Outcome};
 use super::{Answered, Location, random};
 
-/// What a call is tried at.
+/// The replicas at which a call is tried.
 pub(super) trait Cluster {
     /// A replica and a connection to it.
     type Route: Send + 'static;
@@ -30,12 +30,12 @@ pub(super) trait Cluster {
     /// The steps of a round, in order. They lead to each replica once.
     fn steps(&self) -> Vec<Step<Self::Route>>;
 
-    /// How long the call may wait at a replica by its own wish.
+    /// How long the call itself asks to wait at a replica.
     fn wait(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Whether another try does no harm where this one may have been executed.
+    /// Whether a retry is safe if this try may have been executed.
     fn is_repeatable(&self) -> bool {
         true
     }
@@ -62,20 +62,20 @@ pub(super) struct Bounds {
 pub(super) struct Tried<T> {
     /// The replica that answered, or was tried, as the result has it.
     pub location: Location,
-    /// The answer, or the failure that tells most of the last tries. Its outcome is that of all tries.
+    /// The answer, or the most informative failure of the last tries. Its outcome is that of all tries.
     pub result: Result<Answered<T>, Failure>,
     /// Whether a try before the last one may have been executed.
     pub maybe_executed: bool,
 }
 
-/// The least that a try is given: less would fail in most cases, and is a load.
+/// The shortest timeout of a try. A shorter one would mostly fail, and only add load.
 const LEAST_TRY: Duration = Duration::from_millis(100);
 
-/// Where less than this is left no further round is begun.
+/// No further round begins if less than this is left.
 const LEAST_ROUND: Duration = Duration::from_millis(20);
 
-/// Tries until an answer comes, or a failure that no further try changes, or the deadline, or `stop` ends. Where a round
-/// reaches no replica and there is time for another, `unreached` is told why, once.
+/// Tries until an answer arrives, a failure is final, the deadline passes, or `stop` completes. If a round reaches no
+/// replica and there is time for another, `unreached` gets the reason, once.
 pub(super) async fn call<C: Cluster>(
     cluster: &C,
     bounds: Bounds,
@@ -156,15 +156,15 @@ pub(super) async fn call<C: Cluster>(
     }
 }
 
-/// How long one try may take when `left` is left and so many replicas are still to be tried in this round, this one
-/// included: an equal share for each and for what comes after the round, so that one that hangs costs only its own.
+/// The timeout of one try, given the time `left` and the `replicas` still to try in this round, including this one. Each
+/// gets an equal share, and one share is kept for later rounds. So a replica that hangs costs only its own share.
 fn share(left: Duration, replicas: usize) -> Duration {
     let shares = u32::try_from(replicas).unwrap_or(u32::MAX).saturating_add(1);
     (left / shares).max(LEAST_TRY).min(left)
 }
 
-/// How long a replica has for a try: its share, besides what the call waits by its own wish. A call that cannot be tried
-/// again has all that is left.
+/// How long a replica has for a try: its share, plus the time that the call itself asks to wait. A call that cannot be
+/// retried gets all the time that is left.
 fn timeout(cluster: &impl Cluster, left: Duration, replicas: usize) -> Duration {
     if !cluster.is_repeatable() {
         return left;
@@ -187,8 +187,8 @@ fn in_all(failure: Failure, maybe_executed: bool) -> Failure {
     if maybe_executed { failure.after_unknown() } else { failure }
 }
 
-/// The failure of a round that tells most: a replica's own word before a failure to reach one. Where none was reached,
-/// why not, of each.
+/// The most informative failure of a round: a replica's own refusal comes before a failure to reach one. If none was
+/// reached, the result has the reasons for all of them.
 fn most_telling(mut failures: Vec<(Location, Failure)>) -> (Location, Failure) {
     if let Some(why) = nobody(&failures) {
         return (failures.swap_remove(0).0, why);
@@ -199,7 +199,7 @@ fn most_telling(mut failures: Vec<(Location, Failure)>) -> (Location, Failure) {
     told.expect("a round has a failure")
 }
 
-/// Why no replica was reached, if so: each reason once, with all whose reason it is.
+/// If no replica was reached, a failure that lists each reason once, with the replicas that it applies to.
 fn nobody(failures: &[(Location, Failure)]) -> Option<Failure> {
     let mut reasons: Vec<(&str, Vec<String>)> = Vec::new();
     for (location, Failure { cause, message, .. }) in failures {

@@ -1,7 +1,7 @@
 //! One round of tries: which replica can be called next.
 //!
-//! Connections are begun one after the other. One that takes long holds up none of the rest: the next is begun beside
-//! it, and the first that is there is used, as in RFC 8305 ("Happy Eyeballs").
+//! Connection attempts start one after the other. A slow one does not delay the rest: the next starts while it runs, and the
+//! first to succeed is used, as in RFC 8305 ("Happy Eyeballs").
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::share;
 use crate::client::{Failure, Location};
 
-/// How long a step has before the next one is begun beside it.
+/// How long a step runs alone before the next one starts.
 const HEAD_START: Duration = Duration::from_millis(250);
 
 /// The longest that a step may take.
@@ -88,7 +88,7 @@ impl<Route: Send + 'static> Round<Route> {
 
     fn begin_step(&mut self) {
         let left = self.deadline.saturating_duration_since(Instant::now());
-        // Less than what is left, so that the step has the time to say what was in its way.
+        // Less than what is left, so that the step has time to report why it failed.
         let timeout = share(left, self.left()).min(LONGEST_STEP).min(left * 9 / 10);
         if let Some(Step { location, late, walk }) = self.waiting.pop_front() {
             self.running.spawn(async move {

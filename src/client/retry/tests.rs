@@ -11,7 +11,7 @@ use crate::operation::Answer;
 
 const ANSWER: Answered = Answered { answer: Answer::Pushed, sequence: 1, duplicate: false };
 
-/// What one try comes to.
+/// The result of one try.
 #[derive(Clone, Copy)]
 enum Try {
     Answer,
@@ -23,14 +23,14 @@ enum Try {
     Refuse(Code, &'static str, Outcome),
     /// Nobody listens.
     Nobody,
-    /// Nothing comes back: no connection, and no word that there is none.
+    /// Nothing comes back: the connection is neither accepted nor refused.
     Lost,
 }
 
 const NOT_EXECUTED: Try = Try::Refuse(Code::Unavailable, "NO_VIEW", Outcome::NotExecuted);
 const UNKNOWN: Try = Try::Refuse(Code::Unavailable, "NO_MAJORITY", Outcome::Unknown);
 
-/// Replicas that do as they are told, the last thing for ever, and write down who was tried when and for how long.
+/// Replicas that follow a script, and repeat its last entry for ever. They record each try: where, when and for how long.
 #[derive(Clone)]
 struct Script {
     tries: Arc<Mutex<Vec<(usize, Duration, Duration)>>>,
@@ -65,7 +65,7 @@ impl Script {
         self.tries.lock().unwrap().push((replica, self.started.elapsed(), timeout));
     }
 
-    /// What the next try at a replica comes to.
+    /// The result of the next try at a replica.
     fn next(&self, replica: usize) -> Try {
         let before = self.tries().iter().filter(|(tried, ..)| *tried == replica).count();
         let what = &self.what[replica];
@@ -189,11 +189,11 @@ async fn a_replica_that_cannot_be_reached_holds_up_the_next_for_a_moment() {
     let script = Script::new(&[&[Try::Lost], &[Try::Lost], &[Try::Answer]]);
     assert_eq!(script.call().await.location, at(2));
     assert_eq!(script.started.elapsed(), ms(500));
-    // Where all take long the first that is there is called.
+    // If all are slow, the first one that connects is called.
     let script = Script::new(&[&[Try::Far(400)], &[Try::Far(400)], &[Try::Lost]]);
     assert_eq!(script.call().await.location, at(0));
     assert_eq!(script.started.elapsed(), ms(400));
-    // Where none is left but those there is no hurry.
+    // If only slow replicas are left, the round waits for them.
     let script = Script::new(&[&[Try::Nobody], &[Try::Far(900)]]);
     assert_eq!(script.call().await.location, at(1));
     assert_eq!(script.started.elapsed(), ms(900));
@@ -319,8 +319,8 @@ async fn who_does_not_wait_any_longer_is_told_whether_a_try_was_made() {
     let ms = Duration::from_millis;
     let nobody: &[&[Try]] = &[&[Try::Nobody]];
     for (what, after, outcome) in [
-        // Before the first try; before there is a connection; in a pause; in a try; in a try, or a pause, after one that
-        // may have been executed.
+        // Before the first try; before there is a connection; in a pause; in a try; in a try or a pause that follows a try
+        // that may have been executed.
         (&[&[Try::Answer][..]][..], ms(0), Outcome::NotExecuted),
         (&[&[Try::Lost]], ms(100), Outcome::NotExecuted),
         (nobody, ms(100), Outcome::NotExecuted),

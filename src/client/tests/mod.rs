@@ -16,7 +16,7 @@ fn client<const N: usize>(endpoints: [&Endpoint; N], timeout: Duration) -> Clien
     Client::new(endpoints.map(Clone::clone), ClientOptions::default().timeout(timeout))
 }
 
-/// Queues with one queue, made by a client whose number 1 that was.
+/// Queues with one queue, which some client created with its request number 1.
 async fn one_queue() -> Queues {
     let queues = Queues::default();
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
@@ -32,7 +32,7 @@ async fn failure(client: &Client, action: IntegerOp) -> Failure {
     client.call(action).await.result.unwrap_err()
 }
 
-/// The numbers that came of the client's requests.
+/// The numbers of the client's requests that arrived.
 fn numbers(queues: &Queues, client: &str) -> Vec<u64> {
     let came = queues.came().into_iter();
     came.filter(|(name, _)| name == client).map(|(_, number)| number).collect()
@@ -66,7 +66,7 @@ async fn every_action_gets_its_answer_and_its_sequence() {
     let failure = failure(&client, SIZE).await;
     assert_eq!(failure.reason, "QUEUE_NOT_FOUND");
     assert_eq!(failure.outcome, Outcome::Executed { sequence: 13 });
-    // What changes state is named, by numbers that rise; reads are not.
+    // Requests that change state get increasing numbers. Reads have no name.
     assert_eq!(numbers(&queues, &client.name()), [1, 2, 3, 4, 5, 6, 7]);
 }
 
@@ -183,7 +183,7 @@ async fn a_push_that_is_never_answered_is_unknown_and_can_be_repeated_by_its_nam
     let hanging = TestReplica::start(&queues, Behaviour::Hang).await;
     let error =
         client([&hanging.endpoint], Duration::from_millis(300)).push(1, 5).await.unwrap_err();
-    // Whose timer was first.
+    // The reason depends on whose timer fired first.
     assert!(["NO_ANSWER", "CANCELLED"].contains(&error.reason()), "{error}");
     assert_eq!(error.outcome(), Outcome::Unknown);
     let request = error.request().unwrap().clone();
@@ -215,7 +215,7 @@ async fn the_client_keeps_its_name_where_what_was_unknown_was_repeated_and_answe
             client.push(1, item).await.unwrap();
         }
         assert_eq!(client.name() == request.client, repeated);
-        // The replicas heard of none that would make them forget it.
+        // The replicas got no request that would make them forget it.
         let last = *numbers(&queues, &request.client).last().unwrap();
         assert_eq!(last, if repeated { 39 } else { 33 });
     }
@@ -239,7 +239,7 @@ async fn a_first_request_of_unknown_outcome_does_not_stop_those_after_it() {
     assert_eq!(error.outcome(), Outcome::Unknown);
     let before = error.request().unwrap().client.clone();
     assert_ne!(client.name(), before);
-    // How many tries fit in the timeout is a matter of the pauses: the replica may hang once more.
+    // How many tries fit in the timeout depends on the pauses, so the replica may hang again.
     while client.push(1, 6).await.is_err() {}
     assert_eq!(numbers(&queues, &client.name()).first(), Some(&1));
 }
@@ -272,7 +272,7 @@ async fn what_was_never_tried_before_is_sent_under_a_new_name_when_the_old_one_i
     assert_ne!(client.name(), before);
     assert_eq!(numbers(&queues, &client.name()), [1]);
 
-    // A name of the caller's stays, and he is told.
+    // A name that the caller chose never changes, and the caller gets the error.
     let forgets = TestReplica::start(&queues, refuse).await;
     let options = ClientOptions::default().name("me", 9);
     let client = Client::new([forgets.endpoint.clone()], options);

@@ -1,4 +1,4 @@
-//! Calls that the other end gives back unprocessed, in HTTP/2's own words: no gRPC server can be told to say them.
+//! Calls that the peer rejects unprocessed, with raw HTTP/2 frames: no gRPC server can be made to send them.
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -34,7 +34,7 @@ async fn answered_by(frame: Vec<u8>) -> Failure {
         until_headers(&mut caller).await;
         caller.write_all(&frame).await.unwrap();
         caller.shutdown().await.unwrap();
-        // Not closed with something unread, which would take back the frame.
+        // Closing with unread data would reset the connection, and discard the frame.
         caller
     };
     let call = async {

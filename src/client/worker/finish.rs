@@ -1,4 +1,4 @@
-//! The end of a job that succeeded: its ack rides on a receive, or is committed with the job's follow-ups.
+//! The end of a job that succeeded: its ack is sent with a receive, or is committed with the job's follow-ups.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};

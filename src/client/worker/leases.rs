@@ -125,7 +125,7 @@ impl Worker {
         }
     }
 
-    /// Acks an item or gives it back, however long no replica can be reached: what is done should not be done again. Gives
+    /// Acks an item or gives it back, however long no replica can be reached: finished work should not be repeated. Gives
     /// whether the lease no longer counted, as far as that is certain.
     pub(super) async fn settle(&self, item: &Item, release: Option<Release>) -> bool {
         let leases = [item.lease];

@@ -65,7 +65,7 @@ pub struct Worker {
 
 type Tell = Arc<dyn Fn(Trouble<'_>) + Send + Sync>;
 
-/// What a worker meets and goes on after.
+/// A problem that a worker reports and then continues after.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Trouble<'a> {
@@ -80,7 +80,8 @@ pub enum Trouble<'a> {
     Abandoned(&'a Item),
     /// Jobs keep failing. Until one succeeds, the worker pauses this long before each item.
     Slowed(Duration),
-    /// A queue has had no room for the item's follow-ups for over a second. The worker keeps the lease, and keeps trying.
+    /// A queue has had no capacity for the item's follow-ups for over a second. The worker keeps the lease, and keeps
+    /// trying.
     Blocked(&'a Item, &'a CallError),
 }
 
@@ -113,7 +114,8 @@ impl Worker {
         Self { parallel: jobs.max(1), ..self }
     }
 
-    /// Leases items for this time, 1 s to 12 h, instead of the queue's. So long after a worker has died, others get its items.
+    /// Leases items for this time, 1 s to 12 h, instead of the queue's. If a worker dies, others get its items after this
+    /// time.
     #[must_use]
     pub fn lease(self, lease: Duration) -> Self {
         Self { lease: Some(lease), ..self }
@@ -141,14 +143,14 @@ impl Worker {
         Self { stop_unrenewed: stop, ..self }
     }
 
-    /// Has `tell` told of troubles. Renewals wait for it, so it must not block, as a write to a full pipe does.
+    /// Calls `tell` for each trouble. Renewals wait for it, so it must not block, as a write to a full pipe does.
     #[must_use]
     pub fn on_trouble(self, tell: impl Fn(Trouble<'_>) + Send + Sync + 'static) -> Self {
         Self { tell: Some(Arc::new(tell)), ..self }
     }
 
-    /// Works until `stop` ends, and finishes what runs then. If this future is dropped, so are the jobs, and others get their
-    /// items when the leases have ended.
+    /// Works until `stop` ends, and then finishes the running jobs. If this future is dropped, so are the jobs, and others
+    /// get their items when the leases have ended.
     ///
     /// # Errors
     /// When the replicas refuse to hand out anything, as for a queue's name that is too long. Also when the first calls cannot
@@ -188,8 +190,9 @@ impl Worker {
     /// As [`Self::run_jobs`], for a stage of a pipeline: a job gives its follow-ups, and the worker commits them with its ack.
     /// So they are sent exactly once, even if the job runs twice.
     ///
-    /// While a queue has no room for them, the worker keeps the lease and tries again. If it is stopped meanwhile, it gives the
-    /// item back as untried. If they are refused for another reason, such as a missing right, the attempt has failed.
+    /// While a queue has no capacity for them, the worker keeps the lease and tries again. If it is stopped meanwhile, it
+    /// gives the item back as untried. If they are refused for another reason, such as a missing right, the attempt has
+    /// failed.
     ///
     /// ```no_run
     /// # async fn run(client: ftqueue::Client) -> Result<(), ftqueue::CallError> {
@@ -224,7 +227,7 @@ impl Worker {
             let running = job(item.clone());
             jobs.spawn(self.clone().see_through(item.into(), since, running, pace, is_stopping));
         };
-        // A job's ack can bring the next item, which takes over its place.
+        // A job's ack can bring the next item, which takes over its slot.
         let mut jobs = JoinSet::new();
         let (mut items, mut was_answered) = (Vec::new(), false);
         let ended = 'working: loop {
@@ -235,7 +238,7 @@ impl Worker {
             }
             let free = self.parallel - jobs.len();
             let confirmed = {
-                // A receive is not given up when a job ends: an answer on its way would be lost, and its items late.
+                // A receive is not cancelled when a job ends: an answer in flight would be lost, and its items delayed.
                 let mut filling = pin!(async {
                     let most = pace.turn(free).await;
                     let asked = Asked::now();
@@ -300,7 +303,7 @@ impl Worker {
             }
             // Later, it is more likely a file that is being replaced.
             Err(error) if error.failure().is_misconfigured && !*was_answered => Err(error),
-            // Where the queues are full, others that are done make room.
+            // If the queues are full, other workers free space as they finish items.
             Err(error) if error.is_temporary() || error.reason() == "ITEMS_FULL" => {
                 self.tell(Trouble::Failed(&error));
                 sleep(PAUSE).await;

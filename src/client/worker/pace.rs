@@ -36,7 +36,7 @@ impl Pace {
         Self { longest, streak: watch::Sender::default() }
     }
 
-    /// Waits until the worker can receive. Gives how many of its `free` places it can fill.
+    /// Waits until the worker can receive. Gives how many of its `free` slots it can fill.
     pub(super) async fn turn(&self, free: usize) -> usize {
         let mut streak = self.streak.subscribe();
         loop {
@@ -49,7 +49,7 @@ impl Pace {
         }
     }
 
-    /// A job has started. A slowed worker pauses again, or it would fill all its places before that job fails.
+    /// A job has started. A slowed worker pauses again, or it would fill all its slots before that job fails.
     pub(super) fn started(&self) {
         self.streak.send_modify(Streak::begin_pause);
     }
@@ -87,7 +87,7 @@ impl Streak {
 mod tests {
     use super::*;
 
-    /// How many of 8 places can be filled, and after how many milliseconds.
+    /// How many of 8 slots can be filled, and after how many milliseconds.
     async fn turn(pace: &Pace) -> (usize, u128) {
         let begun = Instant::now();
         (pace.turn(8).await, begun.elapsed().as_millis())

@@ -59,9 +59,9 @@ impl Model {
     }
 }
 
-/// Whether some order of the calls, and some choice of which of unknown outcome were executed, explains all answers.
+/// Whether some order of the calls explains all answers, for some choice of which calls of unknown outcome were executed.
 pub(super) fn is_possible(calls: &[Call], trust: Trust, before: Model) -> bool {
-    // The order begins with the first sequence that is known: what may stand before it, no answer depends on.
+    // The order begins with the first known sequence: no answer depends on what may come before it.
     let sequences = calls.iter().filter_map(|call| match call.outcome {
         Outcome::Executed { sequence, .. } => Some(sequence),
         _ => None,
@@ -93,7 +93,7 @@ impl Search<'_> {
         if !self.seen.insert((done, model.clone())) {
             return false;
         }
-        // Whatever is next began before any call that is left had ended.
+        // The next call must have begun before any remaining call ended.
         let ended = self.calls.iter().enumerate().filter(left).map(|(_, call)| call.ended()).min();
         for (index, call) in self.calls.iter().enumerate() {
             if !open(index) || call.invoked > ended.expect("some are left") {
@@ -103,7 +103,7 @@ impl Search<'_> {
             let fits = match call.outcome {
                 Outcome::NotExecuted => false,
                 Outcome::Unknown => {
-                    // Whatever it was answered, nobody saw.
+                    // Its answer does not matter: no caller saw it.
                     next.apply(call.action).ok();
                     true
                 }

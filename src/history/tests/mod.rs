@@ -21,7 +21,7 @@ struct Seen {
     found: usize,
 }
 
-/// Whether the check's word is the exhaustive one's: on right histories, and on what chance makes of them.
+/// Compares the check's verdict with the exhaustive one, on correct histories and on random mutations of them.
 fn compare(kind: Kind, trust: Trust, check: impl Fn(&[Call]) -> bool) -> Seen {
     let mut seen = Seen::default();
     for seed in 0..HISTORIES {

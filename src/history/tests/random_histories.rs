@@ -1,4 +1,4 @@
-//! Small random histories: right ones, and what chance makes of them.
+//! Small random histories: correct ones, and random mutations of them.
 
 use super::exhaustive::Model;
 use crate::history::{Call, Outcome, Tries};
@@ -39,7 +39,7 @@ impl Kind {
         matches!(self, Self::PushAndPopUnknown | Self::AllOperationsUnknown)
     }
 
-    /// Whether the checks that trust what they can are exact here.
+    /// Whether the checks must be exact for this kind. They are if every outcome is known.
     pub(super) fn is_exact(self) -> bool {
         !self.has_unknown()
     }
@@ -64,7 +64,7 @@ impl Kind {
     }
 }
 
-/// A history that a right service can have given: calls take effect one after the other, each within its time.
+/// A history that a correct service can produce: calls take effect one after the other, each between its start and its end.
 pub(super) fn history(random: &mut Random, kind: Kind) -> Vec<Call> {
     let mut model = Model::default();
     let mut calls = Vec::new();

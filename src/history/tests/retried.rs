@@ -34,14 +34,14 @@ const MANNERS: [Manner; 7] = [
     Manner::Reused,
 ];
 
-/// One place in the order: when, of which request, and whether it is the one of its execution.
+/// One position in the order: its time, its request, and whether the request is executed there.
 struct Place {
     at: u64,
     request: usize,
     executes: bool,
 }
 
-/// A history that a right service can have given.
+/// A history that a correct service can produce.
 fn history(random: &mut Random) -> Vec<Call> {
     let count = 3 + random.below(8) as usize;
     let mut requests = Vec::new();
@@ -58,7 +58,7 @@ fn history(random: &mut Random) -> Vec<Call> {
         } else {
             MANNERS[random.below(MANNERS.len() as u64) as usize]
         };
-        // No two places are at one time.
+        // No two positions have the same time.
         let first = 1_000 * (request as u64 + 1) + request as u64;
         let second = first + 100 + 1_000 * random.below(4) + 50;
         places.push(Place { at: first, request, executes: true });
@@ -125,7 +125,7 @@ fn tries_of_one_name_are_one_call() {
             let told: Vec<_> = findings.each().collect();
             assert!(findings.is_empty(), "seed {seed}: {told:#?} of {calls:#?}");
         }
-        // What is said of tries is what makes it right.
+        // The history is correct only with its information about tries.
         let mut untold = calls.clone();
         untold.iter_mut().for_each(|call| call.tries = Tries::ONE);
         if calls.iter().any(|call| call.tries.duplicate) {
@@ -153,7 +153,7 @@ fn pushed_again() -> Vec<Call> {
         Call { action, invoked, returned: Some(invoked + 5), outcome, tries }
     };
     let mut calls: Vec<_> = answers.into_iter().enumerate().map(call).collect();
-    // The second try was under way for long.
+    // The second try was in flight for long.
     calls[5].invoked = 21;
     calls
 }
@@ -164,7 +164,7 @@ fn what_tries_do_not_explain_is_found() {
     let right: Change = |_| {};
     let table: [(Change, Option<Class>); 8] = [
         (right, None),
-        // The answer of neither is said to be the first's.
+        // Neither answer is marked as a duplicate.
         (|calls| calls[5].tries.duplicate = false, Some(Class::Duplicated)),
         // The same name with another item, or another answer.
         (|calls| calls[5].action = IntegerOp::Push { queue: 1, item: 7 }, Some(Class::Duplicated)),
@@ -177,7 +177,7 @@ fn what_tries_do_not_explain_is_found() {
         ),
         // The duplicate is answered before the first is asked.
         (|calls| (calls[5].invoked, calls[5].returned) = (1, Some(2)), Some(Class::Duplicated)),
-        // Sequence 4 is nobody's without the second try.
+        // Without the second try, no call has sequence 4.
         (|calls| calls.truncate(5), Some(Class::Unexpected)),
         // The second try began too late to have it.
         (|calls| (calls[5].invoked, calls[5].returned) = (50, Some(60)), Some(Class::Unexpected)),

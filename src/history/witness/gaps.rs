@@ -1,5 +1,4 @@
-//! The places in the order that no call is known to have: calls of unknown outcome stand there, and further tries of
-//! calls.
+//! The positions in the order that no call is known to have. Calls of unknown outcome and retries fill them.
 
 use crate::history::order::Placed;
 
@@ -16,13 +15,13 @@ struct Run {
     count: u64,
     /// How many there are in all runs before.
     before: u64,
-    /// When at the latest what stands there had begun: before the first end of a call behind it.
+    /// The latest time at which a call in this run can have begun: the earliest end of any call ordered after it.
     latest: u64,
 }
 
 impl Gaps {
-    /// The gaps of an order, which is sorted and has each sequence once. `begun` says when calls began that can stand
-    /// there; with `any`, there are also some that can take any number of places.
+    /// The gaps in an order, which is sorted and has each sequence once. `begun` has the start times of the calls that can
+    /// fill them. With `any`, there are also calls that can fill any number of gaps.
     ///
     /// # Errors
     /// What is wrong, when these calls cannot fill the gaps.
@@ -40,7 +39,7 @@ impl Gaps {
             };
             return Err(format!("{missing} sequences are missing, and {can} have them"));
         }
-        // From the last to the first: a call behind a gap that ends early is a bound for it.
+        // Go from last to first: the earliest end of the calls after a gap bounds that gap.
         let (mut runs, mut latest) = (Vec::new(), u64::MAX);
         for pair in order.windows(2).rev() {
             let [before, after] = pair else {
@@ -66,11 +65,11 @@ impl Gaps {
         Ok(Self { runs, taken: 0 })
     }
 
-    /// The first gap between two sequences, if a call that began at `invoked` can stand in any of those.
+    /// The first gap between two sequences that a call which began at `invoked` can fill.
     pub(super) fn between(&self, after: u64, before: u64, invoked: u64) -> Option<u64> {
         let first = self.runs.partition_point(|run| run.first + run.count - 1 <= after);
         let behind = self.runs.get(first..)?;
-        // The later the gap, the later what stands there may have begun.
+        // The later the gap, the later the call that fills it can have begun.
         let fits = behind.partition_point(|run| run.latest < invoked);
         let sequence = behind.get(fits)?.first.max(after + 1);
         (sequence < before).then_some(sequence)

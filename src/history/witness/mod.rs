@@ -1,11 +1,10 @@
-//! The witness check: each answer says at which place in the order of all operations it was given, so the order is there
-//! to be tried. The calls are replayed in it against a sequential model; every answer must be the model's, and the
-//! order must not contradict real time. If all of that holds the history is linearizable, and the order proves it.
+//! The witness check. Each answer gives its position in the order of all operations, so the order is known and can be
+//! tested. The calls are replayed in that order against a sequential model. Every answer must match the model's, and the
+//! order must not contradict real time. If all of that holds, the history is linearizable, and the order proves it.
 //!
-//! A call of unknown outcome may stand at any place that no other call has. Every conclusion drawn from that is one that
-//! holds whichever of them stands where, so a correct history never gives a finding; of a wrong one that has calls of
-//! unknown outcome, not everything may be found. Queues and labels that such a call may have made or destroyed are left
-//! out, and counted.
+//! A call of unknown outcome can be at any position that no other call has. The check draws only conclusions that hold for
+//! every such assignment, so a correct history never gives a finding. In an incorrect history with such calls, some
+//! violations can go unnoticed. Queues and labels that such a call may have created or destroyed are skipped, and counted.
 
 mod gaps;
 mod open;
@@ -52,7 +51,7 @@ struct Replay<'a> {
     made: BTreeMap<QueueId, i64>,
     /// The history begins with the first operation of all, so every queue is known.
     from_start: bool,
-    /// Items that somebody asked to push, by queue: whether the push was refused.
+    /// The pushes that were not executed, by queue and item.
     refused: HashMap<(QueueId, i64), usize>,
     /// Pops that took an item.
     taken: HashMap<(QueueId, i64), usize>,
@@ -104,7 +103,7 @@ impl<'a> Replay<'a> {
                 (IntegerOp::Id { label }, Ok(Answer::Label(id))) => self.id(*index, label, id),
                 // How full the service is cannot be told from a history.
                 (_, Err(Rejection::QueuesFull { .. } | Rejection::ItemsFull { .. })) => {}
-                // Which name a call had cannot, either.
+                // Nor can a history tell which name a call had.
                 (_, Err(Rejection::RequestReused)) => {}
                 (
                     IntegerOp::Pop { queue } | IntegerOp::Top { queue },

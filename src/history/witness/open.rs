@@ -14,7 +14,7 @@ pub(super) struct Open {
     pushes_of: BTreeMap<QueueId, usize>,
     /// How many pops, by queue, and when the first began.
     pops: BTreeMap<QueueId, (usize, u64)>,
-    /// Labels and queues that may have been made or destroyed: what they had to be answered is not known.
+    /// Labels and queues that may have been created or destroyed. The correct answers for them are not known.
     labels: BTreeSet<i64>,
     queues: BTreeSet<QueueId>,
     /// Whether the calls of `Queues` may have made any.
@@ -51,7 +51,7 @@ impl Open {
         open
     }
 
-    /// A queue whose label is open is open, and a label whose queue is.
+    /// If a label is open, so is its queue, and the other way round.
     fn spread_between_labels_and_queues(&mut self, calls: &[Call]) {
         let named = |call: &Call| match (call.action, call.answer()?) {
             (IntegerOp::Create { label }, Answer::Queue(id))
@@ -75,7 +75,7 @@ impl Open {
         }
     }
 
-    /// Where an item is pushed twice and a call's outcome is not known, it is not clear which of the two came.
+    /// If an item is pushed twice and a call's outcome is unknown, it is not clear which of the two was returned.
     fn leave_repeated_items_open(&mut self, calls: &[Call]) {
         let mut pushed = BTreeSet::new();
         for call in calls {
@@ -88,7 +88,7 @@ impl Open {
         }
     }
 
-    /// Whether calls of unknown outcome leave open what a call had to be answered, wherever they stand.
+    /// Whether calls of unknown outcome leave a call's correct answer open, whatever their positions.
     pub(super) fn leaves_open(&self, action: IntegerOp, answer: Option<Answer>) -> bool {
         match (action, answer) {
             (IntegerOp::Create { label }, Some(Answer::Queue(id)))

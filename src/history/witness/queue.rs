@@ -8,7 +8,7 @@ use super::open::Open;
 use crate::history::{Class, Findings};
 use crate::operation::QueueId;
 
-/// An item in the queue: where in the order it was pushed, and by which call, where that is known.
+/// An item in the queue: where in the order it was pushed, and by which call, if that is known.
 #[derive(Clone, Copy)]
 struct QueuedItem {
     item: i64,
@@ -16,7 +16,7 @@ struct QueuedItem {
     push: Option<usize>,
 }
 
-/// An item that had to be taken before, and nothing is known to have taken it.
+/// An item that must have been taken earlier, although no known call took it.
 struct PassedOver {
     held: QueuedItem,
     by: usize,
@@ -88,7 +88,7 @@ impl Replayed {
         }
     }
 
-    /// An item was seen at the head. If it can have been there it is there now; if not, says what is wrong.
+    /// An item was seen at the head. If that is possible, updates the model to match. Otherwise reports a finding.
     pub(super) fn bring_to_front(&mut self, at: &mut At<'_>, item: i64) -> bool {
         if self.items.front().is_some_and(|held| held.item == item) {
             return true;
@@ -101,7 +101,7 @@ impl Replayed {
         if let Some(began) = at.open.push_of(at.queue, item) {
             return match at.gaps.between(self.last_taken, at.sequence, began) {
                 Some(pushed) if at.gaps.free_before(at.sequence) > 0 => {
-                    // Wherever it was pushed, what was pushed before the first place that it can have had is gone.
+                    // Wherever it was pushed, all items pushed before its earliest possible position are gone.
                     self.pass_over(
                         at,
                         self.items.partition_point(|held| held.pushed < pushed),
@@ -170,7 +170,7 @@ impl Replayed {
         }
     }
 
-    /// What was passed over and never came is lost.
+    /// An item that was passed over and never returned is lost.
     pub(super) fn report_passed_over(&self, findings: &mut Findings) {
         let mut lost: Vec<&PassedOver> = self.passed_over.values().collect();
         lost.sort_unstable_by_key(|over| over.held.pushed);

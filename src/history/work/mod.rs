@@ -34,7 +34,7 @@ pub enum Asked {
         queues: Vec<Name>,
         /// The most items.
         most: usize,
-        /// Whether it may wait: then it may take several places in the order.
+        /// Whether it may wait: then it may take several positions in the order.
         waits: bool,
         /// The leases that it acks first.
         acks: Vec<u64>,
@@ -115,7 +115,7 @@ pub enum Back {
     Dead,
 }
 
-/// What a call that was executed was answered.
+/// The answer to an executed call.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Told {
     /// Push: the items' ids.

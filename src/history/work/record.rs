@@ -214,7 +214,7 @@ impl<'a> JsonLine<'a> {
         op.starts_with(PREFIX).then(line)
     }
 
-    /// What its caller calls it by: another line of the same call has the same.
+    /// The key that identifies the call. Another line of the same call has the same key.
     pub(in crate::history) fn key(&self) -> (u64, u64) {
         (self.client, self.invoked_ns)
     }

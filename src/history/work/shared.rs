@@ -11,7 +11,7 @@ use crate::operation::{Answer, IntegerOp, Name, QueueId};
 pub(in crate::history) struct Shared {
     /// Whether there are any.
     any: bool,
-    /// Whether some may have taken any number of places in the order: those that may wait.
+    /// Whether some may have taken any number of positions in the order: those that may wait.
     pub(in crate::history) waits: bool,
     names: HashMap<QueueId, Name>,
     used: HashSet<Name>,

@@ -1,5 +1,5 @@
-//! The calls of `FTQueue` on queues that `Queues` uses too. They tell no ids, so items are known by their values where these
-//! are distinct.
+//! The calls of `FTQueue` on queues that `Queues` uses too. They give no ids, so items are identified by their values, if
+//! these are distinct.
 
 use super::replay::{At, Replay};
 use crate::history::work::Body;

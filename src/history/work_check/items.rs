@@ -75,7 +75,7 @@ impl Replay<'_> {
             }
             return item;
         }
-        // What QPush pushed is known by its value, until somebody tells its id.
+        // An item from QPush is identified by its value, until an answer gives its id.
         let integer = match body {
             Body::Integer(integer) => of.integers.get(&integer).copied().flatten(),
             _ => None,

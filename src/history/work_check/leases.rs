@@ -145,7 +145,7 @@ impl Replay<'_> {
             return;
         }
         let work = &self.both.work.calls[at.call - self.both.calls.calls.len()];
-        // Both the worker that got it and any other one that waited when that one began.
+        // Check the worker that got it, and any other worker that was already waiting when that one's call began.
         let own = work.ended().saturating_sub(work.invoked.max(ready.latest));
         let waits = timeout.waits.get(&queue).map_or(&[][..], |waits| waits);
         let since = work.invoked.saturating_sub(timeout.most);
@@ -169,7 +169,7 @@ impl Replay<'_> {
         };
         if is_lost {
             let open = self.open.lease(lease);
-            // An item that may have ended is not there for sure.
+            // An item that may have ended is not certain to exist.
             let may_be_lost = known.epoch != self.queues[known.queue].epoch
                 || handed.lease != lease
                 || handed.back.is_some()
@@ -212,9 +212,9 @@ impl Replay<'_> {
         }
     }
 
-    /// A lease counts that nobody is known to have got.
+    /// Checks a lease that counts, although no known call received it.
     fn check_strange(&mut self, at: At, lease: u64, is_lost: bool) {
-        // One of before the history, or of a receive of unknown outcome.
+        // It can be from before the history, or from a receive of unknown outcome.
         let is_old =
             self.least_ids.is_some() && self.leases.first().is_none_or(|first| lease < *first);
         let is_unjudged = self.unjudged_leases.contains(&lease);

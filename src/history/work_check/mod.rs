@@ -8,9 +8,9 @@
 //! queue     what is known of a queue and its items
 //! ```
 //!
-//! It is no second state machine: it knows neither the clock of leases nor the places of items that are tried again. It
-//! judges what a caller can rely on, and only where that holds whichever way the calls of unknown outcome went. So a
-//! correct history never has a finding.
+//! It is no second state machine: it knows neither the clock of leases nor the positions of items that are tried again. It
+//! judges what a caller can rely on, and only if that holds whichever way the calls of unknown outcome went. So a correct
+//! history never has a finding.
 
 mod integers;
 mod items;

@@ -1,5 +1,5 @@
-//! What calls of unknown outcome may have done, and from when on: a call that began after an answer had come did nothing
-//! before that answer.
+//! What calls of unknown outcome may have done, and from when on. A call that began after an answer arrived cannot have
+//! affected that answer.
 
 use std::collections::{HashMap, HashSet};
 
@@ -69,14 +69,14 @@ pub(super) struct OfLease {
 #[derive(Default)]
 pub(super) struct Open {
     queues: Vec<OfQueue>,
-    /// What was done to all others: nothing.
+    /// The entry for all other queues: nothing was done to them.
     certain: OfQueue,
     leases: HashMap<u64, OfLease>,
     /// Any receives of unknown outcome.
     pub(super) receives: Since,
-    /// Items may have been acked that nobody is known to have.
+    /// Items may have been acked with leases that no known call received.
     pub(super) strangers: Since,
-    /// Calls of `FTQueue` name queues of which the history does not tell the names: they may be any.
+    /// Some calls of `FTQueue` use queues whose names the history does not give. They could be any queue.
     pub(super) is_lost: bool,
 }
 
@@ -185,7 +185,7 @@ impl Open {
             Asked::Ack { leases } => {
                 leases.iter().for_each(|lease| self.lease_mut(*lease).ack.note(began));
             }
-            // Who renews for as long as before does not shorten the lease.
+            // A renewal for the same duration does not shorten the lease.
             Asked::Renew { lasts: None, .. }
             | Asked::ListQueues
             | Asked::ListItems { .. }

@@ -5,7 +5,8 @@ use super::replay::{At, Replay};
 use crate::history::Class;
 
 impl Replay<'_> {
-    /// An item that was ready since then was passed over. If nobody can have taken it, the answer is wrong.
+    /// An item that has been ready since sequence `since` was passed over. If no call can have taken it, the answer is
+    /// wrong.
     fn pass_over(&mut self, at: At, (item, since): (usize, u64), how: Missed) {
         let Some(ready) = self.items[item].ready.filter(|ready| ready.sequence == since) else {
             return;
@@ -20,7 +21,7 @@ impl Replay<'_> {
         }
     }
 
-    /// An item must have been there that an answer does not have.
+    /// Notes that an answer lacks an item that should have been there.
     pub(super) fn miss(&mut self, at: At, item: usize, how: Missed) {
         self.items[item].missed = Some((at.call, how));
         self.be_sure(item, false);
@@ -61,7 +62,7 @@ impl Replay<'_> {
         }
     }
 
-    /// An item is there: what was said before of it may have been wrong.
+    /// An item appears in an answer. If an earlier answer missed it, that answer was wrong.
     pub(super) fn comes(&mut self, at: At, item: usize) {
         if let Some((by, how)) = self.items[item].missed.take() {
             let (class, what) = match how {
@@ -102,7 +103,7 @@ impl Replay<'_> {
         }
     }
 
-    /// Items have ended, and nobody knows which.
+    /// Some items have ended, and it is not known which.
     pub(super) fn lose_track(&mut self, queue: usize) {
         let queue = &mut self.queues[queue];
         queue.epoch += 1;

@@ -8,10 +8,10 @@ use crate::history::work::{Back, Body};
 #[derive(Debug)]
 pub(super) struct Item {
     pub(super) queue: usize,
-    /// None while nobody has told it: `QPush` does not.
+    /// None until an answer gives it; `QPush` does not.
     pub(super) id: Option<u64>,
     pub(super) body: Body,
-    /// The call that pushed it, and its place among all items of its queue whose push was answered.
+    /// The call that pushed it, and its position among all items of its queue whose push was answered.
     pub(super) push: Option<(usize, u64)>,
     /// The call that ended it.
     pub(super) end: Option<usize>,
@@ -19,13 +19,13 @@ pub(super) struct Item {
     pub(super) handed: Option<HandOut>,
     /// Since when it is ready for sure, unless a call of unknown outcome took it.
     pub(super) ready: Option<Mark>,
-    /// The answer that cannot be right if the item was there, until it comes all the same.
+    /// The answer that missed the item, and how. It is proven wrong if the item appears later.
     pub(super) missed: Option<(usize, Missed)>,
     /// It exists for sure while this is the epoch of its queue.
     pub(super) epoch: u64,
 }
 
-/// Why an item that was there must have been missed.
+/// How an answer missed an item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Missed {
     /// The queue was said to have nothing to hand out.
@@ -58,7 +58,7 @@ pub(super) struct HandOut {
     pub(super) attempts: u64,
     /// How long the lease lasts when it starts again.
     pub(super) lasts: u64,
-    /// Nobody else can have the item before.
+    /// No other worker can get the item before this time.
     pub(super) until: u64,
     /// What became of the item, if it was given back.
     pub(super) back: Option<Back>,
@@ -76,17 +76,17 @@ pub(super) struct KnownQueue {
     pub(super) integers: HashMap<i64, Option<usize>>,
     /// Whether items were pushed whose bodies nobody told.
     pub(super) is_opaque: bool,
-    /// Items that are ready, in the order in which they became so, with the sequence: those that were never handed out,
-    /// and others. Some are no longer.
+    /// The ready items in the order in which they became ready, each with that sequence: first those that were never handed
+    /// out, then the others. Some entries are stale.
     pub(super) fresh: VecDeque<(usize, u64)>,
     pub(super) returned: VecDeque<(usize, u64)>,
-    /// Rises when items may have ended of which nobody knows which.
+    /// Increases when unidentified items may have ended.
     pub(super) epoch: u64,
     /// How many items exist for sure.
     pub(super) sure: u64,
     /// How many items were pushed by calls that were answered.
     pub(super) pushed: u64,
-    /// How many items came of which no push is known.
+    /// How many items appeared without a known push.
     pub(super) strangers: u64,
     /// The highest id that anybody told.
     pub(super) last_id: u64,
@@ -99,7 +99,7 @@ pub(super) struct KnownQueue {
     /// Whether it is known to have no schedule, and no limits, from before the history.
     pub(super) lacks_schedules: bool,
     pub(super) lacks_limits: bool,
-    /// The sequence at which dead items were retried last, of which nobody knows which.
+    /// The sequence of the last retry of unidentified dead items.
     pub(super) retried: u64,
 }
 

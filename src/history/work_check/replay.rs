@@ -10,19 +10,19 @@ use crate::history::work::{Asked, Body, Call, Told};
 use crate::history::{Class, Findings, Outcome};
 use crate::operation::Name;
 
-/// Leases and delays are believed to end up to a hundredth early: the clocks of callers and replicas differ.
+/// Leases and delays can end up to 1 % early: the clocks of callers and replicas differ.
 pub(super) const fn surely(lasts: u64) -> u64 {
     lasts - lasts / 100
 }
 
-/// The call that is looked at, and its place in time and order.
+/// The current call, and its position in time and in the order.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct At {
     pub(super) call: usize,
     pub(super) sequence: u64,
     /// It was executed after this: every call before it in the order had begun.
     pub(super) earliest: u64,
-    /// And before this: no call behind it had ended.
+    /// And before this: no later call in the order had ended.
     pub(super) latest: u64,
 }
 
@@ -37,10 +37,10 @@ pub(super) struct Replay<'a> {
     /// The items whose ids were told, by queue and id.
     pub(super) by_id: HashMap<(usize, u64), usize>,
     pub(super) by_lease: HashMap<u64, usize>,
-    /// The leases of all hand-outs that are known, in their order, and how many are behind.
+    /// The leases of all known hand-outs, in order, and how many of them have been replayed.
     pub(super) leases: Vec<u64>,
     pub(super) handed: usize,
-    /// The lowest id that a push to a queue was answered; none for a history that begins with the first call of all.
+    /// The lowest id that a push to each queue returned. None if the history begins with the cluster's first call.
     pub(super) least_ids: Option<HashMap<usize, u64>>,
     pub(super) timeout: Option<Patience>,
     /// The queues that are left out, and the leases of their items.
@@ -298,7 +298,7 @@ impl Replay<'_> {
         Mark { sequence: at.sequence, handed: self.handed, latest: at.latest }
     }
 
-    /// Whether hand-outs since a moment may be unknown: then a lease is missing among those that are known.
+    /// How many unknown hand-outs there may have been since a moment. Each leaves a gap among the known leases.
     pub(super) fn unknown_since(&self, mark: Mark) -> u64 {
         let Some(next) = self.leases.get(self.handed) else {
             return u64::MAX;
@@ -307,7 +307,7 @@ impl Replay<'_> {
         (next - 1).saturating_sub(last).saturating_sub((self.handed - mark.handed) as u64)
     }
 
-    /// Whether items of a queue may have ended of which nobody is known to have ended them.
+    /// Whether items of a queue may have ended without a known call that ended them.
     pub(super) fn may_be_removed(&self, at: At, queue: usize) -> bool {
         let of = self.open.queue(queue);
         let removals = [of.removals, of.pops, self.open.strangers];

@@ -85,7 +85,7 @@ fn object(json: Json) -> Result<Map<String, Json>, Json> {
     }
 }
 
-/// So has Lua, which writes `{}`.
+/// Lua also has one type for both, and writes an empty one as `{}`.
 fn list(json: Json) -> Result<Vec<Json>, Json> {
     match json {
         Json::Array(list) => Ok(list),

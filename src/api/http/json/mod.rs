@@ -1,5 +1,5 @@
 //! Reads a request in JSON, within a bound on what parsing can cost. It takes protobuf's JSON mapping, and what common tools
-//! write in its place. A refusal names the field and a form that works.
+//! write instead. A refusal names the field and a form that works.
 
 mod fields;
 mod scalars;

@@ -107,7 +107,7 @@ pub(super) fn wrong(path: &str, json: &Json, form: &str) -> String {
     format!("{path} is {found}, but must be {form}")
 }
 
-/// The beginning of a caller's text, which leaves room for the advice after it.
+/// The beginning of a caller's text, short enough to leave space for the advice after it.
 pub(super) fn short(text: &str) -> String {
     match text.char_indices().nth(QUOTED) {
         Some((end, _)) => format!("{}…", &text[..end]),

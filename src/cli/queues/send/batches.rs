@@ -35,7 +35,7 @@ impl Counts {
     }
 }
 
-/// The call that ends a `send`. Its name is that of its batch.
+/// The failed call that ends a `send`. It has its batch's request name.
 pub(super) type Failed = Box<Called<PushResponse>>;
 
 /// The batches of one `send`.
@@ -118,7 +118,7 @@ fn is_reused(called: &Called<PushResponse>) -> bool {
     called.result.as_ref().is_err_and(|failure| failure.reason == "REQUEST_REUSED")
 }
 
-/// Whether this is the kept answer to an earlier try, for which there was no room.
+/// Whether this is the cached reply to an earlier try that was refused for lack of space.
 fn was_full(failure: &Failure) -> bool {
     ["ITEMS_FULL", "QUEUES_FULL", "QUEUE_AT_LIMIT"].contains(&failure.reason.as_str())
         && failure.metadata.contains_key("duplicate")
@@ -138,7 +138,7 @@ mod tests {
     use crate::client::{Answered, FailureCause, Location};
     use crate::test_tools::Random;
 
-    /// A queue with limited room, and the last 3 answers of each client.
+    /// A queue with limited capacity, and the last 3 answers of each client.
     #[derive(Default)]
     struct Replicas {
         items: Vec<NewJob>,

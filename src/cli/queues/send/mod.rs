@@ -89,7 +89,7 @@ impl SendArguments {
     fn source(&self) -> Source {
         let template = self.due.apply(self.item.job());
         if self.lines {
-            // What has a name is repeated with the same items.
+            // A named send must make the same batches when it is repeated.
             let options = LineOptions { raw: self.raw, skip_empty: self.skip_empty };
             return Source::lines(template, self.name.request().is_some(), options);
         }

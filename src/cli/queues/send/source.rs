@@ -84,7 +84,7 @@ impl Source {
         })
     }
 
-    /// Each line of standard input as an item. Where `waits` is false they go out as soon as they come.
+    /// Each line of standard input as an item. If `waits` is false they go out as soon as they come.
     pub(super) fn lines(template: NewJob, waits: bool, options: LineOptions) -> Self {
         let tally = Tally::default();
         let counter = tally.clone();

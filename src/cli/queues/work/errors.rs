@@ -76,7 +76,7 @@ pub(super) fn last_error(how: &str, said: &str) -> String {
     let over = (how.len() + 2 + said.len()).saturating_sub(MAX_ERROR);
     let mut starts = (over..said.len()).filter(|start| said.is_char_boundary(*start));
     let line = starts.clone().find(|start| *start == 0 || said[..*start].ends_with('\n'));
-    // One long line has no better beginning than any.
+    // If no line start fits, as in one long line, cut anywhere.
     match line.or_else(|| starts.next()) {
         Some(start) => format!("{how}: {}", &said[start..]),
         None => how.to_owned(),

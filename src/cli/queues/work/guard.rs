@@ -110,7 +110,7 @@ impl Guard {
             errors.pass_on_during(Descendants::of_guard(process).stop(grace)).await;
         }
         let is_done = matches!(event, Event::Exited(status) if status.exit_status() == Some(0));
-        // The last words may be in the pipe while the log has no room.
+        // The job's last output may still be in the pipe while the log is full.
         let rest = errors.pass_on(2 * BACKLOG);
         drop(timeout(if is_done { AFTER_SUCCESS } else { AFTER_FAILURE }, rest).await);
         let said = errors.tail();

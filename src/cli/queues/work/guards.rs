@@ -55,7 +55,7 @@ impl Guards {
                     Some(Report::Started(started)) => group = Some(started),
                     Some(Report::Signalled) => phase.send_modify(|now| *now = Phase::Finishes.max(*now)),
                     Some(Report::Ended { end, free }) => {
-                        // If the system is short of processes, an idle guard takes the place of a job.
+                        // If the system is short of processes, an idle guard uses one that a job needs.
                         if free && is_kept && !matches!(end, End::NotNow(_)) {
                             self.idle().push(guard);
                         }

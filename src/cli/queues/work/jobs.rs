@@ -19,7 +19,7 @@ use crate::cli::queues::{named, variables};
 use crate::client::{self, Commit, Endpoint, Item, NewItem, NewJob, Release};
 use crate::text::shown;
 
-/// How long a place stays taken after its job could not start.
+/// How long a permit stays taken after its job could not start.
 const RETRY: Duration = Duration::from_secs(1);
 /// How often a warning is repeated, and how many different ones there can be in that time.
 const WARNINGS: (Duration, usize) = (Duration::from_secs(60), 100);
@@ -29,7 +29,7 @@ pub(super) struct Jobs {
     arguments: WorkArguments,
     guards: Guards,
     parallel: u16,
-    /// A job keeps its place until its processes are gone, which can be after its lease.
+    /// A job keeps its permit until its processes are gone, which can be after its lease.
     places: Arc<Semaphore>,
     phase: watch::Sender<Phase>,
     /// Done once the worker has said why it cannot go on.

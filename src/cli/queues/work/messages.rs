@@ -29,7 +29,7 @@ pub(super) struct Job {
     pub variables: Vec<(String, String)>,
     pub body_bytes: usize,
     pub body_is_argument: bool,
-    /// Whether its standard output is reported, and not passed on.
+    /// From the worker. If it closes the socket, on purpose or by dying, the lease is no longer renewed.
     pub captures_output: bool,
     pub time_limit: Option<Duration>,
     /// From SIGTERM to SIGKILL.

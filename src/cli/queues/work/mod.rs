@@ -174,7 +174,7 @@ fn tell_trouble(trouble: Trouble<'_>, log: &Log) {
             shown(error.message()),
             error.reason()
         ),
-        // That was told while it was tried.
+        // That was already reported during the tries.
         Trouble::Failed(error) if error.reason() == "NOT_CONNECTED" => return,
         Trouble::Failed(error) => {
             format!("a call failed: {} ({})", shown(error.message()), error.reason())

@@ -15,8 +15,8 @@ pub(super) const BACKLOG: usize = 1 << 20;
 /// How long to wait for a log that may have stalled.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Standard error, written by a thread of its own. Unlike a replica's log, it lets a task wait for room, so that a job's
-/// output is never lost.
+/// Standard error, written by a thread of its own. Unlike a replica's log, it lets a task wait for buffer space, so that a
+/// job's output is never lost.
 #[derive(Clone)]
 pub(super) struct Log {
     chunks: mpsc::Sender<Vec<u8>>,
@@ -55,7 +55,7 @@ impl Log {
         Ok(log)
     }
 
-    /// Adds a line, or counts it as lost if there is no room.
+    /// Adds a line, or counts it as lost if the buffer is full.
     pub(super) fn tell(&self, line: &str) {
         if self.backlog.borrow().bytes > BACKLOG {
             self.backlog.send_modify(|backlog| backlog.lost_lines += 1);

@@ -1,4 +1,4 @@
-//! How a worker comes to its end.
+//! How a worker shuts down.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::stop::signals::{Signals, ignores_hangup};
 
-/// How far a worker is with its end. Each signal takes it one step further.
+/// The phase of a worker's shutdown. Each signal advances it by one step.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Phase {
     Works,

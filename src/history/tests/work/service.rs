@@ -35,7 +35,7 @@ pub(super) enum Bug {
 /// What callers do.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Kind {
-    /// Some never hear what came of their calls.
+    /// Some never learn the outcome of their calls.
     pub(super) unknown: bool,
     /// Some use the seven calls, on a queue that workers use too.
     pub(super) integers: bool,
@@ -53,7 +53,7 @@ pub(super) struct Service {
     now: u64,
     /// How far apart calls are, and how long they take at most.
     pace: u64,
-    /// The places of the order that callers see.
+    /// The latest sequence, as callers see it.
     sequence: u64,
     calls: Vec<Call>,
     work: Vec<WorkCall>,
@@ -164,7 +164,7 @@ impl Service {
             }
             return None;
         }
-        // Who waits is asked again and again.
+        // A receive that waits can be ordered several times.
         self.sequence += 1 + if waits { self.random.below(3) } else { 0 };
         let result = self.told(&work);
         let sequence = self.sequence;
@@ -347,7 +347,7 @@ impl Service {
         }
     }
 
-    /// The item of this lease is handed out once more.
+    /// The item of this lease is handed out again.
     fn come_again(&mut self, lease: u64) {
         let handed = self.work.iter().find_map(|call| match &call.outcome {
             Outcome::Executed { result: Told::Handed(items), .. } => {
