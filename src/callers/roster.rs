@@ -24,8 +24,8 @@ pub(crate) struct Roster {
 impl Roster {
     /// The owner of a token.
     pub(crate) fn by_token(&self, hash: &TokenHash) -> Option<&Arc<Caller>> {
-        let (known, place) = self.tokens.get(&hash.key())?;
-        self.named.get(*place).filter(|_| known.is(hash))
+        let (known, index) = self.tokens.get(&hash.key())?;
+        self.named.get(*index).filter(|_| known.is(hash))
     }
 
     /// The owner of a verified certificate with these names.
@@ -36,9 +36,9 @@ impl Roster {
         &self,
         names: &[Box<str>],
     ) -> Result<Option<&Arc<Caller>>, &'static str> {
-        let mut places = names.iter().filter_map(|name| self.certificates.get(name));
-        let Some(first) = places.next() else { return Ok(None) };
-        if places.any(|other| other != first) {
+        let mut indexes = names.iter().filter_map(|name| self.certificates.get(name));
+        let Some(first) = indexes.next() else { return Ok(None) };
+        if indexes.any(|other| other != first) {
             return Err("it names more than one caller");
         }
         Ok(self.named.get(*first))

@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn the_replicas_word_on_the_outcome_counts() {
+    fn the_outcome_that_the_replica_reports_counts() {
         let failure =
             refusal(Code::NotFound, "QUEUE_NOT_FOUND", &[("sequence", "12"), ("queue_id", "3")]);
         assert_eq!(failure.cause, FailureCause::Replica);
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forgotten_request_is_unknown_whatever_the_refusals_place() {
+    fn a_forgotten_request_is_unknown_whatever_the_refusals_sequence() {
         let details = [("sequence", "9"), ("outcome", "not_executed")];
         let forgotten = refusal(Code::FailedPrecondition, REQUEST_FORGOTTEN, &details);
         assert!(forgotten.is_forgotten());

@@ -119,8 +119,8 @@ fn in_turn(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
     let family = |address: &&SocketAddr| address.is_ipv6() == addresses[0].is_ipv6();
     let (same, other): (Vec<&SocketAddr>, Vec<_>) = addresses.iter().partition(family);
     let mut ordered = Vec::new();
-    for place in 0..addresses.len() {
-        for address in [same.get(place), other.get(place)].into_iter().flatten() {
+    for index in 0..addresses.len() {
+        for address in [same.get(index), other.get(index)].into_iter().flatten() {
             if !ordered.contains(*address) {
                 ordered.push(**address);
             }

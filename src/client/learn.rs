@@ -77,9 +77,9 @@ async fn follow(replicas: Weak<Replicas>, hurry: Arc<Notify>) {
 /// If a replica refuses to tell its status.
 async fn learn(replicas: &Replicas) -> Result<(), Failure> {
     let mut round = Round::new(replicas.steps(), Instant::now() + INTERVAL);
-    while let Some((_, line)) = round.next().await {
-        let Ok(line) = line else { continue };
-        let status = match line.link().status(TIMEOUT).await {
+    while let Some((_, connected)) = round.next().await {
+        let Ok(connected) = connected else { continue };
+        let status = match connected.link().status(TIMEOUT).await {
             Ok(status) => status,
             Err(refusal) if refusal.cause == FailureCause::Replica => return Err(refusal),
             Err(_) => continue,
@@ -92,7 +92,7 @@ async fn learn(replicas: &Replicas) -> Result<(), Failure> {
             let is_listed = |endpoint: &str| places.iter().any(|place| place.endpoint == endpoint);
             replicas.learned().retain(|host| is_listed(host.endpoint().as_str()));
         }
-        add(replicas, places, line.replica().is_on_loopback()).await;
+        add(replicas, places, connected.replica().is_on_loopback()).await;
         if status.serving {
             break;
         }
@@ -128,8 +128,8 @@ async fn leads_to(host: &Host, place: &Place, is_local: bool) -> bool {
         if replica.is_on_loopback() && !is_local {
             return false;
         }
-        let Ok(line) = replica.connect().await else { continue };
-        let status = line.link().status(TIMEOUT).await;
+        let Ok(connected) = replica.connect().await else { continue };
+        let status = connected.link().status(TIMEOUT).await;
         if !status
             .is_ok_and(|it| (it.replica, it.incarnation) == (place.replica, place.incarnation))
         {

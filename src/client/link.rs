@@ -34,7 +34,7 @@ use crate::tls::Stream;
 
 /// How long a connection with calls in flight can be silent before the peer is pinged, and how long the reply can take.
 /// Otherwise a connection whose peer has vanished would hang for as long as TCP retransmits: minutes.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
+const KEEPALIVE: Duration = Duration::from_secs(5);
 
 /// A future behind a pointer: its code is compiled once, and not into each of its callers.
 type Boxed<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 'a>>;
@@ -114,8 +114,8 @@ impl Link {
             };
             let (requests, connection) = http2::Builder::new(TokioExecutor::new())
                 .timer(TokioTimer::new())
-                .keep_alive_interval(SIGN_OF_LIFE)
-                .keep_alive_timeout(SIGN_OF_LIFE)
+                .keep_alive_interval(KEEPALIVE)
+                .keep_alive_timeout(KEEPALIVE)
                 .handshake(TokioIo::new(stream.map_err(|error| no_handshake(&error))?))
                 .await
                 .map_err(|error| failed(&error))?;

@@ -437,11 +437,11 @@ impl Cluster for Calls<'_> {
         self.ask.is_repeatable()
     }
 
-    async fn call(&self, line: Connected, timeout: Duration) -> Result<Answered<()>, Failure> {
-        let result = line.call(self.ask, self.request, timeout).await;
+    async fn call(&self, connected: Connected, timeout: Duration) -> Result<Answered<()>, Failure> {
+        let result = connected.call(self.ask, self.request, timeout).await;
         if ended(&result) == Ended::Executed {
             // The one that answered before may be gone for good.
-            let has_moved = self.replicas.answered(line.replica());
+            let has_moved = self.replicas.answered(connected.replica());
             self.learner.follow(self.replicas, has_moved);
         } else if result.as_ref().is_err_and(|failure| failure.reason == learn::REMOVED) {
             self.learner.follow(self.replicas, true);

@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn no_number_is_32_beyond_one_that_is_under_way() {
+    fn no_number_is_32_beyond_one_in_flight() {
         let names = known();
         let mut open: Vec<_> = (0..32).map(|_| take(&names)).collect();
         assert_eq!(open[31].request().number, 33);
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_asked_for_again_and_answered_holds_back_nobody() {
+    fn a_request_that_was_repeated_and_answered_holds_back_nothing() {
         let names = known();
         let second = take(&names);
         let request = second.request().clone();
@@ -375,7 +375,7 @@ mod tests {
 
     /// A program that records what it is about to do repeats the request in its next run.
     #[tokio::test(start_paused = true)]
-    async fn a_request_of_an_earlier_life_is_held_on_to_as_any_other() {
+    async fn a_request_of_an_earlier_run_holds_back_others_like_any_other() {
         let names = Names::given("me".into(), 8, Duration::from_secs(1));
         let seventh = RequestName { client: "me".into(), number: 7 };
         names.again(&seventh, Duration::ZERO);
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_goes_on_when_a_request_ends() {
+    async fn a_waiting_call_continues_when_a_request_ends() {
         let names = Names::random();
         let first = take(&names);
         let (second, ()) = tokio::join!(names.take(), async { first.end(Ended::Executed) });

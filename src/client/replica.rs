@@ -17,7 +17,7 @@ pub(super) struct Replica {
     location: Location,
     address: SocketAddr,
     credentials: Credentials,
-    line: Mutex<LinkState>,
+    state: Mutex<LinkState>,
     /// Held by the call that connects. It is separate from the link's state, so that a failed call never waits for it.
     connecting: tokio::sync::Mutex<()>,
 }
@@ -30,8 +30,8 @@ struct LinkState {
 
 impl Replica {
     pub(super) fn new(location: Location, address: SocketAddr, credentials: Credentials) -> Self {
-        let line = Mutex::new(LinkState { link: None, made: 0 });
-        Self { location, address, credentials, line, connecting: tokio::sync::Mutex::default() }
+        let state = Mutex::new(LinkState { link: None, made: 0 });
+        Self { location, address, credentials, state, connecting: tokio::sync::Mutex::default() }
     }
 
     pub(super) fn location(&self) -> &Location {
@@ -49,9 +49,9 @@ impl Replica {
 
     /// The connection, if one is open.
     pub(super) fn connected(self: &Arc<Self>) -> Option<Connected> {
-        let line = self.line();
-        let link = line.link.clone().filter(Link::is_open)?;
-        Some(self.by(link, line.made))
+        let state = self.state();
+        let link = state.link.clone().filter(Link::is_open)?;
+        Some(self.by(link, state.made))
     }
 
     /// A connection: the open one, else a new one.
@@ -65,10 +65,10 @@ impl Replica {
             return Ok(connected);
         }
         let link = Link::open(self.address, &self.location.endpoint, &self.credentials).await?;
-        let mut line = self.line();
-        line.link = Some(link.clone());
-        line.made += 1;
-        Ok(self.by(link, line.made))
+        let mut state = self.state();
+        state.link = Some(link.clone());
+        state.made += 1;
+        Ok(self.by(link, state.made))
     }
 
     fn by(self: &Arc<Self>, link: Link, made: u64) -> Connected {
@@ -77,14 +77,14 @@ impl Replica {
 
     /// Drops the connection with this number, so that no further call uses it. A newer connection is kept.
     fn give_up(&self, made: u64) {
-        let mut line = self.line();
-        if line.made <= made {
-            line.link = None;
+        let mut state = self.state();
+        if state.made <= made {
+            state.link = None;
         }
     }
 
-    fn line(&self) -> MutexGuard<'_, LinkState> {
-        self.line.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, LinkState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -41,12 +41,12 @@ impl<'a> Both<'a> {
 
     /// All executed calls, in order. If two calls have the same sequence, only the first is included.
     pub(super) fn order(&self) -> Vec<Placed> {
-        let mut order = self.places();
+        let mut order = self.executed();
         order.dedup_by_key(|placed| placed.sequence);
         order
     }
 
-    fn places(&self) -> Vec<Placed> {
+    fn executed(&self) -> Vec<Placed> {
         let calls = self.calls.calls.iter().enumerate().filter_map(|(index, call)| {
             let reads = matches!(call.action, IntegerOp::Top { .. } | IntegerOp::Size { .. });
             Placed::of(index, call, reads)
@@ -57,14 +57,14 @@ impl<'a> Both<'a> {
                 matches!(call.action, work::Asked::ListQueues | work::Asked::ListItems { .. });
             Placed::of(first + index, call, reads)
         });
-        let mut places: Vec<Placed> = calls.chain(work).collect();
-        places.sort_unstable_by_key(|placed| (placed.sequence, placed.index));
-        places
+        let mut executed: Vec<Placed> = calls.chain(work).collect();
+        executed.sort_unstable_by_key(|placed| (placed.sequence, placed.index));
+        executed
     }
 
     /// The order, and what is wrong with it by itself.
     pub(super) fn check_order(&self, findings: &mut Findings) -> Vec<Placed> {
-        let mut order = self.places();
+        let mut order = self.executed();
         for pair in order.windows(2).filter(|pair| pair[0].sequence == pair[1].sequence) {
             let what = format!("two calls have sequence {}", pair[0].sequence);
             findings.add(Class::Duplicated, vec![pair[0].index, pair[1].index], what);

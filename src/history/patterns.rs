@@ -225,8 +225,8 @@ impl Check<'_> {
         }
         for call in &self.queue.empties {
             let (invoked, ended) = (self.calls[*call].invoked, self.calls[*call].ended());
-            let place = held.partition_point(|(since, _)| *since < invoked);
-            let holds = place.checked_sub(1).map(|place| held[place]);
+            let position = held.partition_point(|(since, _)| *since < invoked);
+            let holds = position.checked_sub(1).map(|position| held[position]);
             if holds.is_some_and(|(_, until)| until > ended) {
                 let what = "a queue was said to be empty that never was during the call".to_owned();
                 findings.add(Class::Stale, vec![*call], what);

@@ -39,10 +39,10 @@ impl<'a, A: Clone + PartialEq, R: Clone + PartialEq> Tried<'a, A, R> {
         if calls.iter().all(|call| call.tries == Tries::ONE) {
             return Self { calls: Cow::Borrowed(calls), idle: Vec::new(), count, origins: None };
         }
-        let mut places: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
+        let mut by_sequence: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
         for (index, call) in calls.iter().enumerate() {
             if let Outcome::Executed { sequence, .. } = call.outcome {
-                places.entry(sequence).or_default().push(index);
+                by_sequence.entry(sequence).or_default().push(index);
             }
         }
         let mut tried =
@@ -51,7 +51,7 @@ impl<'a, A: Clone + PartialEq, R: Clone + PartialEq> Tried<'a, A, R> {
         for (index, call) in calls.iter().enumerate() {
             let mut call = call.clone();
             if let Outcome::Executed { sequence, .. } = call.outcome
-                && let Some(same) = places.get(&sequence)
+                && let Some(same) = by_sequence.get(&sequence)
                 && agree(calls, same)
             {
                 if index != same[0] {

@@ -91,7 +91,7 @@ pub(crate) async fn serve(
 ) {
     let source =
         Arc::new(Source { replica, observers, durability, security, queues: Mutex::new(None) });
-    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -101,7 +101,7 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        let Ok(place) = Arc::clone(&places).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
             continue;
         };
         let source = Arc::clone(&source);
@@ -109,7 +109,7 @@ pub(crate) async fn serve(
             if timeout(TIMEOUT, talk(stream, peer, &source)).await.is_err() {
                 debug!("a connection for metrics took too long");
             }
-            drop(place);
+            drop(permit);
         });
     }
 }

@@ -90,8 +90,8 @@ impl Authorities {
     /// Checks a path whose signatures are good.
     fn check(&self, path: &VerifiedPath<'_>, now: u64) -> Result<(), &'static str> {
         // By address: a renewed CA makes an anchor that is equal to its old one.
-        let place = self.anchors.iter().position(|anchor| std::ptr::eq(anchor, path.anchor()));
-        let top = &self.tops[place.ok_or(MALFORMED)?];
+        let index = self.anchors.iter().position(|anchor| std::ptr::eq(anchor, path.anchor()));
+        let top = &self.tops[index.ok_or(MALFORMED)?];
         let mut chain = vec![path.end_entity().der()];
         chain.extend(path.intermediate_certificates().map(Cert::der));
         // A self-signed certificate can be in the file itself.
@@ -100,13 +100,13 @@ impl Authorities {
         }
         let chain: Vec<_> =
             chain.iter().map(|der| fields(der)).collect::<Option<_>>().ok_or(MALFORMED)?;
-        for (place, certificate) in chain.iter().enumerate() {
-            if place > 0 {
-                check_ca(certificate, &chain[1..place], now)?;
+        for (index, certificate) in chain.iter().enumerate() {
+            if index > 0 {
+                check_ca(certificate, &chain[1..index], now)?;
             }
             let itself = top.is_self_signed.then_some(certificate);
-            if self.revocations.has(certificate, chain.get(place + 1).or(itself))? {
-                return Err(if place == 0 { "it is revoked" } else { "a CA above it is revoked" });
+            if self.revocations.has(certificate, chain.get(index + 1).or(itself))? {
+                return Err(if index == 0 { "it is revoked" } else { "a CA above it is revoked" });
             }
         }
         Ok(())

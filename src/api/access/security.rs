@@ -29,7 +29,7 @@ impl Security {
     pub(crate) const WELL_KNOWN: &str = "well-known";
 
     /// Warnings about what is exposed without authentication.
-    pub(crate) fn open_doors(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn exposures(&self) -> impl Iterator<Item = &'static str> {
         let gate = &self.gate;
         let anonymous = gate.callers.as_ref().and_then(|roster| roster.get().anonymous.clone());
         let doors = [
@@ -64,7 +64,7 @@ impl Security {
         let gate = &self.gate;
         let identity = gate.tls.as_ref().map(|tls| tls.identity.get());
         let no_key = (self.ring_exposed && self.keys.is_none()).then_some(Self::NO_KEY);
-        let mut warnings: Vec<_> = self.open_doors().chain(no_key).map(str::to_owned).collect();
+        let mut warnings: Vec<_> = self.exposures().chain(no_key).map(str::to_owned).collect();
         warnings.extend(identity.iter().flat_map(|identity| identity.warnings()));
         if let Some(ca) = &gate.client_ca {
             warnings.extend(ca.get().dates.warnings());

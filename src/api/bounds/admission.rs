@@ -29,13 +29,13 @@ const STREAMS: [&str; 3] = [
 const BACKUP: &str = "/ftqueue.v1.FTQueueAdmin/Backup";
 
 /// The calls that probe a replica's state.
-const LOOKS: [&str; 3] = [
+const PROBES: [&str; 3] = [
     "/grpc.health.v1.Health/Check",
     "/ftqueue.v1.FTQueueAdmin/Status",
     "/ftqueue.v1.Monitor/GetOverview",
 ];
 /// How many permits are reserved for probes. Each is held only briefly, unless its caller does not read the answer.
-const KEPT_FOR_LOOKS: usize = 64;
+const KEPT_FOR_PROBES: usize = 64;
 
 /// Admits calls while permits are available.
 #[derive(Clone)]
@@ -44,7 +44,7 @@ pub(in crate::api) struct Admission {
     streams: Permits,
     /// A stream of reflection needs one of these too.
     reflections: Permits,
-    looks: Permits,
+    probes: Permits,
 }
 
 #[derive(Clone)]
@@ -61,7 +61,7 @@ impl Admission {
             calls: permits(calls),
             streams: permits(streams),
             reflections: permits(reflections),
-            looks: permits(KEPT_FOR_LOOKS),
+            probes: permits(KEPT_FOR_PROBES),
         }
     }
 }
@@ -95,7 +95,7 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let Admission { calls, streams, reflections, looks } = &self.admission;
+        let Admission { calls, streams, reflections, probes } = &self.admission;
         let path = request.uri().path();
         let is_stream = STREAMS.contains(&path);
         let unread = match request.extensions().get::<Arc<Origin>>() {
@@ -109,12 +109,12 @@ where
             return Box::pin(async { Ok(Status::from(failure).into_http()) });
         };
         let Permits { free, limit } = if is_stream { streams } else { calls };
-        let place = Arc::clone(free).try_acquire_owned();
-        let place = match place {
-            Err(_) if LOOKS.contains(&path) => Arc::clone(&looks.free).try_acquire_owned(),
-            place => place,
+        let permit = Arc::clone(free).try_acquire_owned();
+        let permit = match permit {
+            Err(_) if PROBES.contains(&path) => Arc::clone(&probes.free).try_acquire_owned(),
+            permit => permit,
         };
-        let Ok(place) = place else {
+        let Ok(permit) = permit else {
             let failure = if is_stream {
                 Failure::TooManyStreams { limit: *limit }
             } else {
@@ -126,7 +126,7 @@ where
         Box::pin(async move {
             // The body holds the permit: an answer that its caller does not read stays in memory.
             Ok(answer.await?.map(|body| {
-                let held = (place, reflection, unread.map(|unread| unread.add()));
+                let held = (permit, reflection, unread.map(|unread| unread.add()));
                 Body::new(body.map_frame(move |frame| {
                     let _held = &held;
                     frame
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_has_a_place_of_its_own_until_it_ends() {
+    async fn a_stream_holds_its_own_permit_until_it_ends() {
         let mut service = Admission::new(1, 1, 1).layer(service_fn(|_| async {
             let nothing_yet = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(nothing_yet))))
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_looks_is_answered_when_all_places_are_taken() {
+    async fn a_probe_is_answered_when_all_permits_are_taken() {
         let mut service = Admission::new(1, 0, 0).layer(service_fn(|_| async {
             let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
@@ -203,14 +203,14 @@ mod tests {
         };
         let call = "/ftqueue.v1.FTQueue/QPop";
         assert!(admitted(call).await && !admitted(call).await);
-        for place in 0..KEPT_FOR_LOOKS {
-            assert!(admitted(LOOKS[place % LOOKS.len()]).await);
+        for index in 0..KEPT_FOR_PROBES {
+            assert!(admitted(PROBES[index % PROBES.len()]).await);
         }
-        assert!(!admitted(LOOKS[0]).await);
+        assert!(!admitted(PROBES[0]).await);
     }
 
     #[tokio::test]
-    async fn an_answer_that_is_not_read_keeps_its_place() {
+    async fn an_unread_answer_keeps_its_permit() {
         let mut service = Admission::new(1, 0, 0).layer(service_fn(|_| async {
             let not_read = tokio_stream::pending::<Result<Frame<Bytes>, Status>>();
             Ok::<_, Infallible>(Response::new(Body::new(StreamBody::new(not_read))))
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_too_many_is_refused_until_there_is_room() {
+    async fn a_call_beyond_the_limit_is_refused_until_a_permit_is_free() {
         let go_on = Arc::new(Notify::new());
         let waiting = Arc::clone(&go_on);
         let mut service = Admission::new(1, 0, 0).layer(service_fn(move |_| {

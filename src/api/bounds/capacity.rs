@@ -78,13 +78,13 @@ mod tests {
     fn calls_requests_and_answers_take_an_eighth() {
         for memory in [256 << 20, 512_000_000, 1 << 30, 3 << 30, 1 << 40] {
             let it = Capacity::of(memory);
-            let rooms = it.medium_requests + it.long_requests + it.answers;
-            assert!((it.calls * 16 * KIB + 2 * rooms) as u64 <= memory / 8, "{it:?}");
+            let budgets = it.medium_requests + it.long_requests + it.answers;
+            assert!((it.calls * 16 * KIB + 2 * budgets) as u64 <= memory / 8, "{it:?}");
         }
     }
 
     #[test]
-    fn the_longest_push_fits_and_one_connection_leaves_room_for_the_longest_answer() {
+    fn the_longest_push_fits_and_one_connection_leaves_space_for_the_longest_answer() {
         for memory in [0, 64 << 20, 512_000_000, u64::MAX] {
             let it = Capacity::of(memory);
             assert!(it.long_requests >= MAX_PUSH, "{it:?}");

@@ -64,12 +64,12 @@ impl LongAnswers {
 
 /// Ties an answer's reservation to its bytes: HTTP/2 keeps them until the caller reads, long after the body is dropped.
 pub(in crate::api) fn hold(mut response: Response<Body>) -> Response<Body> {
-    let Some(room) = response.extensions_mut().remove::<Budget>() else {
+    let Some(budget) = response.extensions_mut().remove::<Budget>() else {
         return response;
     };
     response.map(|body| {
         Body::new(body.map_frame(move |frame| {
-            frame.map_data(|bytes| owning(bytes, (room.clone(), room.unread.add())))
+            frame.map_data(|bytes| owning(bytes, (budget.clone(), budget.unread.add())))
         }))
     })
 }

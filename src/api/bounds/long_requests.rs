@@ -42,8 +42,8 @@ pub(in crate::api) type Taken = Arc<OnceLock<OwnedSemaphorePermit>>;
 
 impl LongRequests {
     pub(in crate::api) fn new(capacity: &Capacity) -> Self {
-        let room = |limit| Budget { free: Arc::new(Semaphore::new(limit)), limit };
-        Self { medium: room(capacity.medium_requests), long: room(capacity.long_requests) }
+        let budget = |limit| Budget { free: Arc::new(Semaphore::new(limit)), limit };
+        Self { medium: budget(capacity.medium_requests), long: budget(capacity.long_requests) }
     }
 
     /// Makes a body fail unless it is one message of at most `limit` bytes that fits the budget.
@@ -65,7 +65,7 @@ impl LongRequests {
 
     fn reading(&self, limit: usize) -> Reading {
         Reading {
-            rooms: self.clone(),
+            budgets: self.clone(),
             limit,
             prefix: [0; PREFIX],
             read: 0,
@@ -77,7 +77,7 @@ impl LongRequests {
 
 /// How far a request was read.
 struct Reading {
-    rooms: LongRequests,
+    budgets: LongRequests,
     limit: usize,
     prefix: [u8; PREFIX],
     read: usize,
@@ -87,7 +87,11 @@ struct Reading {
 
 impl Reading {
     fn read(&mut self, bytes: &[u8]) -> Result<(), Failure> {
-        self.prefix.iter_mut().skip(self.read).zip(bytes).for_each(|(place, byte)| *place = *byte);
+        self.prefix
+            .iter_mut()
+            .skip(self.read)
+            .zip(bytes)
+            .for_each(|(target, byte)| *target = *byte);
         let of_message = bytes.get(PREFIX.saturating_sub(self.read)..).unwrap_or_default();
         self.read += bytes.len();
         if self.read < PREFIX {
@@ -104,9 +108,9 @@ impl Reading {
             return Err(Failure::Unread(Unread::Malformed { said }));
         }
         if length > SHORT && self.taken.get().is_none() {
-            let room = if length <= MEDIUM { &self.rooms.medium } else { &self.rooms.long };
-            let taken = Arc::clone(&room.free).try_acquire_many_owned(announced);
-            let taken = taken.map_err(|_| Failure::TooManyBytes { limit: room.limit })?;
+            let budget = if length <= MEDIUM { &self.budgets.medium } else { &self.budgets.long };
+            let taken = Arc::clone(&budget.free).try_acquire_many_owned(announced);
+            let taken = taken.map_err(|_| Failure::TooManyBytes { limit: budget.limit })?;
             self.taken.get_or_init(|| taken);
         }
         // Only a push or a commit can be so long.
@@ -121,7 +125,7 @@ mod tests {
 
     const LIMIT: usize = 1 << 20;
 
-    fn rooms() -> LongRequests {
+    fn budgets() -> LongRequests {
         LongRequests::new(&Capacity::of(u64::MAX))
     }
 
@@ -132,15 +136,15 @@ mod tests {
     #[test]
     fn a_long_push_of_empty_items_is_refused_before_it_is_whole() {
         let begun = [prefix(LIMIT), [0x12, 0].repeat(2 * SHORT)].concat();
-        let read = rooms().reading(LIMIT).read(&begun);
+        let read = budgets().reading(LIMIT).read(&begun);
         assert!(matches!(read, Err(Failure::Invalid(_))));
     }
 
     #[test]
     fn the_longest_requests_keep_out_only_each_other() {
-        let rooms = rooms();
+        let budgets = budgets();
         let begin = |length| {
-            let mut reading = rooms.reading(LIMIT);
+            let mut reading = budgets.reading(LIMIT);
             reading.read(&prefix(length)).map(|()| reading)
         };
         let mut begun: Vec<_> = (0..32).map(|_| begin(LIMIT).ok().unwrap()).collect();
@@ -152,15 +156,15 @@ mod tests {
     }
 
     #[test]
-    fn one_message_takes_its_room_once_however_it_is_cut() {
-        let (rooms, mut random) = (rooms(), Random::new(1));
+    fn one_message_reserves_its_memory_once_however_it_is_cut() {
+        let (budgets, mut random) = (budgets(), Random::new(1));
         for _ in 0..200 {
             let length = random.index(2 * SHORT);
             let bytes = [prefix(length), random.bytes(length)].concat();
-            let mut reading = rooms.reading(LIMIT);
+            let mut reading = budgets.reading(LIMIT);
             assert!(bytes.chunks(1 + random.index(9)).all(|frame| reading.read(frame).is_ok()));
             let taken = if length > SHORT { length } else { 0 };
-            assert_eq!(rooms.medium.free.available_permits(), rooms.medium.limit - taken);
+            assert_eq!(budgets.medium.free.available_permits(), budgets.medium.limit - taken);
             assert!(reading.read(&[0]).is_err(), "a second message would have no room");
         }
     }

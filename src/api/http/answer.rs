@@ -112,9 +112,9 @@ impl Formatter for Unescaped<'_> {
 
 fn expand(mut bytes: &[u8], mut write: impl FnMut(&[u8])) {
     let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
-    while let Some(place) = bytes.iter().position(|byte| !(b' '..QUOTE).contains(byte)) {
-        write(&bytes[..place]);
-        match bytes[place] {
+    while let Some(offset) = bytes.iter().position(|byte| !(b' '..QUOTE).contains(byte)) {
+        write(&bytes[..offset]);
+        match bytes[offset] {
             QUOTE => write(br#"\""#),
             BACKSLASH => write(br"\\"),
             END => write(b"\n"),
@@ -125,7 +125,7 @@ fn expand(mut bytes: &[u8], mut write: impl FnMut(&[u8])) {
             b'\t' => write(br"\t"),
             byte => write(&[b'\\', b'u', b'0', b'0', digit(byte >> 4), digit(byte & 15)]),
         }
-        bytes = &bytes[place + 1..];
+        bytes = &bytes[offset + 1..];
     }
     write(bytes);
 }
@@ -168,11 +168,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_unread_answer_takes_the_memory_of_its_text_and_holds_its_room_to_the_end() {
-        let (kind, text, room) = (kind(), "\0".repeat(20 * PIECE), Arc::new(()));
+    async fn an_unread_answer_takes_the_memory_of_its_text_and_holds_its_budget_to_the_end() {
+        let (kind, text, budget) = (kind(), "\0".repeat(20 * PIECE), Arc::new(()));
         let mut unread = None;
-        let memory =
-            allocation_counter::measure(|| unread = Some(answer(&kind, &text, Arc::clone(&room))));
+        let memory = allocation_counter::measure(|| {
+            unread = Some(answer(&kind, &text, Arc::clone(&budget)))
+        });
         assert!(memory.bytes_current < (text.len() + PIECE) as i64, "{memory:?}");
         let (mut unread, mut last) = (unread.unwrap(), Bytes::new());
         while let Some(frame) = unread.frame().await {
@@ -180,8 +181,8 @@ mod tests {
             assert!(last.len() <= 6 * PIECE);
         }
         drop(unread);
-        assert_eq!(Arc::strong_count(&room), 2);
+        assert_eq!(Arc::strong_count(&budget), 2);
         drop(last);
-        assert_eq!(Arc::strong_count(&room), 1);
+        assert_eq!(Arc::strong_count(&budget), 1);
     }
 }

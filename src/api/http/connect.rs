@@ -42,7 +42,7 @@ pub(in crate::api) struct Bridge {
     grpc: Grpc,
     /// The unary methods, by path.
     methods: BTreeMap<String, MethodDescriptor>,
-    room: Budget,
+    budget: Budget,
 }
 
 /// How an answer is written.
@@ -65,7 +65,7 @@ impl Bridge {
                 methods.insert(format!("/{}/{}", service.full_name(), method.name()), method);
             }
         }
-        Ok(Self { grpc, methods, room: Budget::new(capacity) })
+        Ok(Self { grpc, methods, budget: Budget::new(capacity) })
     }
 
     /// The unary method at this path.
@@ -131,10 +131,10 @@ pub(super) async fn call(
         _ if has_items => LONGEST_PUSH,
         _ => LONGEST_OTHER,
     };
-    let (room, kind, is_json) =
-        (bridge.room.clone(), method.input(), matches!(format, Format::Json(_)));
+    let (budget, kind, is_json) =
+        (bridge.budget.clone(), method.input(), matches!(format, Format::Json(_)));
     let message = async move {
-        let body = room.read(body, limit, is_gzip).await?;
+        let body = budget.read(body, limit, is_gzip).await?;
         if is_json { from_json(kind, &body) } else { Ok(body) }
     };
     bridge.pass(head, message, format).await

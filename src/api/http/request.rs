@@ -140,8 +140,8 @@ mod tests {
 
     #[test]
     fn bodies_are_inflated_in_steps_and_one_at_a_time() {
-        let (room, zipped) = (Budget::new(&Capacity::of(0)), gzip(&vec![0; LONGEST_OTHER]));
-        let read = || Box::pin(room.read(zipped.clone().into(), LONGEST_OTHER, true));
+        let (budget, zipped) = (Budget::new(&Capacity::of(0)), gzip(&vec![0; LONGEST_OTHER]));
+        let read = || Box::pin(budget.read(zipped.clone().into(), LONGEST_OTHER, true));
         let (mut first, mut second) = (read(), read());
         assert!(poll(first.as_mut()).is_pending());
         assert!((0..100).all(|_| poll(second.as_mut()).is_pending()));
@@ -176,15 +176,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_bodies_share_a_room_and_short_ones_need_none() {
-        let room = Budget::new(&Capacity::of(0));
-        let read = async |length| room.read(vec![0; length].into(), LONGEST_PUSH, false).await;
-        let others = room.free.try_acquire_many(room.limit as u32).unwrap();
+    async fn long_bodies_share_a_budget_and_short_ones_need_none() {
+        let budget = Budget::new(&Capacity::of(0));
+        let read = async |length| budget.read(vec![0; length].into(), LONGEST_PUSH, false).await;
+        let others = budget.free.try_acquire_many(budget.limit as u32).unwrap();
         assert!(read(SHORT).await.is_ok());
         assert!(matches!(read(SHORT + 1).await, Err(Failure::TooManyBytes { .. })));
         drop(others);
         assert!(read(LONGEST_PUSH).await.is_ok());
         assert!(matches!(read(LONGEST_PUSH + 1).await, Err(Failure::Unread(_))));
-        assert_eq!(room.free.available_permits(), room.limit);
+        assert_eq!(budget.free.available_permits(), budget.limit);
     }
 }

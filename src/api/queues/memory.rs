@@ -81,14 +81,14 @@ pub(super) struct Reservation<'a> {
     origin: Arc<Origin>,
     begun: Instant,
     timeout: Duration,
-    room: Option<Budget>,
+    budget: Option<Budget>,
 }
 
 impl<'a> Reservation<'a> {
     /// An empty reservation, for a call that may take `timeout` from now on.
     pub(super) fn of<T>(request: &Request<T>, timeout: Duration, answers: &'a LongAnswers) -> Self {
         let origin = Arc::clone(request.extensions().get().expect("each connection has one"));
-        Self { answers, origin, begun: Instant::now(), timeout, room: None }
+        Self { answers, origin, begun: Instant::now(), timeout, budget: None }
     }
 
     /// Reserves memory for a page of `most` queues, before the call is executed. Returns the time that is left for the call.
@@ -136,8 +136,8 @@ impl<'a> Reservation<'a> {
     /// The response, which holds the reservation.
     pub(super) fn respond<T>(self, message: T) -> Response<T> {
         let mut response = Response::new(message);
-        if let Some(room) = self.room {
-            response.extensions_mut().insert(room);
+        if let Some(budget) = self.budget {
+            response.extensions_mut().insert(budget);
         }
         response
     }
@@ -152,14 +152,14 @@ impl<'a> Reservation<'a> {
         if bytes <= long_answers::SHORT {
             return Ok(());
         }
-        let room = self.answers.take(bytes, &self.origin.share, &self.origin.unread);
-        let room = timeout(self.left(), room).await.map_err(|_| {
+        let budget = self.answers.take(bytes, &self.origin.share, &self.origin.unread);
+        let budget = timeout(self.left(), budget).await.map_err(|_| {
             let waiting_for =
                 "memory for its answer: callers read earlier answers too slowly".into();
             let waited = self.begun.elapsed();
             Failure::Refused(Refusal::DeadlineExceeded { sent, waited, waiting_for })
         })?;
-        self.room = Some(room);
+        self.budget = Some(budget);
         Ok(())
     }
 }

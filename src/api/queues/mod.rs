@@ -86,8 +86,8 @@ impl Answered {
         let (JobReply::Lost(lost) | JobReply::Exchanged(lost, _)) = self.done else {
             return Vec::new();
         };
-        let permits = self.work.leases().iter().enumerate();
-        permits.filter(|(place, _)| lost & 1 << place != 0).map(|(_, lease)| *lease).collect()
+        let leases = self.work.leases().iter().enumerate();
+        leases.filter(|(index, _)| lost & 1 << index != 0).map(|(_, lease)| *lease).collect()
     }
 }
 
@@ -125,7 +125,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<ReceiveRequest>,
     ) -> Result<Response<ReceiveResponse>, Status> {
-        let Ok(_place) = self.receives.try_acquire() else {
+        let Ok(_permit) = self.receives.try_acquire() else {
             return Err(Failure::Refused(Refusal::Overloaded { limit: self.max_receives }).into());
         };
         let mut check = Check::default();
@@ -134,7 +134,7 @@ impl Queues for QueuesService {
         let since = request.extensions().get::<WaitsSince>().cloned().unwrap_or_default();
         let mut call = Call::of(&request);
         (call.timeout, call.wait) = (timeout, Some(Wait { most, since }));
-        let mut room = Reservation::of(&request, call.timeout, &self.answers);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let ReceiveRequest { queues, max_items, lease_duration, wait: _, acks, worker, as_text } =
             request.into_inner();
         let queues = check.queues(queues);
@@ -152,9 +152,9 @@ impl Queues for QueuesService {
         else {
             unanswerable(&answered.done)
         };
-        room.for_received(&mut items, &self.executor).await?;
+        reservation.for_received(&mut items, &self.executor).await?;
         let items = items.into_iter().map(|item| response::item(item, as_text)).collect();
-        Ok(room.respond(ReceiveResponse { items, sequence, lost, acks_done }))
+        Ok(reservation.respond(ReceiveResponse { items, sequence, lost, acks_done }))
     }
 
     async fn ack(&self, request: Request<AckRequest>) -> Result<Response<AckResponse>, Status> {
@@ -231,13 +231,13 @@ impl Queues for QueuesService {
         request: Request<ListQueuesRequest>,
     ) -> Result<Response<ListQueuesResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.timeout, &self.answers);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let ListQueuesRequest { prefix, page_size, page_token } = request.into_inner();
         let prefix = check.prefix(prefix);
         let most = check.page_size(page_size);
         let after = check.name_token(page_token);
-        call.timeout = room.for_queues(most).await?;
+        call.timeout = reservation.for_queues(most).await?;
         let work = JobOp::ListQueues { prefix, after, most };
         let answered = self.execute(call, check, work).await?;
         let Answered { done: JobReply::Queues(queues, next), sequence, .. } = answered else {
@@ -245,7 +245,7 @@ impl Queues for QueuesService {
         };
         let queues = queues.iter().map(settings::queue).collect();
         let next_page_token = next.map(|name| name.to_string()).unwrap_or_default();
-        Ok(room.respond(ListQueuesResponse { queues, next_page_token, sequence }))
+        Ok(reservation.respond(ListQueuesResponse { queues, next_page_token, sequence }))
     }
 
     async fn list_items(
@@ -253,7 +253,7 @@ impl Queues for QueuesService {
         request: Request<ListItemsRequest>,
     ) -> Result<Response<ListItemsResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.timeout, &self.answers);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let ListItemsRequest { queue, state, page_size, page_token, as_text } =
             request.into_inner();
@@ -261,14 +261,14 @@ impl Queues for QueuesService {
         let state = check.state(state);
         let most = check.page_size(page_size);
         let after = check.id_token(&page_token);
-        call.timeout = room.for_items(most).await?;
+        call.timeout = reservation.for_items(most).await?;
         let work = JobOp::ListItems { queue, state, after, most };
         let answered = self.execute(call, check, work).await?;
         let Answered { done: JobReply::Items(mut items, next), sequence, .. } = answered else {
             unanswerable(&answered.done)
         };
-        bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
-        Ok(room.respond(response::page(items, next, sequence, as_text)))
+        bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
+        Ok(reservation.respond(response::page(items, next, sequence, as_text)))
     }
 
     async fn get_item(
@@ -276,21 +276,21 @@ impl Queues for QueuesService {
         request: Request<GetItemRequest>,
     ) -> Result<Response<GetItemResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.timeout, &self.answers);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let GetItemRequest { queue, by, as_text } = request.into_inner();
         let work = JobOp::GetItem { queue: check.name("queue", queue), by: check.by(by) };
-        call.timeout = room.for_items(1).await?;
+        call.timeout = reservation.for_items(1).await?;
         let answered = self.execute(call, check, work).await?;
         let Answered { done: JobReply::Items(mut items, _), sequence, duplicate, .. } = answered
         else {
             unanswerable(&answered.done)
         };
-        bodies::complete_page(self.executor.replica(), &mut items, room.left()).await?;
+        bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
         // The item can have been removed while its body was read.
         let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
         let item = Some(response::item(items.pop().ok_or(gone)?, as_text));
-        Ok(room.respond(GetItemResponse { item, sequence }))
+        Ok(reservation.respond(GetItemResponse { item, sequence }))
     }
 
     async fn remove_items(
@@ -330,17 +330,17 @@ impl Queues for QueuesService {
         request: Request<SetScheduleRequest>,
     ) -> Result<Response<SetScheduleResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.timeout, &self.answers);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let schedule = request.into_inner().schedule.unwrap_or_default();
         let queue = schedule.queue.clone();
         let as_text = schedule.item.as_ref().is_some_and(|item| !item.text.is_empty());
         let work = check.schedule(schedule);
-        call.timeout = room.for_schedules(1).await?;
+        call.timeout = reservation.for_schedules(1).await?;
         let answered = self.execute(call, check, work).await?;
         let JobReply::Schedules(set, _) = &answered.done else { unanswerable(&answered.done) };
         let schedule = set.first().map(|schedule| response::schedule(&queue, schedule, as_text));
-        Ok(room.respond(SetScheduleResponse { schedule, sequence: answered.sequence }))
+        Ok(reservation.respond(SetScheduleResponse { schedule, sequence: answered.sequence }))
     }
 
     async fn delete_schedule(
@@ -363,14 +363,14 @@ impl Queues for QueuesService {
         request: Request<ListSchedulesRequest>,
     ) -> Result<Response<ListSchedulesResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut room = Reservation::of(&request, call.timeout, &self.answers);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let mut check = Check::default();
         let ListSchedulesRequest { queue: name, page_size, page_token, as_text } =
             request.into_inner();
         let queue = check.name("queue", name.clone());
         let most = check.page_size(page_size);
         let after = check.name_token(page_token).unwrap_or_default();
-        call.timeout = room.for_schedules(most).await?;
+        call.timeout = reservation.for_schedules(most).await?;
         let answered =
             self.execute(call, check, JobOp::ListSchedules { queue, after, most }).await?;
         let Answered { done: JobReply::Schedules(page, is_more), sequence, .. } = answered else {
@@ -380,7 +380,7 @@ impl Queues for QueuesService {
         let next_page_token = last.map(|last| last.name.to_string()).unwrap_or_default();
         let schedules =
             page.iter().map(|schedule| response::schedule(&name, schedule, as_text)).collect();
-        Ok(room.respond(ListSchedulesResponse { schedules, next_page_token, sequence }))
+        Ok(reservation.respond(ListSchedulesResponse { schedules, next_page_token, sequence }))
     }
 }
 

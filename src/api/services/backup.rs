@@ -27,7 +27,7 @@ pub(in crate::api) async fn begin(
     backups: &Backups,
     timeout: Duration,
 ) -> Result<Pieces, Failure> {
-    let place = backups.take_place().ok_or(Failure::BackupUnderWay)?;
+    let permit = backups.take_place().ok_or(Failure::BackupUnderWay)?;
     if timeout.is_zero() {
         return Err(Failure::Refused(no_time()));
     }
@@ -40,7 +40,7 @@ pub(in crate::api) async fn begin(
         return Err(Failure::BackupFailed { why });
     }
     let failed = |error| Failure::BackupFailed { why: format!("no thread for it: {error}") };
-    place.begin(executed.sequence, replica.clone()).map_err(failed)
+    permit.begin(executed.sequence, replica.clone()).map_err(failed)
 }
 
 /// The pieces as the caller gets them.

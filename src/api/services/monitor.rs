@@ -52,9 +52,9 @@ impl Service {
     ) -> Result<Response<A>, Status> {
         let origin: &Arc<Origin> = request.extensions().get().expect("each connection has one");
         let answered = async {
-            let room = self.answers.take(bytes, &origin.share, &origin.unread).await;
+            let budget = self.answers.take(bytes, &origin.share, &origin.unread).await;
             let mut response = Response::new(answer.await?);
-            response.extensions_mut().insert(room);
+            response.extensions_mut().insert(budget);
             Ok(response)
         };
         let waited = timeout_of(request);

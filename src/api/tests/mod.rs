@@ -39,7 +39,7 @@ use crate::types::ReplicaId;
 /// Far beyond what anything here takes.
 pub(super) const LONG: Duration = Duration::from_secs(30);
 /// How many calls may wait for the fake replica.
-const ROOM: usize = 2;
+const MAX_WAITING: usize = 2;
 
 pub(super) struct Edge {
     address: SocketAddr,
@@ -55,7 +55,7 @@ impl Edge {
     pub(super) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (submit, submissions) = mpsc::channel(ROOM);
+        let (submit, submissions) = mpsc::channel(MAX_WAITING);
         let not_ready = Readiness::NotReady(Reason::Starting, "starting".to_owned());
         let (readiness, watched) = watch::channel(not_ready);
         let (stop, mut stopping) = watch::channel(false);
@@ -140,7 +140,7 @@ async fn a_deadline_is_answered_before_the_caller_gives_up() {
 
 #[tokio::test]
 async fn a_call_without_time_is_not_executed() {
-    let (submit, mut submissions) = mpsc::channel(ROOM);
+    let (submit, mut submissions) = mpsc::channel(MAX_WAITING);
     let (_readiness, watched) = watch::channel(Readiness::Ready);
     let service = Service::new(Executor::new(
         Handle::new(submit, mpsc::channel(1).0, watched),
@@ -158,7 +158,7 @@ async fn a_full_replica_refuses_and_says_so() {
     let edge = Edge::start().await;
     let client = edge.client().await;
     let mut waiting = Vec::new();
-    for _ in 0..=ROOM {
+    for _ in 0..=MAX_WAITING {
         let mut client = client.clone();
         waiting.push(tokio::spawn(async move { client.q_size(size(None)).await }));
     }
@@ -176,7 +176,7 @@ async fn a_full_replica_refuses_and_says_so() {
     let expected = ("OVERLOADED".to_owned(), "not_executed".to_owned());
     assert_eq!(reason_and_outcome(&status), expected);
     let limit = &status.get_details_error_info().unwrap().metadata["limit"];
-    assert_eq!(limit, &ROOM.to_string());
+    assert_eq!(limit, &MAX_WAITING.to_string());
 }
 
 /// Answers every call like a cluster that has executed nothing else.
@@ -301,7 +301,7 @@ async fn another_can_be_made(edge: &mut Edge, mut client: FtQueueAdminClient<Cha
 }
 
 #[tokio::test]
-async fn whoever_hangs_up_makes_room_for_another_backup() {
+async fn a_caller_that_hangs_up_lets_another_backup_begin() {
     let mut edge = Edge::start().await;
     let client = FtQueueAdminClient::new(edge.channel().await);
     let mut first = client.clone();

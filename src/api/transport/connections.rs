@@ -50,7 +50,7 @@ pub(in crate::api) struct Permits(Arc<Semaphore>);
 impl Permits {
     /// `most` permits, or fewer if the limit on open files requires it.
     pub(in crate::api) fn up_to(most: usize) -> Self {
-        Self(Arc::new(Semaphore::new(room(most))))
+        Self(Arc::new(Semaphore::new(connection_limit(most))))
     }
 }
 
@@ -69,9 +69,9 @@ pub(in crate::api) struct Connection {
     missing: usize,
     origin: Arc<Origin>,
     /// When to check next whether the connection has stalled.
-    next_look: Pin<Box<Sleep>>,
+    next_check: Pin<Box<Sleep>>,
     read_within: Duration,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 /// The connections that are ready for HTTP. Each holds a permit, which bounds their number.
@@ -98,14 +98,14 @@ fn accept_within(
     let (ready, incoming) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         loop {
-            let (stream, peer, place) = tokio::select! {
+            let (stream, peer, permit) = tokio::select! {
                 () = ready.closed() => return,
                 admitted = admit(&listener, &permits) => admitted,
             };
             let (gate, ready) = (Arc::clone(&gate), ready.clone());
             // A task for each, so that a slow handshake holds up nobody else.
             tokio::spawn(async move {
-                match begin(stream, peer, place, &gate, limits).await {
+                match begin(stream, peer, permit, &gate, limits).await {
                     Ok(connection) => drop(ready.send(Ok(connection))),
                     Err(error) => debug!(%peer, %error, "a connection failed before it began"),
                 }
@@ -123,7 +123,7 @@ async fn admit(
     loop {
         match listener.accept().await {
             Ok((stream, peer)) => match Arc::clone(permits).try_acquire_owned() {
-                Ok(place) => return (stream, peer, place),
+                Ok(permit) => return (stream, peer, permit),
                 Err(_) => debug!(%peer, "connection refused: the limit is reached"),
             },
             Err(error) => {
@@ -138,7 +138,7 @@ async fn admit(
 async fn begin(
     stream: TcpStream,
     peer: SocketAddr,
-    place: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
     gate: &Gate,
     limits: Limits,
 ) -> io::Result<Connection> {
@@ -149,9 +149,9 @@ async fn begin(
         origin: Arc::new(Origin::of(&stream, peer)),
         stream,
         missing: BEGINNING,
-        next_look: Box::pin(sleep_until(deadline)),
+        next_check: Box::pin(sleep_until(deadline)),
         read_within: limits.read_within,
-        _place: place,
+        _permit: permit,
     })
 }
 
@@ -166,7 +166,7 @@ fn hint_at_tls(peer: SocketAddr) {
 }
 
 /// How many connections the descriptor limit allows, up to `most`. Raises that limit as far as needed and allowed.
-fn room(most: usize) -> usize {
+fn connection_limit(most: usize) -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = most as u64 + OTHER_DESCRIPTORS;
     // None is no limit.
@@ -178,15 +178,15 @@ fn room(most: usize) -> usize {
             Err(error) => debug!(%error, "cannot raise the limit on open files"),
         }
     }
-    let room = usize::try_from(have.saturating_sub(OTHER_DESCRIPTORS)).unwrap_or(usize::MAX);
-    if room < most {
+    let available = usize::try_from(have.saturating_sub(OTHER_DESCRIPTORS)).unwrap_or(usize::MAX);
+    if available < most {
         warn!(
             open_files = have,
-            connections = room.max(1),
+            connections = available.max(1),
             "few connections are possible: raise the limit on open files (ulimit -n)"
         );
     }
-    room.clamp(1, most)
+    available.clamp(1, most)
 }
 
 impl Connected for Connection {
@@ -201,11 +201,11 @@ impl Connected for Connection {
 impl Connection {
     /// Waits for the caller, and fails once its time is up.
     fn wait<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
-        while self.next_look.as_mut().poll(context).is_ready() {
+        while self.next_check.as_mut().poll(context).is_ready() {
             if self.missing > 0 || self.origin.unread.has_waited_for_a_turn() {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
-            self.next_look.as_mut().reset(Instant::now() + self.read_within);
+            self.next_check.as_mut().reset(Instant::now() + self.read_within);
         }
         Poll::Pending
     }
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_too_many_is_closed_until_there_is_room() {
+    async fn a_connection_beyond_the_limit_is_closed_until_a_permit_is_free() {
         let (listener, address) = bind().await;
         let mut connections = pin!(accept_one(listener));
 

@@ -194,9 +194,9 @@ mod tests {
 
     #[test]
     fn a_history_that_could_not_be_written_is_not_called_complete() {
-        for (room, complete) in [(1_000_000, true), (500, false)] {
+        for (capacity, complete) in [(1_000_000, true), (500, false)] {
             let endpoints = ["127.0.0.1:7001", "127.0.0.1:7002"].map(|text| text.parse().unwrap());
-            let history = History::writing_to(FullDisk(room), endpoints.to_vec());
+            let history = History::writing_to(FullDisk(capacity), endpoints.to_vec());
             let recorder = history.recorder();
             for _ in 0..100 {
                 recorder.add(entry(Err(Failure::no_answer())));

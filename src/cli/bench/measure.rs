@@ -37,8 +37,8 @@ impl Measurements {
                 .or_insert_with(histogram)
                 .saturating_record(nanoseconds),
             Err(failure) => {
-                let room = self.errors.len() < MAX_REASONS;
-                let known = room || self.errors.contains_key(&failure.reason);
+                let has_space = self.errors.len() < MAX_REASONS;
+                let known = has_space || self.errors.contains_key(&failure.reason);
                 let reason = if known { failure.reason.as_str() } else { "OTHER" };
                 *self.errors.entry(reason.to_owned()).or_default() += 1;
             }

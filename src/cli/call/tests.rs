@@ -286,7 +286,7 @@ async fn a_call_of_unknown_outcome_is_repeated_by_the_line_that_is_printed() {
 }
 
 #[tokio::test]
-async fn one_who_does_not_wait_gets_the_line_that_repeats_what_was_sent() {
+async fn an_interrupted_caller_gets_the_line_that_repeats_what_was_sent() {
     let queues = Queues::default();
     let serving = TestReplica::start(&queues, Behaviour::Serve).await;
     let hangs_then = TestReplica::start_with(&queues, Behaviour::Serve, 1, Behaviour::Hang).await;

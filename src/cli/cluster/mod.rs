@@ -98,7 +98,7 @@ fn replicas(text: &str) -> Result<u8, String> {
 /// How long all replicas together may take to serve. It is a matter of milliseconds when nothing is wrong.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long replicas may take to stop before they are killed.
-const STOP_PATIENCE: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The delay before a replica is restarted, so that a crash loop does not keep the machine busy.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// How often the replicas' logs are looked at.
@@ -403,7 +403,7 @@ impl Cluster {
         let why = tokio::select! {
             well = all_ended => return well,
             () = signals.second() => "a second signal",
-            () = tokio::time::sleep(STOP_PATIENCE) => "it did not stop in time",
+            () = tokio::time::sleep(STOP_TIMEOUT) => "it did not stop in time",
         };
         for process in &mut self.processes {
             if process.newly_ended()?.is_none() && process.runs() {

@@ -45,13 +45,13 @@ struct Mount {
 impl Mount {
     /// Reads a line of `mountinfo`: see proc_pid_mountinfo(5).
     fn parse(line: &str) -> Option<Self> {
-        let (place, system) = line.split_once(" - ")?;
+        let (mount_fields, system) = line.split_once(" - ")?;
         let controller = match system.split(' ').collect::<Vec<_>>()[..] {
             ["cgroup2", ..] => "",
             ["cgroup", _, options] if options.split(',').any(|it| it == "memory") => "memory",
             _ => return None,
         };
-        let mut paths = place.split(' ').skip(3).map(unescaped);
+        let mut paths = mount_fields.split(' ').skip(3).map(unescaped);
         let (group, point) = (paths.next()?, paths.next()?);
         Some(Self { group, point: point.strip_prefix("/").ok()?.to_owned(), controller })
     }

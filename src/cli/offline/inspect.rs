@@ -40,7 +40,7 @@ pub(crate) struct InspectArguments {
 }
 
 /// How many times a log is read if its files disappear during the read.
-const LOOKS: u32 = 5;
+const MAX_READS: u32 = 5;
 
 /// Why the inspection failed: the exit code, and a message for people.
 type Refused = (Exit, String);
@@ -108,7 +108,7 @@ fn inspect_log(
     };
     let folder = Folder::new(&arguments.path);
     let mut scanned = scan(&folder, None, &mut print);
-    for _ in 0..LOOKS {
+    for _ in 0..MAX_READS {
         // A running replica deletes files when a snapshot replaces them, possibly after they were listed here.
         let gone = matches!(&scanned, Err(Error::Failed { source, .. }) if source.kind() == io::ErrorKind::NotFound);
         if !gone || arguments.entries {

@@ -196,7 +196,7 @@ async fn end(
     call: impl AsyncFn(&[u64]) -> Result<Answered<Vec<u64>>, CallError>,
 ) -> io::Result<Exit> {
     let (mut lost, mut sequence) = (Vec::new(), 0);
-    for (place, some) in leases.chunks(MAX_IDS).enumerate() {
+    for (index, some) in leases.chunks(MAX_IDS).enumerate() {
         match call(some).await {
             Ok(answered) => {
                 lost.extend(answered.answer);
@@ -204,8 +204,8 @@ async fn end(
             }
             Err(error) => {
                 let exit = caller.failed(what, &error)?;
-                if place > 0 {
-                    let (done, lost) = (place * MAX_IDS, lost.len());
+                if index > 0 {
+                    let (done, lost) = (index * MAX_IDS, lost.len());
                     tell(&format!(
                         "  before   done for the first {done} leases, of which {lost} no longer counted"
                     ));

@@ -250,8 +250,8 @@ async fn fire(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
         Err(error) if caller.json => caller.failed("schedule fire", &error),
         Err(error) => {
             let unknown = "unknown: the item may have been sent; see `ftqueue peek` before you run this again";
-            let (why, failure, place) = (error.message(), error.failure(), error.location());
-            tell(&explain("schedule fire", why, unknown, failure, place, &caller.client));
+            let (why, failure, location) = (error.message(), error.failure(), error.location());
+            tell(&explain("schedule fire", why, unknown, failure, location, &caller.client));
             Ok(Exit::of_failure(failure))
         }
     }

@@ -142,10 +142,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             run_until_told(start, sockets, backups, security, key, memory, stop_with_stdin).await;
         // The next start must get a higher incarnation than that one. But a later generation belongs to another machine, or
         // must begin with a lost disk.
-        if let Err(Failure::Outlived(incarnation)) = &ended
-            && incarnation.generation() == directory.owner_and_last_incarnation()?.1.generation()
+        if let Err(Failure::Outlived(outlived)) = &ended
+            && outlived.generation() == directory.owner_and_last_incarnation()?.1.generation()
         {
-            directory.begin_incarnation(&owner, *incarnation, unix_milliseconds())?;
+            directory.begin_incarnation(&owner, *outlived, unix_milliseconds())?;
         }
         ended
     });

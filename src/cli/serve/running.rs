@@ -64,7 +64,7 @@ pub(super) async fn run_until_told(
     security.ring_exposed = !event_loop.address().to_canonical().is_loopback();
     security.ports_exposed =
         sockets.metrics.iter().chain(http).chain([&sockets.grpc]).any(Socket::is_exposed);
-    security.open_doors().for_each(|warning| warn!("{warning}"));
+    security.exposures().for_each(|warning| warn!("{warning}"));
     tokio::spawn(handle.clone().follow(key));
     let http = sockets
         .http

@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn one_or_two_secrets_are_read_as_people_save_them() {
-        let first = std::array::from_fn(|place| u8::try_from(place).unwrap());
+        let first = std::array::from_fn(|position| u8::try_from(position).unwrap());
         let mut random = Random::new(1);
         for _ in 0..500 {
             let second: [u8; BYTES] = random.bytes(BYTES).try_into().unwrap();

@@ -59,13 +59,13 @@ impl Client {
     ) -> Result<Answered<Received>, CallError> {
         let acks = request.acks.clone();
         let request = ReceiveRequest { wait: Some(duration(Duration::ZERO)), ..request };
-        let riding = Riding { request, was_repeated: AtomicBool::new(false) };
+        let with_acks = ReceiveWithAcks { request, was_repeated: AtomicBool::new(false) };
         let mut acks_done = false;
-        let mut answered = self.call(&riding).await.typed(|answer| {
+        let mut answered = self.call(&with_acks).await.typed(|answer| {
             acks_done = answer.acks_done;
             Some(received(answer))
         })?;
-        answered.answer.was_repeated = riding.was_repeated.into_inner();
+        answered.answer.was_repeated = with_acks.was_repeated.into_inner();
         if !acks_done {
             answered.answer.lost = self.ack(&acks).await?.answer;
         }
@@ -79,13 +79,13 @@ fn received(answer: ReceiveResponse) -> Received {
 }
 
 /// A receive with acks. It has no name, so only the client can tell a lost lease from one that an earlier try has acked.
-struct Riding {
+struct ReceiveWithAcks {
     request: ReceiveRequest,
     /// Whether a try that failed may have been executed.
     was_repeated: AtomicBool,
 }
 
-impl Ask for &Riding {
+impl Ask for &ReceiveWithAcks {
     type Answer = ReceiveResponse;
 
     fn is_named(&self) -> bool {

@@ -43,7 +43,7 @@ pub(super) trait Cluster {
     /// Tries at a replica for at most `timeout`.
     fn call(
         &self,
-        line: Self::Route,
+        route: Self::Route,
         timeout: Duration,
     ) -> impl Future<Output = Result<Answered<Self::Answer>, Failure>> + Send;
 }
@@ -109,13 +109,13 @@ pub(super) async fn call<C: Cluster>(
             };
             let Some((location, reached)) = reached.unwrap_or_else(late) else { break };
             let result = match reached {
-                Ok(line) => {
+                Ok(route) => {
                     let left = deadline.saturating_duration_since(Instant::now());
                     let timeout = timeout(cluster, left, round.left() + 1);
                     tokio::select! {
                         biased;
                         () = &mut stop => return interrupted(location, true),
-                        result = cluster.call(line, timeout) => result,
+                        result = cluster.call(route, timeout) => result,
                     }
                 }
                 Err(failure) => Err(failure),
@@ -207,13 +207,13 @@ fn nobody(failures: &[(Location, Failure)]) -> Option<Failure> {
             return None;
         }
         let Location { endpoint, address } = location;
-        let place = address.map_or_else(|| endpoint.to_string(), |address| address.to_string());
+        let replica = address.map_or_else(|| endpoint.to_string(), |address| address.to_string());
         match reasons.iter_mut().find(|(why, _)| why == message) {
-            Some((_, places)) => places.push(place),
-            None => reasons.push((message, vec![place])),
+            Some((_, replicas)) => replicas.push(replica),
+            None => reasons.push((message, vec![replica])),
         }
     }
-    let reason = |(why, places): &(_, Vec<_>)| format!("at {} ({why})", places.join(", "));
+    let reason = |(why, replicas): &(_, Vec<_>)| format!("at {} ({why})", replicas.join(", "));
     let reasons: Vec<_> = reasons.iter().map(reason).collect();
     let message = format!("no replica answers {}", reasons.join(", nor "));
     let is_misconfigured = failures.iter().all(|(_, failure)| failure.is_misconfigured);

@@ -80,7 +80,7 @@ impl<Route: Send + 'static> Round<Route> {
                 Ok(Reached::Steps(steps)) => {
                     steps.into_iter().rev().for_each(|step| self.waiting.push_front(step));
                 }
-                Ok(Reached::Route(line)) => return Some((location, Ok(line))),
+                Ok(Reached::Route(route)) => return Some((location, Ok(route))),
                 Err(failure) => return Some((location, Err(failure))),
             }
         }

@@ -315,7 +315,7 @@ async fn no_time_is_no_try() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_does_not_wait_any_longer_is_told_whether_a_try_was_made() {
+async fn a_caller_that_stops_waiting_is_told_whether_a_try_was_made() {
     let ms = Duration::from_millis;
     let nobody: &[&[Try]] = &[&[Try::Nobody]];
     for (what, after, outcome) in [

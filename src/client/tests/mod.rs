@@ -314,7 +314,7 @@ async fn clones_call_at_the_same_time_once_the_first_request_is_answered() {
 }
 
 #[tokio::test]
-async fn who_waits_behind_others_to_the_end_has_sent_nothing() {
+async fn a_call_that_times_out_behind_others_has_sent_nothing() {
     let queues = one_queue().await;
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
     let client = client([&replica.endpoint], Duration::from_millis(50));
@@ -342,7 +342,7 @@ async fn a_read_goes_on_to_a_replica_that_answers() {
 }
 
 #[tokio::test]
-async fn a_connection_that_is_lost_is_made_anew_and_the_call_repeated() {
+async fn a_lost_connection_is_made_again_and_the_call_repeated() {
     let queues = one_queue().await;
     let hanging = TestReplica::start(&queues, Behaviour::Hang).await;
     let serving = TestReplica::start(&queues, Behaviour::Serve).await;

@@ -11,7 +11,7 @@ use super::{PAUSE, Trouble, Worker};
 use crate::client::{CallError, Commit, Item, Job, Outcome, Release};
 
 /// How long an ack relies on its receive. A replica can hold receives back, or refuse them, while it still takes acks.
-const RIDE: Duration = Duration::from_millis(500);
+const ACK_BY_RECEIVE_WITHIN: Duration = Duration::from_millis(500);
 /// The first pause before a commit is repeated. It doubles up to [`PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 
@@ -19,19 +19,20 @@ impl Worker {
     /// Acks an item. The same call gives the next one if it is ready, with the beginning of its lease.
     pub(super) async fn ack_and_receive(&self, item: &Item) -> Option<(Job, Asked)> {
         let asked = Asked::now();
-        let mut riding =
+        let mut receiving =
             pin!(self.receive(self.options(1).acks([item.lease]).wait(Duration::ZERO)));
         let ack = || self.settle(item, None);
-        let (received, ack_found_none) = match timeout(RIDE, &mut riding).await {
+        let (received, ack_found_none) = match timeout(ACK_BY_RECEIVE_WITHIN, &mut receiving).await
+        {
             Ok(Ok(received)) => (Ok(received), true),
             Ok(Err(error)) => (Err(error), ack().await),
-            Err(_) => tokio::join!(riding, ack()),
+            Err(_) => tokio::join!(receiving, ack()),
         };
-        let ride_found_none = match &received {
+        let receive_found_none = match &received {
             Ok(received) => !received.lost.is_empty() && !received.was_repeated,
             Err(error) => error.outcome() != Outcome::Unknown,
         };
-        if ack_found_none && ride_found_none {
+        if ack_found_none && receive_found_none {
             self.tell(Trouble::Lost(item));
         }
         // If the error lasts, the worker's next receive reports it.

@@ -101,8 +101,8 @@ fn the_pattern_check_is_sound_with_other_operations_and_unknown_outcomes() {
 
 /// A history of one client, a call after the other, that pushes and pops; the answers are given.
 fn pops(answers: &[Option<i64>]) -> Vec<Call> {
-    let call = |place: usize, action, answer| {
-        let (invoked, sequence) = (10 * place as u64, place as u64 + 1);
+    let call = |position: usize, action, answer| {
+        let (invoked, sequence) = (10 * position as u64, position as u64 + 1);
         let outcome = Outcome::Executed { sequence, result: Ok(answer) };
         Call { action, invoked, returned: Some(invoked + 5), outcome, tries: Tries::ONE }
     };
@@ -148,9 +148,9 @@ fn findings_have_the_class_that_a_person_would_give_them() {
 fn what_is_wrong_in_every_call_is_found_as_fast() {
     // A long queue, and pops of what was never pushed: half an hour if each searched the queue.
     let mut calls = pops(&vec![None; 100_000]);
-    for (place, call) in calls.iter_mut().enumerate().skip(100_001) {
+    for (position, call) in calls.iter_mut().enumerate().skip(100_001) {
         if let Outcome::Executed { result, .. } = &mut call.outcome {
-            *result = Ok(Answer::Item(Some(-(place as i64))));
+            *result = Ok(Answer::Item(Some(-(position as i64))));
         }
     }
     assert_eq!(witness(&calls, false).count(Class::Unexpected), 100_000);

@@ -71,20 +71,20 @@ pub(super) fn history(random: &mut Random, kind: Kind) -> Vec<Call> {
     let mut sequence = 0;
     let tries = Tries::ONE;
     let span = [3, 15, 60][random.below(3) as usize];
-    for place in 0..3 + random.below(7) {
-        let action = match place {
+    for position in 0..3 + random.below(7) {
+        let action = match position {
             0 => IntegerOp::Create { label: 1 },
             // The pattern check is exact for distinct items only; the witness check does not mind.
             _ if !kind.is_of_one_queue() && random.below(3) == 0 => {
                 let item = 1 + random.below(3) as i64;
                 kind.action(random, item)
             }
-            _ => kind.action(random, place as i64),
+            _ => kind.action(random, position as i64),
         };
-        let moment = 100 + 10 * place;
+        let moment = 100 + 10 * position;
         let invoked = moment - random.below(span);
         let returned = Some(moment + random.below(span));
-        if kind.has_unknown() && place > 0 && random.below(4) == 0 {
+        if kind.has_unknown() && position > 0 && random.below(4) == 0 {
             // It is executed, later perhaps than its caller waits, or not at all.
             if random.below(3) > 0 {
                 model.apply(action).ok();
@@ -94,7 +94,7 @@ pub(super) fn history(random: &mut Random, kind: Kind) -> Vec<Call> {
             calls.push(Call { action, invoked, returned: None, outcome: Outcome::Unknown, tries });
             continue;
         }
-        if random.below(12) == 0 && place > 0 {
+        if random.below(12) == 0 && position > 0 {
             calls.push(Call { action, invoked, returned, outcome: Outcome::NotExecuted, tries });
             continue;
         }

@@ -35,7 +35,7 @@ const MANNERS: [Manner; 7] = [
 ];
 
 /// One position in the order: its time, its request, and whether the request is executed there.
-struct Place {
+struct Position {
     at: u64,
     request: usize,
     executes: bool,
@@ -45,7 +45,7 @@ struct Place {
 fn history(random: &mut Random) -> Vec<Call> {
     let count = 3 + random.below(8) as usize;
     let mut requests = Vec::new();
-    let mut places = Vec::new();
+    let mut positions = Vec::new();
     for request in 0..count {
         let action = match (request, random.below(4)) {
             (0, _) => IntegerOp::Create { label: 1 },
@@ -61,24 +61,24 @@ fn history(random: &mut Random) -> Vec<Call> {
         // No two positions have the same time.
         let first = 1_000 * (request as u64 + 1) + request as u64;
         let second = first + 100 + 1_000 * random.below(4) + 50;
-        places.push(Place { at: first, request, executes: true });
+        positions.push(Position { at: first, request, executes: true });
         let never =
             matches!(manner, Manner::SecondIsLate | Manner::AllLost) && random.below(2) == 0;
         if manner != Manner::Once && !never {
-            places.push(Place { at: second, request, executes: false });
+            positions.push(Position { at: second, request, executes: false });
         }
         requests.push((action, manner, first, second));
     }
-    places.sort_unstable_by_key(|place| place.at);
+    positions.sort_unstable_by_key(|position| position.at);
     let mut model = Model::default();
     let mut outcomes = vec![None; count];
     let mut sequences = vec![0; count];
-    for (sequence, place) in (1..).zip(&places) {
-        if place.executes {
-            let result = model.apply(requests[place.request].0);
-            outcomes[place.request] = Some(Outcome::Executed { sequence, result });
+    for (sequence, position) in (1..).zip(&positions) {
+        if position.executes {
+            let result = model.apply(requests[position.request].0);
+            outcomes[position.request] = Some(Outcome::Executed { sequence, result });
         } else {
-            sequences[place.request] = sequence;
+            sequences[position.request] = sequence;
         }
     }
     let mut calls = Vec::new();
@@ -146,8 +146,8 @@ fn pushed_again() -> Vec<Call> {
         (IntegerOp::Pop { queue: 1 }, 6, Answer::Item(Some(6)), false),
         (IntegerOp::Push { queue: 1, item: 6 }, 3, Answer::Pushed, true),
     ];
-    let call = |(place, (action, sequence, answer, duplicate))| {
-        let invoked = 10 * place as u64;
+    let call = |(position, (action, sequence, answer, duplicate))| {
+        let invoked = 10 * position as u64;
         let outcome = Outcome::Executed { sequence, result: Ok(answer) };
         let tries = Tries { count: 1, duplicate };
         Call { action, invoked, returned: Some(invoked + 5), outcome, tries }

@@ -94,8 +94,8 @@ impl Replayed {
             return true;
         }
         if self.counts.contains_key(&item) {
-            let place = self.items.iter().position(|held| held.item == item);
-            self.pass_over(at, place.expect("it is counted"), false);
+            let position = self.items.iter().position(|held| held.item == item);
+            self.pass_over(at, position.expect("it is counted"), false);
             return true;
         }
         if let Some(began) = at.open.push_of(at.queue, item) {

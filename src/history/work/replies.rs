@@ -84,7 +84,7 @@ impl Told {
             Ok(Reply::Integer(_) | Reply::Configured(_)) | Err(_) => return Self::Refused,
         };
         let lost = |bits: &u128| {
-            let lost = work.leases().iter().enumerate().filter(|(place, _)| bits >> place & 1 == 1);
+            let lost = work.leases().iter().enumerate().filter(|(index, _)| bits >> index & 1 == 1);
             lost.map(|(_, lease)| *lease).collect()
         };
         match (work, done) {

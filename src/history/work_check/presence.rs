@@ -51,7 +51,7 @@ impl Replay<'_> {
             let other = &self.items[first];
             let is_ready = other.ready.is_some_and(|ready| ready.sequence == since);
             let is_before = match (push, other.push) {
-                (Some((_, place)), Some((_, others))) => others < place,
+                (Some((_, position)), Some((_, others))) => others < position,
                 _ => other.id.is_some() && other.id < id,
             };
             if is_ready && !is_before {

@@ -42,14 +42,14 @@ pub(super) struct Replay<'a> {
     pub(super) handed: usize,
     /// The lowest id that a push to each queue returned. None if the history begins with the cluster's first call.
     pub(super) least_ids: Option<HashMap<usize, u64>>,
-    pub(super) timeout: Option<Patience>,
+    pub(super) timeout: Option<WaitLimit>,
     /// The queues that are left out, and the leases of their items.
     pub(super) unjudged: BTreeSet<Name>,
     pub(super) unjudged_leases: HashSet<u64>,
 }
 
 /// How long workers may wait, and when they did.
-pub(super) struct Patience {
+pub(super) struct WaitLimit {
     pub(super) most: u64,
     /// By queue: when receives began, in order, and the latest end of these and all before.
     pub(super) waits: HashMap<usize, Vec<(u64, u64)>>,
@@ -134,7 +134,7 @@ impl<'a> Replay<'a> {
             leases,
             handed: 0,
             least_ids: (!from_start).then_some(least_ids),
-            timeout: timeout.map(|most| Patience { most, waits }),
+            timeout: timeout.map(|most| WaitLimit { most, waits }),
             unjudged: unjudged(&both.work.calls),
             unjudged_leases: HashSet::new(),
         }

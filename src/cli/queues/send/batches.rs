@@ -142,7 +142,7 @@ mod tests {
     #[derive(Default)]
     struct Replicas {
         items: Vec<NewJob>,
-        room: usize,
+        capacity: usize,
         /// What was asked, and whether it was added, by client and number.
         asked: BTreeMap<Box<str>, Vec<(Vec<NewJob>, bool)>>,
     }
@@ -166,7 +166,7 @@ mod tests {
             let number = usize::try_from(name.number).unwrap();
             let duplicate = number <= asked.len();
             if !duplicate {
-                let fits = self.items.len() + items.len() <= self.room;
+                let fits = self.items.len() + items.len() <= self.capacity;
                 self.items.extend_from_slice(if fits { items } else { &[] });
                 asked.push((items.to_vec(), fits));
             }
@@ -209,12 +209,12 @@ mod tests {
             let mut below = |most: u64| usize::try_from(random.next() % most).unwrap();
             let mut replicas = Replicas::default();
             for _ in 0..20 {
-                replicas.room += below(30).saturating_sub(18);
+                replicas.capacity += below(30).saturating_sub(18);
                 let read = input.len().min(replicas.items.len() + below(12));
                 drop(replicas.import(&input[..read], below(20)).await);
                 assert!(input.starts_with(&replicas.items), "seed {seed}");
             }
-            replicas.room = usize::MAX;
+            replicas.capacity = usize::MAX;
             let missing = (input.len() - replicas.items.len()) as u64;
             let Counts { added, duplicate, skipped } = replicas.import(&input, 0).await.unwrap();
             assert_eq!((added, duplicate + skipped), (missing, 100 - missing), "seed {seed}");

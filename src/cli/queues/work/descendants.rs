@@ -14,7 +14,7 @@ pub(super) use self::system::adopt_orphans;
 /// How long killed processes are waited for. One that hangs in the kernel can take for ever.
 pub(super) const AFTER_KILL: Duration = Duration::from_secs(5);
 /// The first and the longest pause between two looks at the processes.
-const LOOKS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
+const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
 /// A job's processes, by their groups: a signal to a group also reaches a child that was started since the last look. No stranger
 /// can join these groups, because the guard has a session of its own.
@@ -57,7 +57,7 @@ impl Descendants {
 
     /// Waits until none is left, and sends `signal` after each look.
     async fn gone(&mut self, signal: Option<Signal>) {
-        let (mut pause, longest) = LOOKS;
+        let (mut pause, longest) = PAUSES;
         loop {
             self.look();
             signal.into_iter().for_each(|signal| self.signal(signal));
@@ -81,10 +81,10 @@ impl Descendants {
         others.retain(|process| Some(process.group) != self.ancestor && process.group > 1);
         let known = std::mem::take(&mut self.groups);
         let mut parents = BTreeSet::from_iter(self.ancestor);
-        while let Some(place) = others.iter().position(|Process { parent, group, .. }| {
+        while let Some(index) = others.iter().position(|Process { parent, group, .. }| {
             parents.contains(parent) || known.contains(group) || self.groups.contains(group)
         }) {
-            let found = others.swap_remove(place);
+            let found = others.swap_remove(index);
             parents.insert(found.id);
             self.groups.insert(found.group);
         }

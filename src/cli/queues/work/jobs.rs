@@ -30,7 +30,7 @@ pub(super) struct Jobs {
     guards: Guards,
     parallel: u16,
     /// A job keeps its permit until its processes are gone, which can be after its lease.
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     phase: watch::Sender<Phase>,
     /// Done once the worker has said why it cannot go on.
     broken: Once,
@@ -49,7 +49,7 @@ impl Jobs {
             arguments,
             guards: Guards::new(cluster),
             parallel,
-            places: Arc::new(Semaphore::new(parallel.into())),
+            permits: Arc::new(Semaphore::new(parallel.into())),
             phase: watch::Sender::new(Phase::Works),
             broken: Once::new(),
             warned: Mutex::new((Instant::now(), BTreeSet::new())),
@@ -63,7 +63,7 @@ impl Jobs {
         lease: Duration,
         item: client::Job,
     ) -> Result<Commit, Release> {
-        let place = self.places.clone().acquire_owned().await?;
+        let permit = self.permits.clone().acquire_owned().await?;
         self.check_output();
         if *self.phase.borrow() > Phase::Works {
             return Err(Release::untried());
@@ -88,7 +88,7 @@ impl Jobs {
         let (jobs, body) = (self.clone(), std::mem::take(&mut item.body));
         tokio::spawn(async move {
             let end = jobs.guards.run(job, &body, &jobs.phase, tell.closed()).await;
-            drop((place, tell.send(end)));
+            drop((permit, tell.send(end)));
         });
         let output = self.judge(&item, ended.await?).await?;
         Ok(match &self.arguments.then {
@@ -156,12 +156,12 @@ impl Jobs {
     }
 
     pub(super) fn any_runs(&self) -> bool {
-        self.places.available_permits() < self.parallel.into()
+        self.permits.available_permits() < self.parallel.into()
     }
 
     /// Waits until no job runs.
     pub(super) async fn over(&self) {
-        drop(self.places.acquire_many(self.parallel.into()).await);
+        drop(self.permits.acquire_many(self.parallel.into()).await);
     }
 
     /// Logs what would otherwise be said for each item.

@@ -12,9 +12,9 @@ fn mail() -> Name {
 
 /// The calls, each at its second and within a tenth of it.
 fn calls(answers: Vec<(u64, Asked, Told)>) -> Vec<Call> {
-    let call = |(place, (second, action, result))| {
+    let call = |(position, (second, action, result))| {
         let invoked = second * SECOND;
-        let outcome = Outcome::Executed { sequence: place, result };
+        let outcome = Outcome::Executed { sequence: position, result };
         Call { action, invoked, returned: Some(invoked + SECOND / 10), outcome, tries: Tries::ONE }
     };
     (1..).zip(answers).map(call).collect()
@@ -267,9 +267,9 @@ fn both(popped: &[Option<i64>]) -> History {
     integers.extend((1..=3).map(|item| (IntegerOp::Push { queue: 1, item }, Answer::Pushed)));
     let pops = popped.iter().map(|item| (IntegerOp::Pop { queue: 1 }, Answer::Item(*item)));
     integers.extend(pops);
-    let call = |(place, (action, answer))| {
+    let call = |(position, (action, answer))| {
         // The worker has sequence 5.
-        let sequence = if place < 5 { place } else { place + 1 };
+        let sequence = if position < 5 { position } else { position + 1 };
         let outcome = Outcome::Executed { sequence, result: Ok(answer) };
         let invoked = sequence * SECOND;
         IntegerCall { action, invoked, returned: Some(invoked + 1), outcome, tries: Tries::ONE }

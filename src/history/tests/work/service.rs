@@ -323,10 +323,10 @@ impl Service {
         if self.leases.is_empty() {
             return;
         }
-        let place = self.random.index(self.leases.len());
-        let lease = self.leases[place];
+        let position = self.random.index(self.leases.len());
+        let lease = self.leases[position];
         if self.random.below(6) > 0 {
-            self.leases.swap_remove(place);
+            self.leases.swap_remove(position);
         }
         let leases = vec![lease];
         let error: Box<str> = "broken".into();
