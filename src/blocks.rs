@@ -1,18 +1,21 @@
 //! A long list in blocks.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// Elements in the order in which they were appended. It takes at most 4 times their size in memory, plus about 200 bytes.
 ///
 /// One long `VecDeque` has two problems: it never releases memory by itself, and it moves all elements at once when it grows
 /// or shrinks (measured: 20 to 100 ms for 20 million numbers), which would stall the whole replica. So this is a list of
 /// blocks, and each shrinks when it has become mostly empty.
-#[derive(Debug)]
+///
+/// A clone shares all blocks but the first, until they change.
+#[derive(Clone, Debug)]
 pub(crate) struct Blocks<T> {
     /// The first elements. It is empty only if the whole list is.
     head: VecDeque<T>,
     /// The blocks that follow, each of `BLOCK` elements, the last of 1 to `BLOCK`.
-    rest: VecDeque<VecDeque<T>>,
+    rest: VecDeque<Arc<VecDeque<T>>>,
 }
 
 impl<T> Default for Blocks<T> {
@@ -21,7 +24,7 @@ impl<T> Default for Blocks<T> {
     }
 }
 
-impl<T> Blocks<T> {
+impl<T: Clone> Blocks<T> {
     /// How many elements a block has: 32 KB at most, moved in microseconds, and few blocks for a long list. A power of 2,
     /// as a `VecDeque` grows.
     const BLOCK: usize = 1 << ((32 << 10) / size_of::<T>()).ilog2();
@@ -43,7 +46,7 @@ impl<T> Blocks<T> {
 
     /// All elements, the first one first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
-        self.head.iter().chain(self.rest.iter().flatten())
+        self.head.iter().chain(self.rest.iter().flat_map(|block| block.iter()))
     }
 
     /// Splits off the elements from this index on. The index is at most the length.
@@ -54,24 +57,24 @@ impl<T> Blocks<T> {
             return Self { head, rest };
         };
         let mut rest = self.rest.split_off(index / Self::BLOCK);
-        let mut before = rest.pop_front().unwrap_or_default();
+        let mut before = Arc::unwrap_or_clone(rest.pop_front().unwrap_or_default());
         let head = before.split_off(index % Self::BLOCK);
         // The part that is split off gets new buffers. The part that stays would keep the capacity of the whole.
         shrink(&mut self.rest);
         shrink(&mut before);
         if !before.is_empty() {
-            self.rest.push_back(before);
+            self.rest.push_back(Arc::new(before));
         }
         Self { head, rest }
     }
 
     /// Appends an element.
     pub(crate) fn push_back(&mut self, element: T) {
-        let tail = self.rest.back_mut().unwrap_or(&mut self.head);
+        let tail = self.rest.back_mut().map_or(&mut self.head, Arc::make_mut);
         if tail.len() < Self::BLOCK {
             tail.push_back(element);
         } else {
-            self.rest.push_back(VecDeque::from([element]));
+            self.rest.push_back(Arc::new(VecDeque::from([element])));
         }
     }
 
@@ -81,7 +84,7 @@ impl<T> Blocks<T> {
         if self.head.is_empty()
             && let Some(next) = self.rest.pop_front()
         {
-            self.head = next;
+            self.head = Arc::unwrap_or_clone(next);
             shrink(&mut self.rest);
         } else {
             shrink(&mut self.head);
@@ -91,7 +94,7 @@ impl<T> Blocks<T> {
 
     /// Removes the last element.
     pub(crate) fn pop_back(&mut self) -> Option<T> {
-        let Some(tail) = self.rest.back_mut() else {
+        let Some(tail) = self.rest.back_mut().map(Arc::make_mut) else {
             let element = self.head.pop_back();
             shrink(&mut self.head);
             return element;
@@ -128,8 +131,9 @@ mod tests {
 
     /// What the elements take on the heap.
     fn heap(blocks: &Blocks<i64>) -> usize {
-        let slots: usize = blocks.rest.iter().map(VecDeque::capacity).sum();
-        let list = blocks.rest.capacity() * size_of::<VecDeque<i64>>();
+        let slots: usize = blocks.rest.iter().map(|block| block.capacity()).sum();
+        let list = blocks.rest.capacity() * size_of::<usize>()
+            + blocks.rest.len() * (16 + size_of::<VecDeque<i64>>());
         (blocks.head.capacity() + slots) * size_of::<i64>() + list
     }
 
@@ -137,7 +141,7 @@ mod tests {
     fn assert_bounds(blocks: &Blocks<i64>) {
         let most = 4 * size_of::<i64>() * blocks.len() + 160;
         assert!(heap(blocks) <= most, "{} bytes for {}", heap(blocks), blocks.len());
-        let all = blocks.rest.iter().chain([&blocks.head]);
+        let all = blocks.rest.iter().map(|block| &**block).chain([&blocks.head]);
         assert!(all.map(VecDeque::capacity).max() <= Some(2 * BLOCK));
     }
 

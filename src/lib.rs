@@ -109,8 +109,8 @@ pub mod testing {
     pub use crate::codec::Malformed;
     pub use crate::config::Config;
     pub use crate::entry::{
-        Body, Configuration, DiskState, Entry, Fold, LooseBodies, Record, Replacement, Replay,
-        Salvage,
+        Body, Configuration, DiskState, Entry, Fold, LooseBodies, Parts, Record, Replacement,
+        Replay, Salvage,
     };
     pub use crate::operation::*;
     pub use crate::planted::PlantedBug;

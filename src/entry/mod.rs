@@ -22,8 +22,9 @@ pub(crate) use self::encoding::{
 };
 pub use self::record::Record;
 pub(crate) use self::replay::MAX_PART;
-pub use self::replay::{Fold, LooseBodies, Replacement, Replay, Salvage};
+pub use self::replay::{Fold, LooseBodies, Parts, Replacement, Replay, Salvage};
 use crate::types::{Level, Member, MessageName, Quorum, Seq, ViewNumber};
+pub(crate) use replay::EachPart;
 
 /// One position of the log.
 #[derive(Clone, PartialEq, Eq, Debug)]

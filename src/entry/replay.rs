@@ -1,5 +1,8 @@
 //! Replaying records: the traits of the states that consume them, and the replacement of a whole log.
 
+use std::sync::Arc;
+use std::{fmt, io};
+
 use bytes::Bytes;
 
 use super::{DiskState, Record};
@@ -53,7 +56,7 @@ pub struct Replacement {
     /// Where the views of the entries begin, numbers and views rising: the last ones.
     pub boundaries: Vec<Boundary>,
     /// The snapshot's parts, as [`Fold::encode`] gives them.
-    pub parts: Vec<Vec<u8>>,
+    pub parts: Parts,
     /// The level whose format the parts need.
     pub level: Level,
 }
@@ -64,7 +67,7 @@ pub trait Fold: Replay {
     ///
     /// # Errors
     /// Those of `each`.
-    fn encode(&self, each: &mut dyn FnMut(&[u8]) -> std::io::Result<()>) -> std::io::Result<()>;
+    fn encode(&self, each: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()>;
 }
 
 /// A state whose long bodies can leave the memory.
@@ -97,3 +100,58 @@ pub trait Salvage: Replay {
 
 /// The longest part of a snapshot, in bytes.
 pub(crate) const MAX_PART: usize = 2 << 20;
+
+/// Takes one part of a snapshot after the other.
+pub(crate) type EachPart<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
+
+/// The parts of a snapshot. They are encoded only while they are written, because all together can be as large as the state.
+#[derive(Clone)]
+pub struct Parts(Arc<dyn Fn(EachPart<'_>) -> io::Result<()> + Send + Sync>);
+
+impl Parts {
+    /// `encode` must give the same parts each time, and fail only if their taker does.
+    pub(crate) fn new(
+        encode: impl Fn(EachPart<'_>) -> io::Result<()> + Send + Sync + 'static,
+    ) -> Self {
+        Self(Arc::new(encode))
+    }
+
+    /// Gives them to `each`.
+    ///
+    /// # Errors
+    /// Those of `each`.
+    pub(crate) fn encode(&self, each: EachPart<'_>) -> io::Result<()> {
+        self.0(each)
+    }
+
+    /// All of them in memory, for tests.
+    pub fn to_vec(&self) -> Vec<Vec<u8>> {
+        let mut parts = Vec::new();
+        let mut each = |part: &[u8]| {
+            parts.push(part.to_vec());
+            Ok(())
+        };
+        self.encode(&mut each).expect("nothing fails here");
+        parts
+    }
+}
+
+impl From<Vec<Vec<u8>>> for Parts {
+    fn from(parts: Vec<Vec<u8>>) -> Self {
+        Self::new(move |each| parts.iter().try_for_each(|part| each(part)))
+    }
+}
+
+impl PartialEq for Parts {
+    fn eq(&self, other: &Self) -> bool {
+        self.to_vec() == other.to_vec()
+    }
+}
+
+impl Eq for Parts {}
+
+impl fmt::Debug for Parts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Parts")
+    }
+}

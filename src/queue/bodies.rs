@@ -58,6 +58,12 @@ pub struct Bodies {
 }
 
 impl Bodies {
+    /// A copy that does not know which bodies are missing. After a lost disk, that is a list of all.
+    pub(super) fn fork(&self) -> Self {
+        let (live, loose) = (self.live.clone(), self.loose.clone());
+        Self { live, loose, missing: BTreeMap::new(), missing_bytes: 0, sifted: 0, ..*self }
+    }
+
     /// What the state keeps of a pushed content: itself, or a stub with this number. Integers stay, for the seven calls.
     pub(super) fn reduce(content: &Content, number: u64) -> Content {
         if content.len() <= SHORT || integer(content.body()).is_some() {

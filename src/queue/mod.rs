@@ -189,6 +189,29 @@ impl Queues {
         }
     }
 
+    /// A second state that goes on from here. It shares the items with this one, page by page, until either changes a page.
+    /// So it takes time for each queue, client, lease and loose body, but hardly any for items that wait.
+    pub fn fork(&self) -> Self {
+        Self {
+            bodies: self.bodies.fork(),
+            queues: self.queues.clone(),
+            labels: self.labels.clone(),
+            names: self.names.clone(),
+            leases: self.leases.clone(),
+            due: self.due.clone(),
+            timers: self.timers.clone(),
+            rankings: self.rankings.clone(),
+            schedules: self.schedules.clone(),
+            uploads: self.uploads.clone(),
+            deleted: self.deleted.clone(),
+            requests: self.requests.clone(),
+            woken: None,
+            noted: None,
+            taken: Vec::new(),
+            ..*self
+        }
+    }
+
     /// Plants a bug, if it is one of the state machine's.
     pub(crate) fn plant(&mut self, bug: Option<PlantedBug>) {
         self.planted = bug;

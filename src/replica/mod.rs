@@ -70,6 +70,7 @@ pub use configuration::exit_reason::ExitReason;
 pub use configuration::progress::{ConfigurationReport, Progress, SlotReport};
 pub use counters::Counters;
 pub use detector::peers::Unreached;
+pub use log::image::Image;
 pub use log::recovery::Recovery;
 pub use log::snapshot::Snapshot;
 pub use report::{Marks, PeerReport, Report};
@@ -250,7 +251,7 @@ impl Replica {
                 self.service.state_mut().free_garbage();
                 self.writes.knows_delivered(through);
                 self.service.state_mut().bodies_mut().drop_stored(&self.body_store.stored);
-                self.note_replayed_state();
+                self.note_peak();
                 self.trim();
             }
             Record::Fence(member) => drop(self.log.raise_fence(member)),

@@ -50,7 +50,6 @@ impl Replica {
         self.note_peak();
         self.ask_for_snapshot(now, effects);
         self.ask_for_garbage(now, self.service.headroom().stored.unwrap_or(0));
-        self.rewrite_if_shrunk(effects);
     }
 
     /// Lets the service judge its space. If the verdict changes, another view may be needed.

@@ -1,7 +1,6 @@
 //! How an incarnation starts: from what its storage holds, or with a lost disk.
 
 use std::path::Path;
-use std::sync::atomic::Ordering::Relaxed;
 
 use tracing::{debug, error, info, warn};
 
@@ -61,12 +60,6 @@ pub(super) fn begin(
             if matches!(recovered.disk, DiskState::Sound | DiskState::Accepted) {
                 let removed = remove_set_aside(&mut Folder::new(directory));
                 removed.unwrap_or_else(|error| warn!(%error, "cannot remove data that was set aside: remove it by hand"));
-            }
-            if replica.is_oversized() {
-                shared.is_oversized.store(true, Relaxed);
-                warn!(
-                    "the queues do not fit the memory twice, so snapshots and backups wait: let workers drain them, or raise --memory"
-                );
             }
             debug!(
                 records = recovered.records,

@@ -186,7 +186,7 @@ impl Worker {
         self.discard();
         match read {
             Ok(()) if !self.has_failed => {
-                state.encode_ahead();
+                state.find_missing();
                 CopyResult::Read(state)
             }
             Ok(()) => CopyResult::Event(Event::CopyUnreadable),

@@ -90,6 +90,7 @@ impl EventLoop {
             durable: 0,
             full: false,
             unreadable: 0,
+            images: (0, 0),
             records: Vec::new(),
             write_by: None,
             effects: Vec::new(),

@@ -11,7 +11,7 @@ use super::shared::Shared;
 use crate::callers::{AccessCheck, Blocked};
 use crate::operation::{Executed, Operation};
 use crate::queue::{Activity, QueueStats, Queues};
-use crate::replica::{BodyStatus, Readiness, Refusal, Report, Unavailable};
+use crate::replica::{BodyStatus, Image, Readiness, Refusal, Report, Unavailable};
 use crate::types::Stub;
 use crate::wire::ClusterKey;
 
@@ -93,6 +93,8 @@ pub(crate) enum Query {
     Queues(QueueStats, oneshot::Sender<(QueueStats, bool)>),
     /// To look at the queues.
     Read(Box<dyn FnOnce(&Queues) + Send>),
+    /// An image of the state, for a backup.
+    Image(oneshot::Sender<Image>),
     /// What happened in the queues since this was last called.
     Activity(oneshot::Sender<Activity>),
     /// To use another cluster key.

@@ -1,6 +1,5 @@
 //! The log as the disk's thread uses it.
 
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use tracing::error;
@@ -9,11 +8,14 @@ use super::disk_thread::{NotWritten, Store};
 use super::shared::{LENGTHS_INTERVAL, Shared};
 use super::snapshots::{SnapshotThread, Wanted};
 use crate::entry::{DiskState, Record, Replacement};
-use crate::replica::Space;
+use crate::replica::{Image, Space};
 use crate::storage::{Append, Error, Folder, Made, Storage, remove_set_aside};
 
 /// How soon a snapshot is retried after it ran out of space.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How soon one is retried that could not even begin.
+const BEGIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// With less than 1/`SHORT` of the disk free, body files are merged eagerly.
 const SHORT: u64 = 6;
@@ -29,6 +31,8 @@ pub(super) struct Log {
     wanted: u64,
     /// When to retry a snapshot that ran out of space.
     again_at: Option<Instant>,
+    /// No image is requested before then.
+    not_before: Instant,
     /// When the lengths of the files were compared last.
     checked_at: Instant,
     /// Whether a file is damaged: no snapshot is made until the log is rewritten.
@@ -48,6 +52,7 @@ impl Log {
             is_asked: false,
             wanted: 0,
             again_at: None,
+            not_before: Instant::now(),
             checked_at: Instant::now(),
             damaged: false,
             unreadable: false,
@@ -55,7 +60,7 @@ impl Log {
         }
     }
 
-    /// Collects the result of the last snapshot, and requests the next one if it is due.
+    /// Collects the result of the last snapshot.
     fn watch_snapshots(&mut self) -> Result<(), String> {
         match self.snapshots.made()? {
             Some(Ok(Made::Snapshot { segment, bytes })) => {
@@ -65,38 +70,20 @@ impl Log {
             None => {}
             Some(Err(error)) => self.note_damage(error)?,
         }
-        if self.snapshots.is_busy() || self.damaged || self.shared.is_oversized.load(Relaxed) {
-            return Ok(());
-        }
+        Ok(())
+    }
+
+    /// The segment before which a snapshot is due, without a request of the replica.
+    fn snapshot_due(&self) -> Option<u64> {
         // A failed snapshot is retried when there is more to gain, or when there may be space.
         let again = self.again_at.is_some_and(|at| at <= Instant::now());
-        let below = if self.is_asked && self.end_segment()? {
-            Some(self.storage.segment())
-        } else if again || self.storage.segment() > self.wanted {
-            self.storage.snapshot_due_with(self.shared.disk_space().1)
-        } else {
-            None
-        };
-        if let Some(below) = below {
-            (self.wanted, self.again_at, self.is_asked) = (below, None, false);
-            let (size, free) = self.shared.disk_space();
-            self.snapshots.want(Wanted { below, is_short: free < size / SHORT });
-        }
-        Ok(())
+        let is_new = again || self.storage.segment() > self.wanted;
+        is_new.then(|| self.storage.snapshot_due_with(self.shared.disk_space().1)).flatten()
     }
 
     /// Ends the segment. Returns whether there was space for that.
     fn end_segment(&mut self) -> Result<bool, String> {
         Ok(self.storage.end_segment().map_err(|error| error.to_string())? == Append::Written)
-    }
-
-    /// Passes on a write's result. If the disk is full it tries a snapshot first: the segments that a snapshot replaces may
-    /// be the only space to gain.
-    fn make_space(&mut self, written: Result<(), NotWritten>) -> Result<(), NotWritten> {
-        if matches!(written, Err(NotWritten::Full)) {
-            self.watch_snapshots().map_err(NotWritten::Failed)?;
-        }
-        written
     }
 
     /// Asks for a rewrite of the log if the error is damage, and fails otherwise.
@@ -117,20 +104,20 @@ impl Store for Log {
         let checked = self.storage.check_last_length();
         checked.or_else(|error| self.note_damage(error)).map_err(NotWritten::Failed)?;
         let appended = self.storage.append(records);
-        self.make_space(written(appended))?;
+        written(appended)?;
         self.recovers |= records.contains(&Record::Recovered);
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), NotWritten> {
         let synced = self.storage.sync();
-        self.make_space(written(synced))?;
+        written(synced)?;
         if std::mem::take(&mut self.recovers) {
             // The log that was set aside is useless now, and the next loss would keep it instead of the newer one.
             let removed = remove_set_aside(self.storage.disk_mut());
             removed.map_err(|error| NotWritten::Failed(error.to_string()))?;
         }
-        self.watch_snapshots().map_err(NotWritten::Failed)
+        Ok(())
     }
 
     fn cannot_be_read_back(&mut self) -> bool {
@@ -148,7 +135,6 @@ impl Store for Log {
         }
         written(self.storage.replace(replacement))?;
         self.damaged = false;
-        self.shared.is_oversized.store(false, Relaxed);
         if replacement.disk == DiskState::Sound {
             // The `Recovered` record may still have been waiting, and been dropped with the others that the replacement
             // covers.
@@ -167,6 +153,31 @@ impl Store for Log {
         self.watch_snapshots()?;
         let (size, free) = self.shared.disk_space();
         Ok(Space { size, free, stored: self.shared.files.sweepable_bytes() })
+    }
+
+    fn wants_image(&self) -> bool {
+        // An image that waits for a backup would keep ever more old pages.
+        let can_begin = !self.snapshots.is_busy() && !self.damaged && !self.shared.is_folding();
+        can_begin
+            && self.not_before <= Instant::now()
+            && (self.is_asked || self.snapshot_due().is_some())
+    }
+
+    fn begin_snapshot(&mut self, image: Image, is_written: bool) -> Result<(), String> {
+        if self.snapshots.is_busy() || self.damaged {
+            return Ok(());
+        }
+        let has_ended = self.end_segment()?;
+        let Some(below) = has_ended.then(|| self.storage.segment()).or_else(|| self.snapshot_due())
+        else {
+            self.not_before = Instant::now() + BEGIN_INTERVAL;
+            return Ok(());
+        };
+        (self.wanted, self.again_at, self.is_asked) = (below, None, false);
+        let ((size, free), image) =
+            (self.shared.disk_space(), image.if_useful(has_ended && is_written));
+        self.snapshots.want(Wanted { below, is_short: free < size / SHORT, image });
+        Ok(())
     }
 
     fn mark_async(&mut self, runs_ahead: bool) -> Result<(), NotWritten> {

@@ -209,6 +209,7 @@ pub(crate) async fn start(
         durable: 0,
         full: false,
         unreadable: 0,
+        images: (0, 0),
         records: Vec::new(),
         write_by: None,
         queries,

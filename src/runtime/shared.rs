@@ -2,8 +2,8 @@
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -12,7 +12,7 @@ use tracing::warn;
 use super::progress::Percent;
 use crate::entry::LooseBodies;
 use crate::queue::Stored;
-use crate::replica::Snapshot;
+use crate::replica::{Image, Snapshot};
 use crate::storage::{BODIES, BodyFiles, Error, Folder, SpillLimits, Spilling, Tidying};
 
 /// How often the lengths of files are checked, to find those that have shrunk or vanished.
@@ -27,8 +27,6 @@ pub(super) struct Shared {
     pub(super) quota: Option<u64>,
     spill_limits: SpillLimits,
     folding: Arc<Mutex<()>>,
-    /// Whether a fold of the log would not fit the memory, so that snapshots and backups must wait.
-    pub(super) is_oversized: Arc<AtomicBool>,
     /// How many answers wait for space.
     pub(super) waiting_answers: Arc<AtomicUsize>,
     /// How far a snapshot and a backup are.
@@ -80,9 +78,14 @@ impl Shared {
     }
 
     /// The same for a snapshot or a backup, which must keep all bodies.
-    pub(super) fn spilling_state(&self) -> Spilling<Snapshot, Folder> {
+    pub(super) fn spilling_state(&self, image: Option<Image>) -> Spilling<Snapshot, Folder> {
         let limits = self.spill_limits.beside_replica();
-        Spilling::new(self.empty_state(), self.files.clone(), self.bodies(), limits)
+        Spilling::new(
+            self.empty_state().with_image(image),
+            self.files.clone(),
+            self.bodies(),
+            limits,
+        )
     }
 
     /// Bounds the bodies that a starting replica holds in memory.
@@ -100,5 +103,10 @@ impl Shared {
     /// one.
     pub(super) fn begin_fold(&self) -> MutexGuard<'_, ()> {
         self.folding.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether a thread has that right now.
+    pub(super) fn is_folding(&self) -> bool {
+        matches!(self.folding.try_lock(), Err(TryLockError::WouldBlock))
     }
 }

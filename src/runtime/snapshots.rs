@@ -1,5 +1,5 @@
-//! Snapshots are made in the background: a thread reads the finished segments and writes the snapshot. It never touches the
-//! replica, so no operation waits for it. Afterwards it frees the space of finished bodies.
+//! Snapshots are made in the background: a thread reads the finished segments and an image of the state, and writes the
+//! snapshot. Operations wait only while the image is made. Afterwards it frees the space of finished bodies.
 
 use std::io;
 use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError};
@@ -10,15 +10,17 @@ use tracing::{debug, warn};
 
 use super::progress::Counted;
 use super::shared::Shared;
+use crate::replica::Image;
 use crate::storage::{Disk as _, Error, Made, Tidying, make_snapshot};
 
 /// A snapshot that is wanted.
-#[derive(Clone, Copy)]
 pub(super) struct Wanted {
     /// The first segment that it does not cover.
     pub(super) below: u64,
     /// Whether the disk is short of space.
     pub(super) is_short: bool,
+    /// Without one, all entries since the last snapshot are executed again.
+    pub(super) image: Option<Image>,
 }
 
 /// The requester's side of the thread. Once this is dropped, the thread finishes its snapshot and ends.
@@ -39,8 +41,8 @@ impl SnapshotThread {
         thread::Builder::new().name("snapshots".to_owned()).spawn(move || {
             yield_to_others();
             let mut next = given.recv().ok();
-            while let Some(Wanted { below, is_short }) = next {
-                let result = make(&shared, owner, below);
+            while let Some(Wanted { below, is_short, image }) = next {
+                let result = make(&shared, owner, below, image);
                 let keeps_damaged = !matches!(result, Ok((_, false)));
                 if tell.send(result.map(|(made, _)| made)).is_err() {
                     return;
@@ -98,13 +100,18 @@ fn tidy(shared: &Shared, how: Tidying, given: &Receiver<Wanted>) -> Option<Wante
 }
 
 /// Makes a snapshot and sweeps the body files. Also says whether bodies are missing.
-fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> {
+fn make(
+    shared: &Shared,
+    owner: u64,
+    below: u64,
+    image: Option<Image>,
+) -> Result<(Made, bool), Error> {
     let _folding = shared.begin_fold();
     let (began, mut disk) = (Instant::now(), shared.log());
     let lengths =
         disk.list().unwrap_or_default().into_iter().filter_map(|name| disk.length(&name).ok());
     let mut fold =
-        Counted { state: shared.spilling_state(), task: shared.snapshot.begin(lengths.sum()) };
+        Counted { state: shared.spilling_state(image), task: shared.snapshot.begin(lengths.sum()) };
     let made = make_snapshot(&mut disk, owner, below, &mut fold)?;
     // If bodies found no space, `made` says so too.
     let (state, _) = fold.state.finish();
@@ -122,7 +129,8 @@ fn make(shared: &Shared, owner: u64, below: u64) -> Result<(Made, bool), Error> 
             "no room for a snapshot, so the log keeps growing: free some space outside the data directory"
         ),
     }
-    let is_missing = state.state().queues().without_bodies(&shared.stored()).next().is_some();
+    let is_missing = !state.is_whole()
+        || state.state().queues().without_bodies(&shared.stored()).next().is_some();
     Ok((made, is_missing))
 }
 

@@ -68,9 +68,9 @@ impl ServiceState {
         self.queues.state_memory()
     }
 
-    /// Whether it could still grow within the limits of this memory.
-    pub(crate) fn fits(&self, memory: u64) -> bool {
-        self.queues.fits(memory)
+    /// A second state that goes on from here, and shares most of its memory with this one.
+    pub(crate) fn fork(&self) -> Self {
+        self.queues.fork().into()
     }
 
     /// The largest state that a replica with this memory can hold, in bytes.

@@ -349,9 +349,8 @@ impl<D: Disk> Storage<D> {
         let segment = self.end.segment;
         let header =
             SegmentHeader { format: self.format, segment, owner: self.owner, chain: self.chain };
-        let mut encode = |each: &mut dyn FnMut(&[u8]) -> io::Result<()>| {
-            replacement.parts.iter().try_for_each(|part| each(part))
-        };
+        let mut encode =
+            |each: &mut dyn FnMut(&[u8]) -> io::Result<()>| replacement.parts.encode(each);
         let made = snapshot::put(&mut self.disk, &header, &Rules::of(replacement), &mut encode);
         match made {
             Ok(Made::Snapshot { segment, bytes }) => {

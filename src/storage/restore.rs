@@ -169,7 +169,7 @@ mod tests {
             disk: DiskState::Sound,
             level: crate::types::Level::WIDE,
             boundaries: vec![Boundary { view, first: Seq(1) }],
-            parts: vec![b"one".to_vec(), b"two".to_vec()],
+            parts: vec![b"one".to_vec(), b"two".to_vec()].into(),
         }
     }
 
@@ -204,7 +204,7 @@ mod tests {
         assert_eq!(directory.last_incarnation(&owner()).unwrap().0, 70);
         let mut read = Read::default();
         Storage::open(directory.folder(), owner().hash(), SEGMENT_LENGTH, &mut read).unwrap();
-        assert_eq!((read.parts, read.records), (replacement().parts, 0));
+        assert_eq!((read.parts, read.records), (replacement().parts.to_vec(), 0));
     }
 
     #[test]

@@ -367,6 +367,7 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         for step in 0..400 {
             if step == upgrade {
                 run.execute(InternalOp::Raise { level: Level::RATES }.into());
+                run.execute(InternalOp::Limit { memory: 1 << 30 }.into());
             }
             let command = run.command();
             run.execute(command);

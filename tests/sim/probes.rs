@@ -18,7 +18,7 @@ const NEVER: [&str; 6] = [
 ];
 
 /// What happens to a whole run now and then.
-const OF_WORLDS: [&str; 54] = [
+const OF_WORLDS: [&str; 55] = [
     "answer_waits_for_body",
     "asked_again_elsewhere",
     "asked_again_while_under_way",
@@ -62,6 +62,7 @@ const OF_WORLDS: [&str; 54] = [
     "snapshot_for_space",
     "snapshot_made",
     "snapshot_of_damage",
+    "snapshot_of_image",
     "snapshot_without_room",
     "storage_full",
     "storage_full_at_sync",

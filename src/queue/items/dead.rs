@@ -3,7 +3,7 @@
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::packed::Table;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Dead {
     /// Those whose tick is 0. A queue that keeps dead items for ever has no others, and needs no second table.
     undated: Table<u64>,

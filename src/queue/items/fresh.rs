@@ -62,14 +62,14 @@ impl Value {
 }
 
 /// Items of one kind whose ids follow each other.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::queue) struct Run {
     /// The first one's id.
     pub(in crate::queue) first: u64,
     pub(in crate::queue) values: Values,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::queue) enum Values {
     Integers(Blocks<i64>),
     Contents(Blocks<Content>),
@@ -135,7 +135,7 @@ impl Run {
 }
 
 /// The items, in the order of their ids.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::queue) struct Fresh {
     /// How many there are.
     count: u64,

@@ -37,7 +37,7 @@ pub(in crate::queue) struct Turns {
     pub(in crate::queue) ungrouped: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Groups {
     /// All groups that an item names, so each is counted from its first push on.
     groups: Table<Arc<str>, Group>,

@@ -30,7 +30,7 @@ impl Hold {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Keys {
     /// By key, [`Hold`] and id.
     items: Table<((Arc<str>, u8), u64)>,

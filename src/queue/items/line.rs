@@ -23,7 +23,7 @@ fn as_returned(id: u64) -> ((Rank, Place), u64) {
 }
 
 /// The ready items of a queue that have no group. It also gives out the ids and places of those that have one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::queue) struct ReadyList {
     /// Ids below this one were given out.
     next_id: u64,
@@ -32,7 +32,7 @@ pub(in crate::queue) struct ReadyList {
     returned: Option<Box<Returned>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Returned {
     ids: Table<(Rank, Place), u64>,
     /// How many items have joined the end again.

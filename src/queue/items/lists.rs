@@ -9,7 +9,7 @@ use super::line::{Place, ReadyList};
 use super::record::{ItemState, Record};
 use crate::packed::{Pack, Table};
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Lists {
     /// The items that are leased, and those whose retry is delayed: by the tick at which that ends, and id.
     pub(in crate::queue) leased: BTreeSet<(u64, u64)>,
@@ -22,7 +22,7 @@ pub(in crate::queue) struct Lists {
 }
 
 /// The lists that options need.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Indexes {
     /// How many items have options.
     pub(in crate::queue) items: u64,

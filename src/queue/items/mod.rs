@@ -43,7 +43,7 @@ use crate::queue::memory::size::Size;
 use crate::types::Stub;
 
 /// A queue.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::queue) struct StoredQueue {
     pub(in crate::queue) name: Name,
     line: ReadyList,

@@ -13,7 +13,7 @@ use crate::queue::digest::Digest;
 use crate::queue::memory::size::Size;
 use crate::types::Level;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Records {
     pub(in crate::queue) settings: Settings,
     /// By id. Change one only through [`Self::change`].

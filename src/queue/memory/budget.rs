@@ -40,11 +40,6 @@ impl Queues {
         [FOR_ITEMS, FOR_LEASES, FOR_NOTES, FOR_ANSWERS].iter().map(|part| memory / part).sum()
     }
 
-    /// Whether the limits of this memory would take pushes.
-    pub(crate) fn fits(&self, memory: u64) -> bool {
-        self.items_memory() <= memory / released::FOR_PUSHES
-    }
-
     /// The memory from which the limits follow, in bytes; none until the replicas have told it.
     pub fn memory_limit(&self) -> Option<u64> {
         self.memory

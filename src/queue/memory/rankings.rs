@@ -13,7 +13,7 @@ const STEP_OF_NOTES: u64 = 1 << 10;
 /// Queues by some number, rising.
 pub(in crate::queue) type Ranking = BTreeSet<(u64, QueueId)>;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Rankings {
     memory: Ranking,
     payload: Ranking,

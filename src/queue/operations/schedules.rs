@@ -18,7 +18,7 @@ const TRY_AGAIN: u64 = 60_000;
 
 type Key = (QueueId, Arc<str>);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Schedules {
     all: BTreeMap<Key, Stored>,
     by_version: BTreeMap<u64, Key>,

@@ -14,7 +14,7 @@ const MAX_OPERATION: usize = MAX_PUSH + MAX_ITEMS * 64;
 const UPLOADS: usize = 8;
 
 /// The pieces of uploads that are not complete. A replica's messages keep their order, so each piece follows the one before.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::queue) struct Uploads(BTreeMap<(ReplicaId, Incarnation, u64), Vec<u8>>);
 
 /// The hash that goes with an upload.

@@ -38,7 +38,7 @@ const FORGOTTEN_AT_ONCE: usize = 100;
 
 /// The answers that are kept, by client. At most [`Limits::answers`] in all: beyond, the client that was not used for
 /// longest is forgotten with all its answers.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Requests {
     limits: Limits,
     planted: Option<PlantedBug>,
@@ -59,7 +59,7 @@ pub(super) struct Requests {
 }
 
 /// What is kept of a client.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Client {
     name: Arc<str>,
     /// Numbers up to this one are forgotten; 0 for none.

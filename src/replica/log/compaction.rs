@@ -1,4 +1,4 @@
-//! Snapshots and space. A snapshot frees the files of a drained backlog, and none is made that would not fit in memory.
+//! Snapshots and space. A snapshot frees the files of a drained backlog, and lets a copy skip a state that is too large.
 
 use std::time::Duration;
 
@@ -22,27 +22,19 @@ pub(in crate::replica) struct Snapshots {
     served_at: Option<Instant>,
     /// Whether a copy has failed since. Its files may need the space that this replica's log takes.
     copy_failed: bool,
-    /// Whether the log, as it was read at the start, passes through a state that does not fit the memory twice.
-    is_oversized: bool,
     /// The log's files pass through no state that takes more than about this, in bytes.
     peak: u64,
     /// The write that last shrank them for a copy.
     shrinking: u64,
 }
 
+impl Snapshots {
+    pub(super) fn peak(&self) -> u64 {
+        self.peak
+    }
+}
+
 impl Replica {
-    /// Whether a snapshot or backup of its log would not fit the memory. That can be so after an upgrade, or with less memory
-    /// than before. It ends when the log is next replaced.
-    pub fn is_oversized(&self) -> bool {
-        self.snapshots.is_oversized
-    }
-
-    /// Recovery has replayed more of the log.
-    pub(in crate::replica) fn note_replayed_state(&mut self) {
-        self.snapshots.is_oversized |= self.service.state().memory() > self.config.memory / 5 * 2;
-        self.note_peak();
-    }
-
     pub(in crate::replica) fn note_peak(&mut self) {
         self.snapshots.peak = self.snapshots.peak.max(self.service.state().memory());
     }
@@ -74,15 +66,6 @@ impl Replica {
 
     pub(in crate::replica) fn note_served(&mut self, now: Instant) {
         self.snapshots.served_at = Some(now);
-    }
-
-    /// Once workers have shrunk an oversized state, it replaces the log. A fold would pass through its old size again.
-    pub(in crate::replica) fn rewrite_if_shrunk(&mut self, effects: &mut Vec<Effect>) {
-        if self.is_oversized() && self.service.state().fits(self.config.memory) {
-            self.snapshots.is_oversized = false;
-            tracing::info!(replica = %self.me.id, "the queues fit the memory now: snapshots and backups go on");
-            self.write_log_again(effects);
-        }
     }
 
     /// Files are swept after a snapshot. Acks hardly make the log grow, so draining alone would bring none.

@@ -7,7 +7,8 @@ use super::incarnations::Incarnations;
 use super::last_names::LastNames;
 use crate::codec::Writer;
 use crate::entry::{
-    Configuration, DiskState, Entry, Replacement, encode_disks, encode_entry, encode_view_number,
+    Configuration, DiskState, EachPart, Entry, Parts, Replacement, encode_disks, encode_entry,
+    encode_view_number,
 };
 use crate::service::ServiceState;
 use crate::types::{Boundary, DiskId, Level, Seq, ViewNumber};
@@ -33,15 +34,20 @@ pub(super) struct Contents<'a> {
     pub(super) drops_loose: bool,
 }
 
-/// The callback that receives each part.
-type Each<'a> = &'a mut dyn FnMut(&[u8]) -> io::Result<()>;
-
 impl Contents<'_> {
-    /// Encodes everything as a replacement for a log. `state` has the state's parts, if they were encoded ahead.
-    pub(super) fn to_replacement(&self, state: Vec<Vec<u8>>) -> Replacement {
-        let mut parts = in_memory(|each| self.encode_all_but_state(each));
-        parts.extend(if state.is_empty() { self.state_in_parts() } else { state });
-        parts.extend(in_memory(|each| self.encode_loose(each)));
+    /// All of it, to replace a log. The state is forked now, and encoded by the thread that writes it.
+    pub(super) fn to_replacement(&self) -> Replacement {
+        let mut first = Vec::new();
+        let mut keep = |part: &[u8]| {
+            first.push(part.to_vec());
+            Ok(())
+        };
+        self.encode_all_but_state(&mut keep).expect("nothing fails here");
+        let (state, drops_loose) = (self.state.fork(), self.drops_loose);
+        let parts = Parts::new(move |each| {
+            first.iter().try_for_each(|part| each(part))?;
+            encode_state(&state, drops_loose, each)
+        });
         let of_entries = self.undelivered.iter().map(|entry| entry.level_of_files());
         let of_list = (!self.configuration.is_first()).then_some(Level::WIDE);
         Replacement {
@@ -59,18 +65,12 @@ impl Contents<'_> {
     ///
     /// # Errors
     /// Those of `each`.
-    pub(super) fn encode(&self, each: Each<'_>) -> io::Result<()> {
+    pub(super) fn encode(&self, each: EachPart<'_>) -> io::Result<()> {
         self.encode_all_but_state(each)?;
-        self.encode_state(each)?;
-        self.encode_loose(each)
+        encode_state(self.state, self.drops_loose, each)
     }
 
-    /// The parts of the state, without long bodies.
-    pub(super) fn state_in_parts(&self) -> Vec<Vec<u8>> {
-        in_memory(|each| self.encode_state(each))
-    }
-
-    fn encode_all_but_state(&self, each: Each<'_>) -> io::Result<()> {
+    fn encode_all_but_state(&self, each: EachPart<'_>) -> io::Result<()> {
         let mut part = vec![HEAD];
         let mut writer = Writer::new(&mut part);
         encode_view_number(self.promised, &mut writer);
@@ -99,34 +99,17 @@ impl Contents<'_> {
         }
         Ok(())
     }
-
-    fn encode_state(&self, each: Each<'_>) -> io::Result<()> {
-        self.state.encode(&mut of_state(each))
-    }
-
-    fn encode_loose(&self, each: Each<'_>) -> io::Result<()> {
-        if self.drops_loose { Ok(()) } else { self.state.encode_loose(&mut of_state(each)) }
-    }
 }
 
-/// Passes parts of the state on as parts of a snapshot.
-fn of_state(each: Each<'_>) -> impl FnMut(&[u8]) -> io::Result<()> {
+/// Passes the parts of a state and its loose bodies on as parts of a snapshot.
+fn encode_state(state: &ServiceState, drops_loose: bool, each: EachPart<'_>) -> io::Result<()> {
     let mut part = Vec::new();
-    move |state| {
+    let mut each = |of_state: &[u8]| {
         part.clear();
         part.push(STATE);
-        part.extend_from_slice(state);
+        part.extend_from_slice(of_state);
         each(&part)
-    }
-}
-
-/// Collects the parts that `encode` produces.
-fn in_memory(encode: impl FnOnce(Each<'_>) -> io::Result<()>) -> Vec<Vec<u8>> {
-    let mut parts = Vec::new();
-    let mut each = |part: &[u8]| {
-        parts.push(part.to_vec());
-        Ok(())
     };
-    encode(&mut each).expect("nothing fails here");
-    parts
+    state.encode(&mut each)?;
+    if drops_loose { Ok(()) } else { state.encode_loose(&mut each) }
 }

@@ -9,7 +9,8 @@
 //! weights       how much each entry counts in bounds
 //! writes        which records are durable    Effect::Write, Event::Synced
 //! snapshot      the state that replaces old records
-//! compaction    when space calls for a snapshot, or forbids one
+//! image         the running replica's state, as a shortcut for a snapshot
+//! compaction    when space calls for a snapshot
 //! recovery      reads the snapshot and the log at a start
 //! contents      the bytes of a snapshot
 //! rewrite       a log that storage cannot read back is written again
@@ -20,6 +21,7 @@ pub(super) mod compaction;
 mod configure;
 mod contents;
 pub(super) mod entries;
+pub(super) mod image;
 mod incarnations;
 mod last_names;
 pub(super) mod recovery;

@@ -28,7 +28,7 @@ impl<'a> Recovery<'a> {
     }
 
     fn state(&self) -> &ServiceState {
-        self.snapshot.as_ref().map_or(self.replica.service.state(), Snapshot::state)
+        self.snapshot.as_ref().map_or_else(|| self.replica.service.state(), Snapshot::state)
     }
 
     fn snapshot(&mut self) -> &mut Snapshot {
@@ -48,7 +48,7 @@ impl Replay for Recovery<'_> {
         self.snapshot().parts_end()?;
         if let Some(snapshot) = self.snapshot.take() {
             self.replica.begin_with(snapshot);
-            self.replica.note_replayed_state();
+            self.replica.note_peak();
         }
         Ok(())
     }

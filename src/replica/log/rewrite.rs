@@ -21,7 +21,7 @@ impl Replica {
         self.write_log_again(effects);
     }
 
-    /// Replaces the log with a snapshot of the running replica. Calls wait until it is encoded.
+    /// Replaces the log with a snapshot of the running replica.
     pub(in crate::replica) fn write_log_again(&mut self, effects: &mut Vec<Effect>) {
         let delivered = self.log.delivered_through();
         self.deliver_at_once(delivered, effects);
@@ -45,7 +45,7 @@ impl Replica {
             state: self.service.state(),
             drops_loose: planted!(self, RewriteDropsLoose),
         };
-        let replacement = Arc::new(contents.to_replacement(Vec::new()));
+        let replacement = Arc::new(contents.to_replacement());
         self.note_rewritten();
         effects.push(Effect::Rewrite(replacement));
     }

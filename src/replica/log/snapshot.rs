@@ -17,6 +17,7 @@ use bytes::Bytes;
 use super::boundaries::Boundaries;
 use super::contents::{Contents, ENTRY, HEAD, STATE, VIEWS};
 use super::entries::Log;
+use super::image::Image;
 use super::incarnations::Incarnations;
 use super::last_names::LastNames;
 use crate::blocks::Blocks;
@@ -54,8 +55,10 @@ pub struct Snapshot {
     undelivered: Blocks<Entry>,
     /// The kind of the last part that was read; 0 before the first.
     part: u8,
-    /// The state's parts as of the last delivered entry, if they were encoded ahead.
-    encoded: Vec<Vec<u8>>,
+    /// The image whose state this one adopts when it reaches its entry. Until then it executes nothing.
+    image: Option<Image>,
+    /// Whether a part of the state was read.
+    has_state: bool,
     /// Which bodies need no memory, and how many bytes of the others are kept.
     stored: Stored,
     most_loose: u64,
@@ -86,7 +89,8 @@ impl Snapshot {
             boundaries: Boundaries::default(),
             undelivered: Blocks::default(),
             part: 0,
-            encoded: Vec::new(),
+            image: None,
+            has_state: false,
             stored: Stored::default(),
             most_loose: u64::MAX,
             last_body_read: 0,
@@ -101,6 +105,16 @@ impl Snapshot {
     /// The same for a copy, which keeps at most this many bytes of bodies. The others can be fetched later.
     pub fn keeping(self, most_loose: u64) -> Self {
         Self { most_loose, ..self }
+    }
+
+    /// The same for a log that this image is of. It does not build the state a second time, but goes on from the image's.
+    pub fn with_image(self, image: Option<Image>) -> Self {
+        Self { image, ..self }
+    }
+
+    /// False if it has an image, and the records have not reached that image's entry. It then has no state.
+    pub fn is_whole(&self) -> bool {
+        self.image.is_none()
     }
 }
 
@@ -138,7 +152,9 @@ impl Snapshot {
     /// Whether the files can forget a body, now that this state `is_written` as a snapshot or did not fit on the disk. While
     /// a body's push is in the log, its file keeps it out of the memory of each start and fold.
     pub fn can_sweep(&self, number: u64, is_written: bool) -> bool {
-        self.state.bodies().is_garbage(number) && (is_written || number <= self.last_body_read)
+        self.is_whole()
+            && self.state.bodies().is_garbage(number)
+            && (is_written || number <= self.last_body_read)
     }
 
     /// The highest promise.
@@ -194,10 +210,8 @@ impl Snapshot {
         }
     }
 
-    /// Encodes the state ahead for the replacement of the log. It can be so large that a replica's turn must not wait for
-    /// that. Also finds the missing bodies.
-    pub fn encode_ahead(&mut self) {
-        self.encoded = self.contents().state_in_parts();
+    /// Notes which bodies are missing. That reads the whole state, so a replica's turn must not wait for it.
+    pub fn find_missing(&mut self) {
         self.state.find_missing(&self.stored);
     }
 
@@ -217,10 +231,9 @@ impl Snapshot {
         }
     }
 
-    /// Encodes this snapshot as a replacement for a log.
-    pub(crate) fn make_replacement(&mut self) -> Replacement {
-        let encoded = std::mem::take(&mut self.encoded);
-        self.contents().to_replacement(encoded)
+    /// This snapshot as a replacement for a log.
+    pub(crate) fn make_replacement(&self) -> Replacement {
+        self.contents().to_replacement()
     }
 
     fn contents(&self) -> Contents<'_> {
@@ -252,20 +265,31 @@ impl Snapshot {
     /// Delivers the first undelivered entry. False if there is none, or if it cannot be read. An unreadable entry stays, and
     /// a replica that reaches it exits.
     fn deliver(&mut self) -> bool {
-        let Self { undelivered, state, configuration, .. } = self;
-        if !undelivered.get(0).is_some_and(|entry| execute(state, configuration, entry, |_| {})) {
+        let Self { undelivered, state, configuration, image, .. } = self;
+        let executes =
+            |entry: &Entry| image.is_some() || execute(state, configuration, entry, |_| {});
+        if !undelivered.get(0).is_some_and(executes) {
             return false;
         }
-        self.encoded.clear();
         let entry = self.undelivered.pop_front().expect("it was just read");
         self.delivered_through = entry.seq;
         self.boundaries.trim(entry.seq);
         if let Some(name) = entry.name() {
             self.delivered_names.note(name);
         }
+        self.settle_state();
+        true
+    }
+
+    /// Adopts the image if its entry is reached, and frees what the state does not need.
+    fn settle_state(&mut self) {
+        if let Some(image) =
+            self.image.take_if(|image| image.delivered_through == self.delivered_through)
+        {
+            (self.state, self.configuration) = (image.state, image.configuration);
+        }
         self.state.free_garbage();
         self.drop_bodies();
-        true
     }
 
     fn drop_bodies(&mut self) {
@@ -317,6 +341,10 @@ impl Snapshot {
                 self.incarnations.note(&entry);
                 self.undelivered.push_back(entry);
             }
+            // Of a state that an image replaces, only the last body's number is needed. The first part has that.
+            STATE if std::mem::replace(&mut self.has_state, true) && !self.is_whole() => {
+                return Ok(());
+            }
             STATE => return self.state.read_part(reader).map(|()| self.drop_bodies()),
             _ => return Err(Malformed("a part's kind is unknown")),
         }
@@ -358,7 +386,11 @@ impl Replay for Snapshot {
             return Err(Malformed("it has no state"));
         }
         self.last_body_read = self.state.bodies().last();
-        self.state.parts_end(self.last_view().unwrap_or(ViewNumber::NONE))
+        if self.is_whole() {
+            return self.state.parts_end(self.last_view().unwrap_or(ViewNumber::NONE));
+        }
+        self.settle_state();
+        Ok(())
     }
 
     fn record(&mut self, record: Record) {
@@ -412,7 +444,12 @@ impl Salvage for Snapshot {
 
 impl Fold for Snapshot {
     fn encode(&self, each: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
-        self.contents().encode(each)
+        // Writes that waited for space keep a log from reaching its image.
+        if self.is_whole() {
+            self.contents().encode(each)
+        } else {
+            Err(io::ErrorKind::StorageFull.into())
+        }
     }
 }
 
@@ -468,33 +505,51 @@ mod tests {
     use crate::operation::{IntegerOp, Operation};
     use crate::types::{Incarnation, LocalSeq, MessageName, ReplicaId};
 
-    #[test]
-    fn what_was_encoded_ahead_is_written_unless_more_was_delivered() {
-        let view = ViewNumber { round: 1, proposer: ReplicaId(0) };
-        let message = |seq: u64| {
+    const VIEW: ViewNumber = ViewNumber { round: 1, proposer: ReplicaId(0) };
+
+    /// Reads entries that each create a queue, all delivered.
+    fn read(mut snapshot: Snapshot, entries: std::ops::RangeInclusive<u64>) -> Snapshot {
+        snapshot.record(Record::Promise(VIEW));
+        for seq in entries {
             let mut payload = Vec::new();
-            Operation::new(IntegerOp::Create { label: i64::try_from(seq).unwrap() }, None)
+            Operation::new(IntegerOp::Create { label: seq.cast_signed() }, None)
                 .encode(&mut payload);
-            let (origin, incarnation, local) = (ReplicaId(0), Incarnation(1), LocalSeq(seq));
-            let name = MessageName { origin, incarnation, local };
+            let name = MessageName {
+                origin: ReplicaId(0),
+                incarnation: Incarnation(1),
+                local: LocalSeq(seq),
+            };
             let body = Body::Message { name, payload: payload.into() };
-            Record::Append(Entry { seq: Seq(seq), view, body })
-        };
-        let folded = |delivered: u64| {
-            let mut snapshot = Snapshot::default();
-            snapshot.record(Record::Promise(view));
-            (1..=2).for_each(|seq| snapshot.record(message(seq)));
-            snapshot.record(Record::Delivered(Seq(delivered)));
-            snapshot
-        };
-        let (one, two) = (folded(1).make_replacement(), folded(2).make_replacement());
-        assert_ne!(one, two);
-        let mut ahead = folded(1);
-        ahead.encode_ahead();
-        assert_eq!(ahead.make_replacement(), one);
-        let mut delivered_since = folded(1);
-        delivered_since.encode_ahead();
-        delivered_since.record(Record::Delivered(Seq(2)));
-        assert_eq!(delivered_since.make_replacement(), two);
+            snapshot.record(Record::Append(Entry { seq: Seq(seq), view: VIEW, body }));
+            snapshot.record(Record::Delivered(Seq(seq)));
+        }
+        snapshot
+    }
+
+    /// Reads a snapshot through entry 2, and then the entries 3 and 4.
+    fn with_image_of(seq: u64) -> Snapshot {
+        let Snapshot { delivered_through, configuration, state, .. } =
+            read(Snapshot::default(), 1..=seq);
+        let image =
+            Image { delivered_through, configuration, state, log_fits: true, is_damaged: false };
+        let mut snapshot = Snapshot::default().with_image(Some(image));
+        let parts = read(Snapshot::default(), 1..=2).make_replacement().parts.to_vec();
+        parts.iter().for_each(|part| snapshot.part(part).unwrap());
+        snapshot.parts_end().unwrap();
+        read(snapshot, 3..=4)
+    }
+
+    #[test]
+    fn an_image_of_any_entry_in_the_log_gives_the_same_snapshot() {
+        let executed = read(Snapshot::default(), 1..=4).make_replacement();
+        (2..=4)
+            .for_each(|seq| assert_eq!(with_image_of(seq).make_replacement(), executed, "{seq}"));
+    }
+
+    #[test]
+    fn an_image_from_before_or_after_the_log_gives_none() {
+        for seq in [1, 5] {
+            assert!(with_image_of(seq).encode(&mut |_| Ok(())).is_err(), "{seq}");
+        }
     }
 }

@@ -1,10 +1,9 @@
-//! Backups are made in the background, like snapshots: a low-priority thread reads the log's files, as a start would, and
-//! streams the resulting state. It never touches the replica's own state, so no operation waits for it.
+//! Backups are made in the background, like snapshots: a low-priority thread reads the log's files and an image of the state,
+//! and streams the result. Operations wait only while the image is made.
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -14,12 +13,11 @@ use tracing::{debug, info, warn};
 
 use super::handle::{Handle, Query};
 use super::progress::Task;
-use super::shared::Shared;
 use super::snapshots::yield_to_others;
 use crate::codec::Malformed;
 use crate::entry::{Record, Replay};
 use crate::queue::{Queues, body_part};
-use crate::replica::{BodyStatus, Snapshot};
+use crate::replica::{BodyStatus, Image, Snapshot};
 use crate::storage::{BackupHeader, BackupWriter, Folder, Owner, Spilling, scan};
 use crate::types::{ReplicaId, Stub};
 
@@ -162,17 +160,11 @@ struct Replica {
 
 fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Result<(), Ended> {
     let (began, shared) = (Instant::now(), &replica.handle.shared);
-    if shared.is_oversized.load(Relaxed) {
-        return Err(Ended::Failed(
-            "the queues do not fit its memory twice: let workers drain them, or raise --memory"
-                .to_owned(),
-        ));
-    }
     let sequence = replica.until_bodies_are_whole(to)?.max(sequence);
     let folding = shared.begin_fold();
     let hold = shared.files.hold();
     let reading = shared.backup.begin(0);
-    let state = read_through(source, shared, sequence, to)?;
+    let state = read_through(source, replica, sequence, to)?;
     drop(reading);
     let queues = state.state().queues();
     hold.narrow(queues.bodies().last());
@@ -299,6 +291,10 @@ impl Replica {
         Ok(0)
     }
 
+    fn image(&self) -> Option<Image> {
+        self.runtime.as_ref()?.block_on(self.handle.ask_in_turn(Query::Image))?.if_useful(true)
+    }
+
     fn find(&self, stubs: &[Stub]) -> Vec<BodyStatus> {
         let runtime = self.runtime.as_ref().filter(|_| !stubs.is_empty());
         runtime.map(|it| it.block_on(self.handle.find_bodies(stubs, TIMEOUT))).unwrap_or_default()
@@ -311,13 +307,13 @@ impl Replica {
 /// Each attempt reads the whole log. A long log rarely needs a second attempt, since its end is read last.
 fn read_through(
     source: &Source,
-    shared: &Shared,
+    replica: &Replica,
     sequence: u64,
     to: &Caller,
 ) -> Result<Snapshot, Ended> {
-    let began = Instant::now();
+    let (began, image) = (Instant::now(), replica.image());
     for reading in 1.. {
-        let mut state = Reading { state: shared.spilling_state(), to };
+        let mut state = Reading { state: replica.handle.shared.spilling_state(image.clone()), to };
         let read = scan(&source.disk, Some(source.owner.hash()), &mut state);
         if to.is_closed() {
             return Err(Ended::HungUp);
@@ -326,6 +322,7 @@ fn read_through(
         has_bodies.map_err(|error| Ended::Failed(error.to_string()))?;
         let reached = state.state().queues().sequence();
         let why = match read {
+            Ok(_) if !state.is_whole() => "the log lacks entries that were delivered".to_owned(),
             Ok(_) if reached >= sequence => return Ok(state),
             Ok(_) => format!("the log says only that {reached} of {sequence} were delivered"),
             // A snapshot may have replaced a file between listing it and reading it.

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::durability::Durability;
 use crate::entry::{Record, Replacement};
-use crate::replica::Space;
+use crate::replica::{Image, Space};
 
 /// How soon writes are retried when the disk is full.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -62,6 +62,15 @@ pub(super) trait Store: Send + 'static {
     /// Why storage failed, as a message for users.
     fn look_after(&mut self, snapshot: bool) -> Result<Space, String>;
 
+    /// Whether a snapshot would begin if there were an image for it.
+    fn wants_image(&self) -> bool;
+
+    /// Begins that snapshot. `is_written`: whether all records from before the image were appended.
+    ///
+    /// # Errors
+    /// Why storage failed, as a message for users.
+    fn begin_snapshot(&mut self, image: Image, is_written: bool) -> Result<(), String>;
+
     /// Records durably whether acks run ahead of the disk from now on. While they do, the log cannot be trusted after a
     /// crash.
     ///
@@ -88,6 +97,8 @@ pub(super) struct Progress {
     pub full: bool,
     /// How often the log was found to be damaged.
     pub unreadable: u64,
+    /// How many images it has requested for snapshots. It waits for each before it requests the next.
+    pub images: u64,
     /// The disk's space report; none before the first check.
     pub space: Option<Space>,
     /// Why the thread has ended before it was told to, as a message for users.
@@ -99,6 +110,7 @@ enum Batch {
     Records(Vec<Record>),
     Replacement(Arc<Replacement>),
     Snapshot,
+    Image(Box<Image>),
     Look,
 }
 
@@ -136,6 +148,8 @@ impl DiskThread {
             marked: false,
             wants_snapshot: false,
             repeats_snapshot: false,
+            image: None,
+            awaits_image: false,
             wants_look: false,
             looked_at: Instant::now(),
         };
@@ -162,6 +176,13 @@ impl DiskThread {
     pub(super) fn snapshot(&self) {
         if let Some(batches) = &self.batches {
             batches.send(Batch::Snapshot).ok();
+        }
+    }
+
+    /// Answers [`Progress::images`]. All records from before the image must have been handed over.
+    pub(super) fn image(&self, image: Image) {
+        if let Some(batches) = &self.batches {
+            batches.send(Batch::Image(Box::new(image))).ok();
         }
     }
 
@@ -230,6 +251,9 @@ struct Writer<S> {
     /// Whether a snapshot was asked for while writes waited for space. It lacks them, so its sweep leaves their garbage, and
     /// it must be repeated.
     repeats_snapshot: bool,
+    /// The image for the next snapshot, and whether a requested one has yet to come.
+    image: Option<Box<Image>>,
+    awaits_image: bool,
     wants_look: bool,
     looked_at: Instant,
 }
@@ -252,7 +276,7 @@ impl<S: Store> Writer<S> {
             {
                 self.write_down(now)?;
             }
-            let is_asked = self.wants_snapshot || self.wants_look;
+            let is_asked = self.wants_snapshot || self.wants_look || self.image.is_some();
             if more && (is_asked || self.looked_at.elapsed() >= LOOK_INTERVAL) {
                 self.look_after()?;
             }
@@ -262,12 +286,19 @@ impl<S: Store> Writer<S> {
 
     fn look_after(&mut self) -> Result<(), String> {
         self.repeats_snapshot |= self.wants_snapshot && self.retry_at.is_some();
+        if let Some(image) = self.image.take() {
+            let is_written = self.waiting.is_empty() && self.replacement.is_none();
+            self.store.begin_snapshot(*image, is_written)?;
+        }
         let space = self.store.look_after(std::mem::take(&mut self.wants_snapshot))?;
         (self.looked_at, self.wants_look) = (Instant::now(), false);
         let unreadable = self.store.cannot_be_read_back();
+        let asks = !self.awaits_image && self.store.wants_image();
+        self.awaits_image |= asks;
         self.report.send_if_modified(|progress| {
             progress.unreadable += u64::from(unreadable);
-            progress.space.replace(space) != Some(space) || unreadable
+            progress.images += u64::from(asks);
+            progress.space.replace(space) != Some(space) || unreadable || asks
         });
         Ok(())
     }
@@ -310,11 +341,16 @@ impl<S: Store> Writer<S> {
                 // The replacement covers the waiting records, so they count as written with it.
                 self.covered += self.waiting.len() as u64 + 1;
                 self.waiting.clear();
-                self.replacement = Some(replacement);
+                // The image is of the old log.
+                (self.replacement, self.image) = (Some(replacement), None);
                 0
             }
             Batch::Snapshot => {
                 self.wants_snapshot = true;
+                0
+            }
+            Batch::Image(image) => {
+                (self.image, self.awaits_image) = (Some(image), false);
                 0
             }
             Batch::Look => {

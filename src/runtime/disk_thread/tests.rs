@@ -87,6 +87,14 @@ impl Store for TestStore {
         Ok(state.space)
     }
 
+    fn wants_image(&self) -> bool {
+        false
+    }
+
+    fn begin_snapshot(&mut self, _: Image, _: bool) -> Result<(), String> {
+        unreachable!("it wants no image")
+    }
+
     fn cannot_be_read_back(&mut self) -> bool {
         std::mem::take(&mut self.state().unreadable)
     }
@@ -341,7 +349,7 @@ async fn a_replacement_stands_for_what_waited_before_it() {
     disk.write(records(2));
     until(&mut disk, |progress| progress.full).await;
     let (promised, delivered) = (ViewNumber::NONE, Seq(9));
-    let (boundaries, parts) = (Vec::new(), Vec::new());
+    let (boundaries, parts) = (Vec::new(), Vec::new().into());
     disk.replace(Arc::new(Replacement {
         level: crate::types::Level::WORK,
         promised,

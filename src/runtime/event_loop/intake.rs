@@ -78,6 +78,7 @@ impl EventLoop {
             self.unreadable = progress.unreadable;
             self.replica.handle(now, Event::LogUnreadable, &mut self.effects);
         }
+        self.images.0 = progress.images;
         if let Some(space) = progress.space.filter(|space| self.space != Some(*space)) {
             self.space = Some(space);
             self.replica.handle(now, Event::Space(space), &mut self.effects);
@@ -146,6 +147,9 @@ impl EventLoop {
                 answer.send((stats, is_all)).ok();
             }
             Some(Query::Read(read)) => read(self.replica.service().queues()),
+            Some(Query::Image(answer)) => {
+                answer.send(self.replica.make_image(&mut self.effects)).ok();
+            }
             Some(Query::Activity(answer)) => {
                 let activity = Some(self.replica.service_mut().take_activity());
                 let present = activity.filter(|_| keeps_pace(self.replica.readiness()));

@@ -62,6 +62,8 @@ pub(crate) struct EventLoop {
     pub(super) full: bool,
     /// How often the replica was told that its log cannot be read back.
     pub(super) unreadable: u64,
+    /// How many images the disk's thread has requested, and how many it was given.
+    pub(super) images: (u64, u64),
     /// The records that wait to be written, in order.
     pub(super) records: Vec<Record>,
     /// When those go to the disk at the latest.
@@ -193,10 +195,17 @@ impl EventLoop {
     fn settle(&mut self) {
         let now = self.clock.now();
         self.replica.settle(now, &mut self.effects);
+        let (wanted, given) = self.images;
+        let image = (given < wanted).then(|| self.replica.make_image(&mut self.effects));
         if self.replica.unreadable().is_some() {
             return self.effects.clear();
         }
         self.carry_out();
+        if let Some(image) = image {
+            self.images.1 = wanted;
+            self.disk.write(std::mem::take(&mut self.records));
+            self.disk.image(image);
+        }
         self.replica.send(now, &mut self.effects);
         self.carry_out();
         self.publish_readiness();

@@ -133,7 +133,7 @@ impl Service {
         let others =
             others.filter(|id| self.known_space_report(cluster, id).is_some_and(has_capacity));
         let slack = if self.space_usage.aside.is_some() { 0 } else { slack(own.memory) };
-        // A copy is held twice, decoded and encoded, beside the state that it replaces.
+        // A copy is read beside the state that it replaces.
         let largest = Queues::largest_state(own.memory);
         let is_crowded = !is_member && own.state > largest + slack && ahead.state > largest / 2;
         let lack = match holds(own.memory, slack) && !is_crowded {

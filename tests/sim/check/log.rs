@@ -148,7 +148,11 @@ impl DiskLog {
                 Written::Record(record) => state.record(record.clone()),
                 Written::Replacement(replacement, _) => {
                     state = empty();
-                    replacement.parts.iter().for_each(|part| state.part(part).expect("a part"));
+                    replacement
+                        .parts
+                        .to_vec()
+                        .iter()
+                        .for_each(|part| state.part(part).expect("a part"));
                     state.parts_end().expect("all parts");
                 }
             }

@@ -9,6 +9,7 @@ use ftqueue::testing::work::{Content, JobOp};
 use ftqueue::testing::{
     Body, CallId, ClusterId, ClusterKey, Config, Effect, Event, Incarnation, Instant, IntegerOp,
     MIN_PATH, Operation, PlantedBug, Record, Refusal, Replica, ReplicaId, Seq, ViewNumber,
+    is_notice,
 };
 
 use crate::options::{MICROSECOND, MILLISECOND, SECOND, SMALL_BUFFER};
@@ -177,7 +178,8 @@ impl Rig {
         for effect in effects {
             match effect {
                 Effect::Send { to, datagram, offload } => {
-                    self.seen.misjudged += u64::from(!offload && datagram.len() > MIN_PATH);
+                    self.seen.misjudged +=
+                        u64::from(!offload && !is_notice(&datagram) && datagram.len() > MIN_PATH);
                     self.send(index, to.index(), datagram);
                 }
                 Effect::Write(record) => self.write(index, record),

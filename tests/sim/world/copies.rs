@@ -75,7 +75,7 @@ impl World {
         folder.clear();
         let happening = match read {
             Ok(()) if !node.copy_has_failed => {
-                state.encode_ahead();
+                state.find_missing();
                 Happening::TakeOver { node: index, incarnation, state: Box::new(state) }
             }
             _ => {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use ftqueue::testing::{
-    ClusterId, ClusterKey, Config, Event, Incarnation, Instant, Level, PlantedBug, Record,
+    ClusterId, ClusterKey, Config, Event, Image, Incarnation, Instant, Level, PlantedBug, Record,
     Replacement, Replica, Storage, ViewNumber,
 };
 
@@ -52,6 +52,8 @@ pub(super) struct Node {
     pub(super) snapshot_busy: bool,
     /// Whether the replica has asked for one that is not begun yet.
     pub(super) snapshot_asked: bool,
+    /// Its last image, and the one that it had when the snapshot in progress was requested.
+    pub(super) images: [Option<Image>; 2],
     /// A copy of its disk, to be put back.
     pub(super) copy: Option<Box<DiskCopy>>,
     /// Whether what is on its disk was changed behind its back.
@@ -196,6 +198,7 @@ impl Node {
             snapshot_wanted: 0,
             snapshot_busy: false,
             snapshot_asked: false,
+            images: [None, None],
             copy: None,
             rotten: false,
             readable: (ViewNumber::NONE, 0),

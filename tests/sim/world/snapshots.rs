@@ -3,7 +3,7 @@
 use std::io;
 
 use ftqueue::testing::{
-    Append, Config, Event, Fold, LooseBodies, Made, Malformed, PlantedBug, Record, Recovery,
+    Append, Config, Event, Fold, Image, LooseBodies, Made, Malformed, PlantedBug, Record, Recovery,
     Replay, Replica, ReplicaId, Snapshot, SpillLimits, Spilling, StorageError, Stored,
     make_snapshot,
 };
@@ -108,6 +108,7 @@ impl Node {
         self.snapshot = snapshot.unwrap_or(0);
         self.snapshot_wanted = self.snapshot;
         (self.snapshot_busy, self.snapshot_asked) = (false, false);
+        self.images = [None, None];
         let past = self.snapshots[&self.snapshot];
         if snapshot.is_some() {
             // The bodies that were in no file come last. The checks of bodies judge those.
@@ -119,6 +120,26 @@ impl Node {
             assert!(found.eq(&expected), "a snapshot is what it stands for");
         }
         self.log.recovered(past, &held.records);
+    }
+}
+
+impl Node {
+    /// The image for a snapshot before segment `below`, if it is of use. Also the parts that executing the log gives instead.
+    fn image_for_snapshot(
+        &mut self,
+        index: usize,
+        below: u64,
+        empty: impl Fn() -> Snapshot,
+    ) -> Option<(Image, Vec<Vec<u8>>)> {
+        let image = self.images[1].take().filter(|_| !self.is_distrusted())?;
+        let on_copy_of_disk = |mut state: Snapshot| {
+            let made = make_snapshot(&mut self.disk.durable(), index as u64, below, &mut state);
+            (made.is_ok() && state.is_whole()).then_some(state)
+        };
+        // The image can be from before the last snapshot, or from after that segment.
+        on_copy_of_disk(empty().with_image(Some(image.clone())))?;
+        let executed = on_copy_of_disk(empty().beside(Stored::by(|_| true)))?;
+        Some((image.if_useful(true)?, parts(&executed)))
     }
 }
 
@@ -165,6 +186,7 @@ impl World {
         };
         (node.snapshot_busy, node.snapshot_asked) = (true, false);
         node.snapshot_wanted = below;
+        node.images[1] = node.images[0].take();
         let incarnation = node.incarnation.0;
         let at = self.now + self.random.below(200 * MILLISECOND);
         self.schedule(at, Happening::Snapshot { node: index, incarnation, below });
@@ -195,6 +217,7 @@ impl World {
             return;
         }
         node.snapshot_busy = false;
+        let (image, executed) = node.image_for_snapshot(index, below, &empty).unzip();
         if let Some(operations) = crash {
             node.disk.fail_after(operations);
         }
@@ -204,7 +227,7 @@ impl World {
             let (files, writing) = (node.store.files.clone(), node.store.writing.clone());
             stored = Stored::by(move |stub| files.has(stub) || writing.contains(&stub));
         }
-        let state = node.spilling(empty().beside(stored), limits);
+        let state = node.spilling(empty().beside(stored).with_image(image), limits);
         let mut fold = Counted { state, records: 0, hasty };
         let made = make_snapshot(&mut node.disk.clone(), index as u64, below, &mut fold);
         let (state, _) = fold.state.finish();
@@ -216,6 +239,14 @@ impl World {
                 node.storage.as_mut().expect("it runs").snapshot_made(segment, bytes);
                 node.snapshot = segment;
                 self.probes.hit("snapshot_made");
+                if let Some(executed) = executed {
+                    self.probes.hit("snapshot_of_image");
+                    // Loose bodies come last. The checks of bodies judge those.
+                    assert!(
+                        parts(&state).starts_with(&executed),
+                        "r{index}: an image is what the log gives"
+                    );
+                }
             }
             Ok(Made::Full) => self.probes.hit("snapshot_without_room"),
             Err(error @ StorageError::Failed { .. }) => {

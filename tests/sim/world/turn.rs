@@ -18,6 +18,9 @@ const LONGEST_TURN: u64 = 300 * MILLISECOND;
 /// How soon a replica gets its next turn if it has work left.
 const TURN_TO_TURN: u64 = 20 * MICROSECOND;
 
+/// After how many entries a replica makes an image. A snapshot then has some entries to execute on it.
+const IMAGE_EVERY: u64 = 5;
+
 impl World {
     /// A replica handles all its events, settles, and sends once, as in the runtime.
     pub(super) fn run_node(&mut self, index: usize) {
@@ -118,6 +121,9 @@ impl World {
         let is_within = replica.is_within_message();
         if before < through || self.nodes[index].was_within_message && !is_within {
             let digest = (!is_within).then(|| replica.service().queues().digest());
+            if through.is_multiple_of(IMAGE_EVERY) {
+                self.nodes[index].images[0] = replica.image();
+            }
             self.nodes[index].was_within_message = is_within;
             let logs = logs_of(&self.nodes);
             self.ledger.delivered(index, &logs, (before, through), digest);

@@ -4,10 +4,13 @@
 
 mod backlog;
 mod encoding;
+mod footprint;
+mod lean;
 mod levels;
 mod memory;
 mod model;
 mod options;
+mod pressure;
 mod released;
 mod rules;
 

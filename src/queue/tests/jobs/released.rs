@@ -88,7 +88,7 @@ fn random_command_of_0_3(random: &mut Random, queues: &Queues) -> Command {
     }
 }
 
-/// An answer, with the fields that the release had.
+/// An answer, with the fields and names that the release had.
 fn in_words(result: &Result<Reply, Rejection>) -> String {
     let item = |it: &Item| {
         let (content, error) = (it.content.bytes(), &it.last_error);
@@ -107,6 +107,8 @@ fn in_words(result: &Result<Reply, Rejection>) -> String {
         Ok(Reply::Job(JobReply::Schedules(all, _))) => {
             all.iter().map(|it| format!("{:?}", (it.next, it.last))).collect()
         }
+        Ok(Reply::Job(reply)) => format!("Ok(Done({reply:?}))"),
+        Ok(Reply::Integer(reply)) => format!("Ok(Answer({reply:?}))"),
         other => format!("{other:?}"),
     }
 }

@@ -1,0 +1,178 @@
+//! Whatever callers create counts for at least the memory that it takes, and little enough for millions of jobs.
+
+use super::lean::*;
+use super::*;
+
+const JOBS: u64 = 3_000;
+const AMPLE: u64 = 1 << 40;
+
+/// Each kind, and how many such jobs 512 MiB must hold.
+const KINDS: [(&str, Kind, u64); 9] = [
+    ("plain", PLAIN, 1_500_000),
+    ("a priority", |n| ItemOptions { priority: Some(1 + (n % 9) as i32), ..PLAIN(n) }, 1_500_000),
+    ("a delay", |n| ItemOptions { delay: Some(1 + n * 7_919 % 86_400_000), ..PLAIN(n) }, 1_500_000),
+    ("a ttl", |n| ItemOptions { ttl: Some(86_400_000), ..PLAIN(n) }, 1_500_000),
+    (
+        "every other one a priority",
+        |n| ItemOptions { priority: (n % 2 == 0).then_some(1), ..PLAIN(n) },
+        1_500_000,
+    ),
+    (
+        "a tenant",
+        |n| ItemOptions { group: Some(format!("tenant-{}", 100 + n % 30).into()), ..PLAIN(n) },
+        1_500_000,
+    ),
+    ("a key", |n| ItemOptions { key: name(n, 36), ..PLAIN(n) }, 750_000),
+    ("a group", |n| ItemOptions { group: name(n, 16), ..PLAIN(n) }, 750_000),
+    (
+        "all three",
+        |n| ItemOptions { key: name(n, 36), group: name(n, 16), delay: Some(60_000), ..PLAIN(n) },
+        500_000,
+    ),
+];
+
+/// The memory that a state takes, and what it counts for.
+fn measured(fill: impl Fn(&mut Queues)) -> (u64, u64) {
+    let mut counted = 0;
+    let taken = allocation_counter::measure(|| {
+        let mut queues = lean(AMPLE);
+        // Numbers are as long as in a state of millions.
+        (queues.least_id, queues.last_lease, queues.clock, queues.bodies.last) =
+            (3_000_000, 30_000_000, 1 << 20, 3_000_000);
+        fill(&mut queues);
+        counted = queues.items_memory();
+        std::mem::forget(queues);
+    });
+    // The allocator adds a header to each allocation.
+    ((taken.bytes_current + 8 * taken.count_current).cast_unsigned(), counted)
+}
+
+fn push_due(queues: &mut Queues, kind: Kind, body: usize) {
+    let changes = SettingChanges {
+        max_leased_per_group: Some(0),
+        keep_dead: Some(9_999),
+        ..Default::default()
+    };
+    call(queues, JobOp::Set { queue: "q".into(), changes }).unwrap();
+    (0..JOBS / 100).for_each(|_| drop(push_hundred(queues, "q", kind, body).unwrap()));
+    if kind(0).delay.is_some() {
+        (0..JOBS / 1_000).for_each(|_| internal(queues, InternalOp::Due { now: NOW + 86_400_000 }));
+    }
+}
+
+fn lease_all(queues: &mut Queues) {
+    while !take(queues, "q").unwrap().is_empty() {}
+}
+
+type Step = (&'static str, fn(&mut Queues));
+
+#[test]
+fn jobs_take_no_more_memory_than_they_count_for_whatever_becomes_of_them() {
+    let steps: [Step; 5] = [
+        ("pushed", |_| {}),
+        ("leased", lease_all),
+        ("abandoned", |queues| {
+            lease_all(queues);
+            (0..2 + JOBS / 1_000).for_each(|_| tick(queues));
+        }),
+        ("delayed", |queues| {
+            assert_eq!(fail_each(queues, "q", Released::Failed(Some(9)), 20), JOBS)
+        }),
+        ("dead", |queues| assert_eq!(fail_each(queues, "q", Released::Dead, 1_000), JOBS)),
+    ];
+    let mut uncounted = Vec::new();
+    let short = KINDS.iter().take(2).map(|(what, kind, _)| (what, kind, 200));
+    for (what, kind, body) in KINDS.iter().map(|(what, kind, _)| (what, kind, 600)).chain(short) {
+        for (step, then) in steps {
+            let (taken, counted) = measured(|queues| {
+                push_due(queues, *kind, body);
+                then(queues);
+            });
+            println!(
+                "{what}, {body} bytes, {step}: {} bytes, counted as {}",
+                taken / JOBS,
+                counted / JOBS
+            );
+            uncounted.extend((taken > counted).then_some((what, body, step)));
+        }
+    }
+    assert_eq!(uncounted, []);
+}
+
+#[test]
+fn queues_keys_and_schedules_take_no_more_memory_than_they_count_for() {
+    fn each_queue(queues: &mut Queues, then: impl Fn(&mut Queues, &str)) {
+        for queue in (0..300).flat_map(|number| name(number, 100)) {
+            let changes =
+                SettingChanges { keep_keys: Some(9), keep_dead: Some(9), ..Default::default() };
+            call(queues, JobOp::Set { queue: (*queue).into(), changes }).unwrap();
+            then(queues, &queue);
+        }
+    }
+    fn push_one(queues: &mut Queues, queue: &str, options: &ItemOptions) {
+        let items = vec![Content::with_options(NOW, options, Vec::new(), b"x")];
+        call(queues, JobOp::Push { queue: queue.into(), items }).unwrap();
+    }
+    fn all_options() -> ItemOptions {
+        ItemOptions { key: name(1, 100), group: name(1, 100), ttl: Some(9), ..Default::default() }
+    }
+    let cases: [Step; 7] = [
+        ("settings", |queues| each_queue(queues, |_, _| {})),
+        ("one dead job", |queues| {
+            each_queue(queues, |queues, queue| {
+                push_one(queues, queue, &PLAIN(0));
+                fail_each(queues, queue, Released::Dead, 9);
+            })
+        }),
+        ("one job with options", |queues| {
+            each_queue(queues, |queues, queue| push_one(queues, queue, &all_options()))
+        }),
+        ("one leased job", |queues| {
+            each_queue(queues, |queues, queue| {
+                push_one(queues, queue, &all_options());
+                take(queues, queue).unwrap();
+            })
+        }),
+        ("a schedule", |queues| {
+            each_queue(queues, |queues, queue| {
+                let [name, cron, zone] = [100, 200, 100].map(|length| name(1, length).unwrap());
+                let (item, next, skips) = (content("x"), Default::default(), Default::default());
+                let schedule = Schedule { name, cron, zone, item, next, last: 0, skips };
+                call(queues, JobOp::SetSchedule { queue: queue.into(), schedule }).unwrap();
+            })
+        }),
+        ("kept keys", |queues| {
+            let changes = SettingChanges { keep_keys: Some(9), ..Default::default() };
+            call(queues, JobOp::Set { queue: "q".into(), changes }).unwrap();
+            push_due(queues, |n| ItemOptions { key: name(n, 100), ..PLAIN(n) }, 1);
+            for _ in 0..JOBS / 100 {
+                let leases = take(queues, "q").unwrap().iter().map(|item| item.lease).collect();
+                assert_eq!(call(queues, JobOp::Ack { leases }), NONE_LOST);
+            }
+        }),
+        ("dead integers", |queues| {
+            act(queues, IntegerOp::Create { label: 7 }).unwrap();
+            (0..JOBS).for_each(|_| {
+                assert!(act(queues, IntegerOp::Push { queue: 1, item: i64::MIN }).is_ok())
+            });
+            fail_each(queues, "7", Released::Dead, 9);
+        }),
+    ];
+    let all = cases.map(|(what, fill)| (what, measured(fill)));
+    println!("{all:?}");
+    assert!(all.iter().all(|(_, (taken, counted))| taken <= counted));
+}
+
+#[test]
+fn half_a_gibibyte_holds_the_promised_jobs() {
+    let limit = lean(512 << 20).fill().1;
+    for (what, kind, promised) in KINDS {
+        let mut queues = lean(AMPLE);
+        queues.bodies.last = 3_000_000;
+        push_due(&mut queues, kind, 600);
+        let before = queues.fill().0;
+        push_hundred(&mut queues, "q", kind, 600).unwrap();
+        let fit = limit * 100 / (queues.fill().0 - before);
+        assert!(fit >= promised, "only {fit} jobs with {what} fit");
+    }
+}
