@@ -3,7 +3,7 @@
 use super::Service;
 use super::cluster::Cluster;
 use super::space::usage::Usage;
-use crate::queue::{Activity, ItemEvents, Queues};
+use crate::queue::{Activity, Holder, ItemEvents, Queues};
 use crate::types::Instant;
 
 /// What the service says of itself.
@@ -15,19 +15,35 @@ pub struct ServiceReport {
     pub open_calls: usize,
     /// How full the replica is.
     pub usage: Usage,
-    /// Whether pushes are refused because no majority has enough disk space.
+    /// Whether pushes to large queues are refused because no majority has enough disk space.
     pub disks_refuse_pushes: bool,
+    /// The queue that takes the most memory.
+    pub memory_holder: Option<Holder>,
+    /// The queue with the most payload.
+    pub disk_holder: Option<Holder>,
+    /// The length of all bodies and headers, in bytes.
+    pub payload_bytes: u64,
+    /// Whether small queues take pushes, even if the memory is full for large ones.
+    pub small_queues_fit_memory: bool,
+    /// The same for the disks.
+    pub small_queues_fit_disks: bool,
     /// What this replica's calls and ticks did to items since the start.
     pub item_events: ItemEvents,
 }
 
 impl ServiceReport {
     pub(crate) fn of(service: &Service, cluster: &impl Cluster, now: Instant) -> Self {
+        let queues = service.queues();
         Self {
             sequence: service.state.sequence(),
             open_calls: service.calls.open(),
             usage: service.usage(cluster),
             disks_refuse_pushes: service.refusal_for_disks(cluster, now, false).is_some(),
+            memory_holder: queues.holder_of_memory(),
+            disk_holder: queues.holder_of_disk(),
+            payload_bytes: queues.payloads(None).1,
+            small_queues_fit_memory: queues.small_queues_fit_memory(),
+            small_queues_fit_disks: service.small_queues_fit_disks(cluster, now),
             item_events: service.item_events,
         }
     }

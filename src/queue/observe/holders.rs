@@ -2,6 +2,7 @@
 
 use crate::operation::{Name, QueueId};
 use crate::queue::Queues;
+use crate::queue::memory::size::Size;
 
 /// The queue that holds the most of something.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -10,23 +11,28 @@ pub struct Holder {
     pub name: Name,
     /// How many of its items are ready, leased, delayed and dead.
     pub items: [u64; 4],
-    /// How much it holds, and how much all queues do, in bytes.
+    /// Whether it is paused.
+    pub paused: bool,
+    /// How much it holds, in bytes.
     pub bytes: u64,
-    /// See `bytes`.
-    pub of_bytes: u64,
 }
 
 impl Queues {
     /// The queue that takes the most memory. None if each takes less than 64 KiB.
     pub(crate) fn holder_of_memory(&self) -> Option<Holder> {
         let id = self.rankings.most_memory()?;
-        self.holder(id, self.measure().of(self.queues.get(&id)?.size()), self.fill().0)
+        self.holder(id, self.measure().of(self.queues.get(&id)?.size()))
     }
 
     /// The queue whose bodies and headers are the longest together. None if each has less than 64 KiB.
     pub(crate) fn holder_of_disk(&self) -> Option<Holder> {
         let id = self.rankings.most_payload()?;
-        self.holder(id, self.queues.get(&id)?.size().payload, self.size.payload)
+        self.holder(id, self.queues.get(&id)?.size().payload)
+    }
+
+    /// Whether small queues take pushes, even if the memory is full for large ones.
+    pub(crate) fn small_queues_fit_memory(&self) -> bool {
+        self.is_lean() && self.admit(Size::QUEUE, []).is_ok()
     }
 
     /// The length of the bodies and headers of a queue, if one is given, and that of all queues, in bytes.
@@ -35,8 +41,13 @@ impl Queues {
         (queue.map_or(0, |queue| queue.size().payload), self.size.payload)
     }
 
-    fn holder(&self, id: QueueId, bytes: u64, of_bytes: u64) -> Option<Holder> {
+    fn holder(&self, id: QueueId, bytes: u64) -> Option<Holder> {
         let queue = self.queues.get(&id)?;
-        Some(Holder { name: queue.name.clone(), items: queue.counts(), bytes, of_bytes })
+        Some(Holder {
+            name: queue.name.clone(),
+            items: queue.counts(),
+            paused: queue.settings().paused,
+            bytes,
+        })
     }
 }

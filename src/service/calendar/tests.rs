@@ -269,6 +269,44 @@ fn a_commit_that_acks_can_use_some_of_the_reserve() {
 }
 
 #[test]
+fn a_push_to_small_queues_can_use_some_of_the_reserve() {
+    let mut alone = Alone::start();
+    let batch = |queue: &str, bytes: usize| Batch {
+        queue: queue.into(),
+        items: vec![Content::new(1, Vec::new(), &vec![7; bytes])],
+    };
+    // Whether pushes of so many bytes to these queues are refused, with this disk.
+    let mut is_refused = |size: u64, free: u64, pushes: &[(&str, usize)]| {
+        alone.tell(Event::Space(Space { size, free, stored: 0 }));
+        let pushes = pushes.iter().map(|&(queue, bytes)| batch(queue, bytes)).collect();
+        let call = alone.begin(JobOp::Commit { acks: Vec::new(), pushes });
+        let is_refused = matches!(alone.answers.get(&call), Some(Err(Refusal::DisksShort { .. })));
+        if !is_refused {
+            alone.end(call);
+        }
+        is_refused
+    };
+    let (size, plenty, short, tight) = (1 << 40, 1 << 39, 99 << 20, 49 << 20);
+    assert!(is_refused(size, short, &[("mail", 0)]), "other files have filled the disk");
+    for _ in 0..500 {
+        assert!(!is_refused(size, plenty, &[("backlog", 200)]));
+    }
+    // A small queue has up to about 1,000 bytes now.
+    assert!(is_refused(size, short, &[("backlog", 1)]));
+    assert!(is_refused(size, short, &[("mail", 1), ("backlog", 1)]));
+    assert!(is_refused(size, short, &[("mail", 600), ("mail", 600)]));
+    assert!(!is_refused(size, short, &[("mail", 600)]));
+    assert!(is_refused(size, short, &[("mail", 600)]));
+    assert!(!is_refused(size, short, &[("mail", 1), ("new", 1)]));
+    assert!(is_refused(size, tight, &[("mail", 1)]));
+
+    // The log's part of this disk's reserve is 800 bytes.
+    alone.tell(Event::Space(Space { size: 6_400, free: 0, stored: 0 }));
+    let is_small = |more| alone.replica.service().is_small_on_disk(None, more);
+    assert_eq!([100, 101].map(is_small), [true, false]);
+}
+
+#[test]
 fn a_schedule_waits_while_the_disk_is_tight_and_then_fires_once() {
     let mut alone = Alone::start();
     let set = alone.schedule("nightly", "UTC");

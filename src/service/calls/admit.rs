@@ -49,14 +49,13 @@ impl Service {
         let operation = &call.operation;
         let adds_items = may_be_long(operation)
             || matches!(operation.command, Command::Integer(IntegerOp::Push { .. }));
-        let acks = || matches!(&operation.command, Command::Job(work) if !work.leases().is_empty());
         Some(if cluster.disk_is_full() || self.headroom().lack == Some(Reason::StorageFull) {
             Refusal::StorageFull
         } else if let Some((reason, detail)) = cluster.cannot_answer(now) {
             Refusal::Unavailable { reason, sent: false, detail }
         } else if let Some((reason, detail)) = self.awaits_upgrade(cluster, operation) {
             Refusal::Unavailable { reason, sent: false, detail }
-        } else if adds_items && let Some(refusal) = self.refusal_for_disks(cluster, now, acks()) {
+        } else if adds_items && let Some(refusal) = self.refusal_of_push(cluster, now, operation) {
             refusal
         } else if call.deadline <= now {
             let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
@@ -73,6 +72,38 @@ impl Service {
         } else {
             return None;
         })
+    }
+
+    /// The refusal of an operation that adds items, if the disks are too full for it.
+    fn refusal_of_push(
+        &self,
+        cluster: &impl Cluster,
+        now: Instant,
+        operation: &Operation,
+    ) -> Option<Refusal> {
+        let refusal = self.refusal_for_disks(cluster, now, false)?;
+        match self.can_use_reserve(operation) {
+            true => self.refusal_for_disks(cluster, now, true),
+            false => Some(refusal),
+        }
+    }
+
+    /// A push that also acks can use some of the reserve: otherwise, the first stage of a pipeline could never drain its
+    /// backlog. So can a push that goes only to small queues: otherwise, one queue's backlog would stop all others.
+    fn can_use_reserve(&self, operation: &Operation) -> bool {
+        match &operation.command {
+            Command::Integer(IntegerOp::Push { queue, item }) => {
+                self.is_small_on_disk(Some(*queue), size_of_val(item) as u64)
+            }
+            Command::Job(work) if !work.leases().is_empty() => true,
+            Command::Job(work) if work.batches().next().is_some() => {
+                let items = work.batches().flat_map(|(_, items)| items);
+                let more = items.map(|item| item.payload_len() as u64).sum();
+                work.batches()
+                    .all(|(name, _)| self.is_small_on_disk(self.state.queues.find(name), more))
+            }
+            _ => false,
+        }
     }
 
     /// The disk's space for pushes in progress, if this one would exceed it. One push alone always fits.

@@ -1,10 +1,10 @@
 //! One rule serves memory and disk. A replica that lacks space steps aside while a majority of the others has space. Otherwise
-//! it stays, and pushes are refused.
+//! it stays, and pushes are refused: first those to large queues, then all.
 
 use std::time::Duration;
 
 use crate::event::{Reason, Refusal, Space};
-use crate::operation::InternalOp;
+use crate::operation::{InternalOp, QueueId};
 use crate::planted::planted;
 use crate::queue::Queues;
 use crate::service::{Cluster, Service};
@@ -13,6 +13,12 @@ use crate::wire::SpaceReport;
 
 /// How soon a limit is sent again: it can get lost with a view.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(1);
+/// A small queue has at most this part of all queues' payload. So a disk that other files have filled makes no exception.
+const SMALL_OF_PAYLOAD: u64 = 100;
+/// It also has at most this part of the log's reserve, so that it cannot make the disk tight by itself.
+const SMALL_OF_RESERVE: u64 = 8;
+/// People are told that small queues take pushes only if these can hold so many bytes.
+const USEFUL_PAYLOAD: u64 = 1 << 10;
 
 /// Machines of one size differ by some megabytes. So a state can be this much too large for a memory, without consequences.
 pub(in crate::service) fn slack(memory: u64) -> u64 {
@@ -49,7 +55,7 @@ impl Service {
         let (replica, free) = (self.me.id, space.free);
         match is_short {
             true => {
-                tracing::warn!(%replica, free, "the disk is nearly full: add workers, purge queues, or free some space")
+                tracing::warn!(%replica, free, "the disk is nearly full: 'ftqueue status' shows what takes the space")
             }
             false => tracing::info!(%replica, free, "the disk is no longer nearly full"),
         }
@@ -87,15 +93,39 @@ impl Service {
         self.space_usage.is_short || cluster.cannot_spill()
     }
 
-    /// The refusal of a push, if disks are too full for one. A push that also acks can use some of the reserve: otherwise, the
-    /// first stage of a pipeline could never drain its backlog.
+    /// The most payload that a small queue has, in bytes.
+    fn small_payload(&self) -> u64 {
+        let disk_size = self.space_usage.space.map_or(u64::MAX, |space| space.size);
+        let (_, all) = self.state.queues.payloads(None);
+        (all / SMALL_OF_PAYLOAD).min(self.log_reserve(disk_size) / SMALL_OF_RESERVE)
+    }
+
+    /// Whether a queue is small, even with so many bytes more. None is a queue that does not exist yet.
+    pub(in crate::service) fn is_small_on_disk(&self, queue: Option<QueueId>, more: u64) -> bool {
+        // An empty body takes space too.
+        self.state.queues.payloads(queue).0 + more.max(1) <= self.small_payload()
+    }
+
+    /// Whether small queues take pushes, even if the disks are short.
+    pub(in crate::service) fn small_queues_fit_disks(
+        &self,
+        cluster: &impl Cluster,
+        now: Instant,
+    ) -> bool {
+        self.small_payload() >= USEFUL_PAYLOAD
+            && self.refusal_for_disks(cluster, now, true).is_none()
+    }
+
+    /// The refusal of a push, if disks are too full for one. One that can use some of the reserve is refused only once they
+    /// are tight.
     pub(in crate::service) fn refusal_for_disks(
         &self,
         cluster: &impl Cluster,
         now: Instant,
-        acks: bool,
+        can_use_reserve: bool,
     ) -> Option<Refusal> {
-        let is_full = |report: SpaceReport| if acks { report.is_tight } else { report.is_short };
+        let is_full =
+            |report: SpaceReport| if can_use_reserve { report.is_tight } else { report.is_short };
         let voters = cluster.quorum().voters;
         let short = (cluster.connected(now) & voters)
             .filter(|id| self.known_space_report(cluster, id).is_some_and(is_full));

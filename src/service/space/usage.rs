@@ -9,7 +9,7 @@ pub struct Usage {
     pub memory: u64,
     /// What queues and items count for.
     pub items_memory: u64,
-    /// Beyond this, pushes are refused.
+    /// Beyond this, pushes to large queues are refused.
     pub items_memory_limit: u64,
     /// The size of its file system; 0 until that is known.
     pub disk_size: u64,
