@@ -28,8 +28,8 @@ pub(super) fn of_queues(
     )?;
     families.gauge(
         "item_bytes",
-        "The memory that all queues and their items take, without long bodies. At ftqueue_item_bytes_limit, pushes are refused \
-         as ITEMS_FULL: start more workers, purge items, or raise --memory",
+        "The memory that all queues and their items take, without long bodies. At ftqueue_item_bytes_limit, pushes to large queues \
+         are refused as ITEMS_FULL: 'ftqueue status' shows which queue holds the memory, and what to do",
         whole(stats.bytes),
     )?;
     let help = "How far pushes can raise ftqueue_item_bytes: a fifth of the memory that most replicas have";

@@ -9,6 +9,7 @@
 //! tracks     the queues that have a history
 //! replicas   the states of the replicas
 //! own_status a replica's report as `Status` answers it
+//! holder     which queue holds the memory or the disk
 //! diagnosis  what is wrong with the cluster, for the page and `ftqueue status`
 //! events     what happened lately
 //! status     a queue's status, and why it does not move
@@ -20,6 +21,7 @@ mod askers;
 pub(crate) mod diagnosis;
 mod events;
 mod history;
+mod holder;
 mod overview;
 mod own_status;
 mod replicas;
@@ -38,7 +40,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::history::Slowest;
-pub(crate) use self::own_status::own_status;
+pub(crate) use self::own_status::{own_status, own_usage};
 pub(crate) use self::viewer::Viewer;
 pub(crate) use self::watch::Watch;
 use crate::runtime::{Handle, Refusal};

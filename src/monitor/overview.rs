@@ -50,7 +50,7 @@ impl Watch {
         let voters = report.configuration.slots.iter().filter(|place| place.votes).count();
         let fullness = self.replicas.fullness(&report);
         // Every caller that gets an overview may also call `Status`, so the findings reveal nothing new.
-        let answer = (String::new(), Ok(own_status(&report)));
+        let answer = (String::new(), Ok(own_status(&report, viewer)));
         let findings = diagnose(&[answer], fullness.seconds_until_full);
         Ok(GetOverviewResponse {
             time_ms: wall_clock(),

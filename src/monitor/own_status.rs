@@ -1,13 +1,15 @@
 //! A replica's report as `Status` answers it, and as the diagnosis reads it.
 
 use super::history::milliseconds;
+use super::holder::holder;
+use super::viewer::Viewer;
 use crate::proto::{self, Configuration, Place, StatusResponse};
 use crate::replica::{Progress, SlotReport};
 use crate::runtime::{PeerReport, Readiness, Reason, Report, View};
 use crate::types::{ReplicaId, ViewNumber};
 
 /// Without `durability` and `security`, which only the server knows.
-pub(crate) fn own_status(report: &Report) -> StatusResponse {
+pub(crate) fn own_status(report: &Report, viewer: &Viewer) -> StatusResponse {
     let (reason, why_not) = match &report.readiness {
         Readiness::Ready => ("", String::new()),
         Readiness::NotReady(reason, why) => (reason.name(), why.clone()),
@@ -33,13 +35,14 @@ pub(crate) fn own_status(report: &Report) -> StatusResponse {
         reason: reason.to_owned(),
         security: None,
         rejects: report.rejects.unwrap_or_default().to_owned(),
-        usage: Some(usage(report)),
+        usage: Some(own_usage(report, viewer)),
         configuration: configuration(report),
     }
 }
 
-fn usage(report: &Report) -> proto::Usage {
-    let usage = &report.service.usage;
+/// How full the replica is. It names only queues that the viewer has a right on.
+pub(crate) fn own_usage(report: &Report, viewer: &Viewer) -> proto::Usage {
+    let (service, usage) = (&report.service, &report.service.usage);
     proto::Usage {
         memory_bytes: usage.memory,
         items_memory_bytes: usage.items_memory,
@@ -58,7 +61,19 @@ fn usage(report: &Report) -> proto::Usage {
         backup_percent: usage.backup_percent.map(u32::from),
         check_percent: usage.check_percent.map(u32::from),
         damaged_bodies: usage.damaged_bodies,
-        disks_refuse_pushes: Some(report.service.disks_refuse_pushes),
+        disks_refuse_pushes: Some(service.disks_refuse_pushes),
+        memory_holder: Some(holder(
+            service.memory_holder.as_ref(),
+            usage.items_memory,
+            service.small_queues_fit_memory,
+            viewer,
+        )),
+        disk_holder: Some(holder(
+            service.disk_holder.as_ref(),
+            service.payload_bytes,
+            service.small_queues_fit_disks,
+            viewer,
+        )),
     }
 }
 

@@ -13,6 +13,7 @@ use super::audit::Audit;
 use super::denial::Denial;
 use crate::api::transport::origin::Origin;
 use crate::callers::{Caller, Missing, Right, Roster, TokenHash, is_whole_token};
+use crate::monitor::Viewer;
 use crate::tls::{Acceptor, ClientCa, Protocol, Stream};
 use crate::watched::Watched;
 
@@ -47,6 +48,11 @@ pub(crate) struct Pass {
     /// None without a callers file: then everything is allowed.
     pub(in crate::api) caller: Option<Arc<Caller>>,
     pub(in crate::api) address: SocketAddr,
+}
+
+/// What the caller with this pass may see.
+pub(in crate::api) fn viewer(pass: Option<&Pass>) -> Viewer {
+    Viewer(pass.and_then(|pass| pass.caller.clone()))
 }
 
 impl Gate {

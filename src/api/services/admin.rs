@@ -8,7 +8,7 @@ use super::backup::{self, BackupStream};
 use super::replicas;
 use crate::api::Origin;
 use crate::api::access::audit;
-use crate::api::access::gate::Pass;
+use crate::api::access::gate::{Pass, viewer};
 use crate::api::access::security::Security;
 use crate::api::deadline::timeout_of;
 use crate::api::errors::Failure;
@@ -44,11 +44,12 @@ impl Admin {
 impl FtQueueAdmin for Admin {
     async fn status(
         &self,
-        _request: Request<StatusRequest>,
+        request: Request<StatusRequest>,
     ) -> Result<Response<StatusResponse>, Status> {
         let report = self.replica.report().await.map_err(Failure::Refused)?;
         let (durability, security) = (self.durability.to_string(), Some(self.security.report()));
-        Ok(Response::new(StatusResponse { durability, security, ..own_status(&report) }))
+        let status = own_status(&report, &viewer(request.extensions().get()));
+        Ok(Response::new(StatusResponse { durability, security, ..status }))
     }
 
     type BackupStream = BackupStream;

@@ -6,7 +6,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 use crate::api::access::denial::Denial;
-use crate::api::access::gate::Pass;
+use crate::api::access::gate::{self, Pass};
 use crate::api::access::security::Security;
 use crate::api::bounds::capacity::Capacity;
 use crate::api::bounds::long_answers::LongAnswers;
@@ -91,7 +91,7 @@ impl Service {
 }
 
 fn viewer<R>(request: &Request<R>) -> Viewer {
-    Viewer(request.extensions().get::<Pass>().and_then(|pass| pass.caller.clone()))
+    gate::viewer(request.extensions().get())
 }
 
 fn out_of_range(field: &str, allowed: String) -> Failure {

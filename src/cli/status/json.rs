@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::monitor::diagnosis::{Answer, disk_percent, memory_percent};
-use crate::proto::{Configuration, Place, Usage};
+use crate::proto::{Configuration, Holder, Place, Usage};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
 pub(super) fn object((endpoint, answer): &Answer) -> Value {
@@ -109,5 +109,18 @@ fn usage(usage: &Usage) -> Value {
         "backup_percent": usage.backup_percent,
         "check_percent": usage.check_percent,
         "damaged_bodies": usage.damaged_bodies,
+        "memory_holder": usage.memory_holder.as_ref().map(holder),
+        "disk_holder": usage.disk_holder.as_ref().map(holder),
+    })
+}
+
+fn holder(holder: &Holder) -> Value {
+    json!({
+        "total_bytes": holder.total_bytes,
+        "queue_bytes": holder.queue_bytes,
+        "queue": holder.queue,
+        "state": holder.state,
+        "paused": holder.paused,
+        "small_queues_fit": holder.small_queues_fit,
     })
 }

@@ -2,14 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use super::advice::disk_advice;
 use super::answers::{Answer, has_member, hears, told, usages};
 use super::finding::{Finding, Severity};
 use super::share::{NEARLY_FULL, percent};
-use super::words::{named, sentence};
+use super::words::{SMALL_QUEUES_GO_ON, named, sentence};
 use crate::proto::Usage;
-
-const FREE_SPACE: &str =
-    "Start more workers, purge items, or free space outside the data directory.";
 
 /// How much is taken of the disk without its reserve, in percent. The disk is short at 100.
 pub(crate) fn disk_percent(usage: &Usage) -> Option<u64> {
@@ -44,12 +42,17 @@ fn short(answers: &[Answer]) -> Option<Finding> {
         ids => format!("{} full", disks_are(ids)),
     };
     let (severity, headline, advice) = match refuse {
-        true => {
-            (Severity::Critical, full + "; pushes are refused", "Workers go on, and make room.")
-        }
+        true => (Severity::Critical, full + "; pushes are refused", "Workers go on."),
         false => (Severity::Warning, full, "Pushes go on while a majority has room."),
     };
-    Some(Finding::new(severity, "disk_full", headline, advice).and([FREE_SPACE]))
+    let small_fit =
+        serving().all(|(_, it)| it.disk_holder.as_ref().is_some_and(|it| it.small_queues_fit));
+    let finding = Finding::new(severity, "disk_full", headline, advice);
+    Some(
+        finding
+            .and((refuse && small_fit).then_some(SMALL_QUEUES_GO_ON))
+            .and(advice_for_fullest(answers)),
+    )
 }
 
 /// Writes fail for lack of room, although the file system has far more free than the reserve.
@@ -78,8 +81,18 @@ fn filling(answers: &[Answer]) -> Option<Finding> {
     let (least, most) = (percents.iter().min()?, percents.iter().max()?);
     let range = if least == most { format!("{most}%") } else { format!("{least} to {most}%") };
     let headline = format!("{} {range} full", disks_are(&ids));
-    let advice = format!("At 100% a replica takes no more pushes. {FREE_SPACE}");
-    Some(Finding::new(Severity::Warning, "disk_nearly_full", headline, advice))
+    let advice = "At 100% a replica takes no more pushes to large queues.";
+    Some(
+        Finding::new(Severity::Warning, "disk_nearly_full", headline, advice)
+            .and(advice_for_fullest(answers)),
+    )
+}
+
+/// A replica that serves is preferred: the others can have outdated queues.
+fn advice_for_fullest(answers: &[Answer]) -> Option<String> {
+    let fullest =
+        usages(answers).max_by_key(|(status, usage)| (status.serving, disk_percent(usage)));
+    fullest.map(|(_, usage)| disk_advice(usage))
 }
 
 fn disks_are(ids: &[u32]) -> String {

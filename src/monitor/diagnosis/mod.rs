@@ -11,9 +11,11 @@
 //! trouble    those troubles in words, with their remedies
 //! verdict    whether calls are answered
 //! memory, disks, bodies, clocks, paths   the other findings
+//! advice     what holds the memory or the disk, and how to free it
 //! share, words   percentages, and pieces of sentences
 //! ```
 
+mod advice;
 mod answers;
 mod bodies;
 mod clocks;
@@ -30,6 +32,7 @@ mod trouble;
 mod verdict;
 mod words;
 
+pub(crate) use self::advice::{disk_advice, memory_advice};
 pub(crate) use self::answers::{Answer, told, usages};
 pub(crate) use self::disks::disk_percent;
 use self::finding::Finding;

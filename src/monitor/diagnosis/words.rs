@@ -2,6 +2,8 @@
 
 use crate::types::{ReplicaId, in_words};
 
+pub(super) const SMALL_QUEUES_GO_ON: &str = "Small queues still take pushes.";
+
 /// Such as "replicas 1 and 2".
 pub(super) fn named(ids: &[u32]) -> String {
     let id = |id: &u32| ReplicaId(u8::try_from(*id).unwrap_or(u8::MAX));

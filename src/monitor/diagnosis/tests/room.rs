@@ -2,7 +2,7 @@
 
 use crate::monitor::diagnosis::finding::Severity;
 use crate::monitor::diagnosis::{Answer, diagnose, disk_percent, memory_percent};
-use crate::proto::{StatusResponse, Usage};
+use crate::proto::{Holder, StatusResponse, Usage};
 
 /// Three replicas that serve, by the percentages of their memory and disks. Like those of 0.3.0, they do not say whether
 /// the disks refuse pushes.
@@ -59,6 +59,73 @@ fn a_person_is_warned_before_pushes_are_refused() {
         assert_eq!(said.len(), expected.len(), "{said:?}");
         assert!(said.iter().zip(expected).all(|(it, begin)| it.starts_with(begin)), "{said:?}");
     }
+}
+
+/// It holds 90 of 100 bytes.
+fn holder(queue: &str, state: &str) -> Holder {
+    let (queue, state) = (queue.to_owned(), state.to_owned());
+    Holder { total_bytes: 100, queue_bytes: 90, queue, state, ..Holder::default() }
+}
+
+/// The findings for memory and disks that are nearly full, and then full.
+fn said_of(holder: &Holder) -> Vec<String> {
+    let findings = [(80, 80), (111, 101)].into_iter().flat_map(|(memory, disk)| {
+        let mut answers = cluster(memory, [disk; 3]);
+        for id in 0..3 {
+            let usage = status(&mut answers, id).usage.as_mut().unwrap();
+            (usage.memory_holder, usage.disk_holder) = (Some(holder.clone()), Some(holder.clone()));
+        }
+        said(&answers)
+    });
+    let findings: Vec<_> = findings.collect();
+    assert_eq!(findings.len(), 4, "{findings:?}");
+    findings
+}
+
+#[test]
+fn the_advice_names_the_queue_and_fits_its_state() {
+    for (holder, expected, wants_workers) in [
+        (
+            holder("mail", "ready"),
+            "Queue mail holds 90 B, 90% of what all queues hold. Its items are mostly ready",
+            true,
+        ),
+        (Holder { paused: true, ..holder("mail", "ready") }, "'ftqueue resume mail'", false),
+        (holder("mail", "leased"), "'ftqueue workers mail'", false),
+        (holder("mail", "delayed"), "'ftqueue purge mail --state delayed'", false),
+        (holder("mail", "dead"), "'ftqueue purge mail --state dead'", false),
+        (holder("mail", ""), "--keep-keys", false),
+        (holder("", "dead"), "Another queue, on which you have no right, holds", false),
+        (holder("a\x1b[2J", "dead"), r"Queue a\u{1b}[2J holds", false),
+        (holder("a; reboot", "dead"), "'ftqueue retry NAME'", false),
+        (holder("--yes", "dead"), "'ftqueue retry NAME'", false),
+        (Holder { queue_bytes: 0, ..holder("", "") }, "spread over many queues", true),
+    ] {
+        for finding in said_of(&holder) {
+            assert!(finding.contains(expected) && !finding.contains('\x1b'), "{finding}");
+            assert_eq!(finding.contains("more workers"), wants_workers, "{finding}");
+        }
+    }
+}
+
+#[test]
+fn small_queues_are_said_to_take_pushes_only_while_they_do() {
+    for small_queues_fit in [false, true] {
+        for finding in &said_of(&Holder { small_queues_fit, ..holder("mail", "dead") })[2..] {
+            assert_eq!(
+                finding.contains("Small queues still take pushes."),
+                small_queues_fit,
+                "{finding}"
+            );
+        }
+    }
+}
+
+#[test]
+fn queues_are_not_blamed_for_other_files() {
+    let finding = said_of(&Holder { total_bytes: 5, ..Holder::default() }).remove(3);
+    assert!(finding.contains("Bodies are only 5 B of the 101 B in use"), "{finding}");
+    assert!(!finding.contains("more workers"), "{finding}");
 }
 
 #[test]
