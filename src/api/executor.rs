@@ -9,9 +9,10 @@ use tonic::Request;
 
 use super::access::audit;
 use super::access::denial::Denial;
-use super::access::gate::{Gate, Pass};
+use super::access::gate::{Gate, Pass, viewer};
 use super::deadline::{no_time, timeout_of};
 use super::errors::Failure;
+use super::no_space::Explainer;
 use crate::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Right, needs};
 use crate::operation::{Command, Executed, IntegerOp, Operation, Rejection, Reply, RequestName};
 use crate::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
@@ -45,17 +46,23 @@ pub(super) struct Executor {
     gate: Arc<Gate>,
     /// Whether a call of `Queues` was executed: from then on all replicas know these calls.
     work_is_known: AtomicBool,
+    explainer: Explainer,
 }
 
 impl Executor {
     pub(super) fn new(replica: Handle, gate: Arc<Gate>) -> Self {
-        Self { replica, gate, work_is_known: AtomicBool::new(false) }
+        Self {
+            replica,
+            gate,
+            work_is_known: AtomicBool::new(false),
+            explainer: Explainer::default(),
+        }
     }
 
     /// Executes the command of a valid request.
     ///
     /// # Errors
-    /// If the caller lacks a right, or the replica refuses.
+    /// If the caller lacks a right, the replica refuses, or the queues have no memory for it.
     pub(super) async fn execute(&self, call: Call, command: Command) -> Result<Executed, Failure> {
         let Call { timeout, wait, request, pass } = call;
         if timeout.is_zero() {
@@ -64,17 +71,28 @@ impl Executor {
         let mut operation = Operation::new(command, request);
         let access_check = self.authorize(pass.as_ref(), &mut operation)?;
         let deadline = access_check.as_ref().map(|_| Instant::now() + timeout);
-        match (
+        let answer = match (
             self.submit(operation, timeout, wait.clone(), access_check).await,
-            pass.zip(deadline),
+            pass.as_ref().zip(deadline),
         ) {
             (Ok(executed), _) => Ok(executed),
             // Boxed, so that the future of every other call stays small.
             (Err(Stopped::Blocked(held)), Some((pass, deadline))) => {
-                Box::pin(self.go_on(*held, &pass, deadline, wait)).await
+                Box::pin(self.go_on(*held, pass, deadline, wait)).await
             }
             (Err(stopped), _) => Err(Failure::Refused(stopped.unscreened())),
-        }
+        };
+        let failure = match answer {
+            Ok(Executed {
+                sequence,
+                duplicate,
+                result: Err(rejection @ Rejection::BytesFull { .. }),
+            }) => Failure::Rejected { rejection, sequence, duplicate },
+            Err(failure @ Failure::Refused(Refusal::DisksShort { .. })) => failure,
+            answer => return answer,
+        };
+        let viewer = viewer(pass.as_ref());
+        Err(Box::pin(self.explainer.explain(failure, &self.replica, viewer, timeout)).await)
     }
 
     /// The replica, for what needs no rights.

@@ -7,6 +7,7 @@ mod deadline;
 mod errors;
 mod executor;
 mod http;
+mod no_space;
 mod queues;
 mod request;
 mod services;

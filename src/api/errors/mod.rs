@@ -10,6 +10,7 @@ use super::access::denial::Denial;
 use super::request::Violation;
 use crate::operation::work::limits::MAX_SCHEDULES;
 use crate::operation::{Objection, Rejection, RequestName};
+use crate::proto::Holder;
 use crate::runtime::{Refusal, Unavailable};
 
 /// The domain of all reasons.
@@ -52,6 +53,13 @@ pub(super) enum Failure {
     },
     /// The operation was not executed, or nobody knows.
     Refused(Refusal),
+    /// A failure for lack of memory or disk, with the queue that holds the space.
+    NoSpace {
+        failure: Box<Self>,
+        holder: Holder,
+        /// For people, in whole sentences.
+        advice: String,
+    },
     /// As many streams are open as may be.
     TooManyStreams { limit: usize },
     /// Other long requests take all the bytes that there are for them.
@@ -151,6 +159,7 @@ fn row(failure: Failure) -> Row {
         Failure::Rejected { rejection, sequence, duplicate } => {
             rejected(rejection, sequence, duplicate)
         }
+        Failure::NoSpace { failure, holder, advice } => with_holder(row(*failure), holder, &advice),
         Failure::Refused(Refusal::Overloaded { limit }) => Row {
             code: Code::ResourceExhausted,
             reason: "OVERLOADED",
@@ -209,7 +218,7 @@ fn row(failure: Failure) -> Row {
                 code: Code::ResourceExhausted,
                 reason: "STORAGE_FULL",
                 message: format!(
-                    "the disks are nearly full at {}, so pushes are refused: add workers, purge queues, or free some space",
+                    "the disks are nearly full at {}, so pushes are refused",
                     crate::types::in_words(&replicas)
                 ),
                 metadata: vec![outcome(false), ("replicas", ids.join(","))],
@@ -283,6 +292,21 @@ fn row(failure: Failure) -> Row {
     }
 }
 
+/// The key is not `queue`: clients take that for a queue of their own call.
+fn with_holder(mut row: Row, holder: Holder, advice: &str) -> Row {
+    row.message = format!("{}. {}", row.message, advice.trim_end_matches('.'));
+    if holder.queue_bytes > 0 {
+        let bytes = holder.queue_bytes.to_string();
+        let keys = [
+            ("holder_queue", holder.queue),
+            ("holder_state", holder.state),
+            ("holder_bytes", bytes),
+        ];
+        row.metadata.extend(keys.into_iter().filter(|(_, value)| !value.is_empty()));
+    }
+    row
+}
+
 fn denied(denial: Denial) -> Row {
     let (reason, message) = (denial.reason(), denial.to_string());
     let mut metadata = vec![outcome(false)];
@@ -323,9 +347,7 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
         }
         Rejection::BytesFull { limit } => {
             metadata.push(("limit_bytes", limit.to_string()));
-            let message = format!(
-                "the queues take their share of the memory, {limit} bytes: add workers, purge queues, or give the replicas more memory"
-            );
+            let message = format!("the queues take their share of the memory, {limit} bytes");
             (Code::ResourceExhausted, "ITEMS_FULL", message)
         }
         Rejection::NotInteger { queue } => {

@@ -26,6 +26,18 @@ fn every_failure() -> Vec<Expected> {
         let detail = "r1 and r2 are silent".to_owned();
         Failure::Refused(Refusal::Unavailable { reason, sent, detail })
     };
+    let no_space = |failure, queue: &str, queue_bytes| Failure::NoSpace {
+        failure: Box::new(failure),
+        holder: Holder {
+            queue: queue.to_owned(),
+            state: "dead".to_owned(),
+            queue_bytes,
+            ..Holder::default()
+        },
+        advice: "Do this.".to_owned(),
+    };
+    let disks_short =
+        || Failure::Refused(Refusal::DisksShort { replicas: vec![ReplicaId(0), ReplicaId(2)] });
     let late = |sent| {
         Failure::Refused(Refusal::DeadlineExceeded {
             sent,
@@ -122,10 +134,18 @@ fn every_failure() -> Vec<Expected> {
             "this replica could not get an item's body in time: try again, or try another replica",
         ),
         (
-            Failure::Refused(Refusal::DisksShort { replicas: vec![ReplicaId(0), ReplicaId(2)] }),
+            no_space(disks_short(), "mail", 8),
+            (
+                Code::ResourceExhausted,
+                "STORAGE_FULL",
+                "holder_bytes=8 holder_queue=mail holder_state=dead outcome=not_executed replicas=0,2",
+            ),
+            "the disks are nearly full at replicas 0 and 2, so pushes are refused. Do this",
+        ),
+        (
+            no_space(disks_short(), "", 0),
             (Code::ResourceExhausted, "STORAGE_FULL", "outcome=not_executed replicas=0,2"),
-            "the disks are nearly full at replicas 0 and 2, so pushes are refused: add workers, purge queues, or free \
-                 some space",
+            "the disks are nearly full at replicas 0 and 2, so pushes are refused. Do this",
         ),
         (
             Failure::ListInvalid { why: "replica 1 is listed twice".to_owned() },
@@ -261,10 +281,22 @@ fn every_failure() -> Vec<Expected> {
             "no queue has this name",
         ),
         (
-            rejected(Rejection::BytesFull { limit: 9 }),
-            (Code::ResourceExhausted, "ITEMS_FULL", "limit_bytes=9 sequence=12"),
-            "the queues take their share of the memory, 9 bytes: add workers, purge queues, or give the replicas more \
-                 memory",
+            no_space(rejected(Rejection::BytesFull { limit: 9 }), "mail", 8),
+            (
+                Code::ResourceExhausted,
+                "ITEMS_FULL",
+                "holder_bytes=8 holder_queue=mail holder_state=dead limit_bytes=9 sequence=12",
+            ),
+            "the queues take their share of the memory, 9 bytes. Do this",
+        ),
+        (
+            no_space(rejected(Rejection::BytesFull { limit: 9 }), "", 8),
+            (
+                Code::ResourceExhausted,
+                "ITEMS_FULL",
+                "holder_bytes=8 holder_state=dead limit_bytes=9 sequence=12",
+            ),
+            "the queues take their share of the memory, 9 bytes. Do this",
         ),
         (
             rejected(Rejection::NotInteger { queue: 7 }),

@@ -6,6 +6,7 @@ mod changes;
 mod commands;
 mod connections;
 mod forgotten;
+mod holder;
 mod line;
 mod load;
 #[cfg(linux_calls)]
