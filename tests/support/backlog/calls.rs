@@ -57,7 +57,7 @@ impl Calls {
             let info = status.get_details_error_info().map(|it| (it.reason, it.metadata));
             let (reason, metadata) = info.unwrap_or_default();
             match reason.as_str() {
-                "ITEMS_FULL" | "STORAGE_FULL" => refusals += 1,
+                "ITEMS_FULL" | "QUEUES_FULL" | "STORAGE_FULL" => refusals += 1,
                 "OVERLOADED" => {}
                 _ => {
                     assert!(is_transient(&status), "a call failed: {status:?}");

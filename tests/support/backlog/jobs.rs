@@ -17,11 +17,9 @@ use super::calls::{Calls, Refusal};
 use super::ledger::{Fate, Ledger};
 use crate::cluster::LIMIT;
 
-/// How many producers, or how many workers, are busy at a time.
-const CLIENTS: usize = 6;
 /// So long that no job comes again because its worker was slow.
-const LEASE: Duration = Duration { seconds: 3_600, nanos: 0 };
-const WAIT: Duration = Duration { seconds: 1, nanos: 0 };
+pub(crate) const LEASE: Duration = Duration { seconds: 3_600, nanos: 0 };
+pub(crate) const WAIT: Duration = Duration { seconds: 1, nanos: 0 };
 
 /// Says by its number whether a job fails. A job that fails becomes dead, with the longest error.
 pub(crate) type Fails = fn(usize) -> bool;
@@ -31,12 +29,25 @@ pub(crate) const NONE_FAILS: Fails = |_| false;
 pub(crate) struct Jobs {
     pub(crate) queue: &'static str,
     pub(crate) calls: Calls,
+    /// Gives a job's options by its number.
+    pub(crate) options: Arc<dyn Fn(usize) -> NewItem + Send + Sync>,
+    /// How many producers, or how many workers, are busy at a time.
+    pub(crate) clients: usize,
+    /// The most jobs of a call.
+    pub(crate) batch: usize,
     ledger: Arc<Mutex<Ledger>>,
 }
 
 impl Jobs {
     pub(crate) fn new(calls: Calls, queue: &'static str, size: usize) -> Self {
-        Self { queue, calls, ledger: Arc::new(Mutex::new(Ledger::new(size))) }
+        Self {
+            queue,
+            calls,
+            options: Arc::new(|_| NewItem::default()),
+            clients: 6,
+            batch: (1_000_000 / size).min(100),
+            ledger: Arc::new(Mutex::new(Ledger::new(size))),
+        }
     }
 
     /// The same jobs, reached at other replicas.
@@ -50,14 +61,14 @@ impl Jobs {
 
     /// Pushes so many jobs. Each producer stops at its first refusal.
     pub(crate) async fn push(&self, count: usize) -> Result<(), Refusal> {
-        self.in_batches(CLIENTS, count, |jobs, count| async move { jobs.push_batch(count).await })
-            .await
+        let push = |jobs: Self, count| async move { jobs.push_batch(count).await };
+        self.in_batches(self.clients, count, push).await
     }
 
     /// Receives and finishes so many jobs. Each worker stops at its first refusal.
     pub(crate) async fn work(&self, count: usize, fails: Fails) -> Result<(), Refusal> {
         let work = move |jobs: Self, count| async move { jobs.work_batch(count, fails).await };
-        self.in_batches(CLIENTS, count, work).await
+        self.in_batches(self.clients, count, work).await
     }
 
     /// Pushes and finishes so many jobs at the same time. The queue never has more than one batch of each client.
@@ -66,7 +77,7 @@ impl Jobs {
             jobs.push_batch(count).await?;
             jobs.work_batch(count, NONE_FAILS).await
         };
-        self.in_batches(2 * CLIENTS, count, pass).await
+        self.in_batches(2 * self.clients, count, pass).await
     }
 
     /// Finishes all jobs that are ready, and checks that no others are missing or left.
@@ -120,7 +131,7 @@ impl Jobs {
         count: usize,
         each: impl Fn(Self, usize) -> F + Copy + Send + 'static,
     ) -> Result<(), Refusal> {
-        let batch = (1_000_000 / self.ledger().size).min(100);
+        let batch = self.batch;
         let (taken, mut tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
         for _ in 0..clients {
             let (jobs, taken) = (self.clone(), taken.clone());
@@ -144,7 +155,8 @@ impl Jobs {
     async fn push_batch(&self, count: usize) -> Result<(), Refusal> {
         let jobs = self.ledger().issue(count);
         let push = self.calls.make_once(|mut service, request| {
-            let item = |job| NewItem { body: self.ledger().body(job).into(), ..Default::default() };
+            let item =
+                |job| NewItem { body: self.ledger().body(job).into(), ..(self.options)(job) };
             let (queue, items) = (self.queue.to_owned(), jobs.clone().map(item).collect());
             async move { service.push(PushRequest { queue, items, request }).await }
         });

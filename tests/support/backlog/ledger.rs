@@ -28,7 +28,7 @@ pub(crate) enum Fate {
 
 pub(crate) struct Ledger {
     /// The length of each body: 8 bytes to 512 KiB.
-    pub(crate) size: usize,
+    size: usize,
     fates: Vec<Fate>,
 }
 

@@ -21,7 +21,7 @@ pub(crate) struct Site {
     pub(crate) caps: Vec<u64>,
     /// The variables that replicas start with. A later value replaces an earlier one.
     pub(crate) settings: Vec<(&'static str, &'static str)>,
-    /// The most resident memory of each replica, in the incarnations that were killed.
+    /// The most resident memory of each replica, as of its last kill or [`Self::note_peak`].
     pub(crate) peaks: Vec<u64>,
 }
 
@@ -59,7 +59,7 @@ impl Site {
     pub(crate) fn start(&mut self, id: usize) {
         let mut serve = self.capped(id);
         let replica = &mut self.cluster.replicas[id];
-        serve.args(["serve", "--id", &id.to_string(), "--cluster", &replica.members]);
+        serve.args(["serve", "--id", &replica.id.to_string(), "--cluster", &replica.members]);
         serve.args(["--listen", &replica.grpc.to_string(), "--data"]).arg(&replica.data);
         serve.envs(self.settings.iter().copied());
         replica.spawn(serve);
@@ -85,7 +85,8 @@ impl Site {
         self.cluster.kill_all().await;
     }
 
-    fn note_peak(&mut self, id: usize) {
+    /// Fails if the replica has died.
+    pub(crate) fn note_peak(&mut self, id: usize) {
         self.must_run(id);
         self.peaks[id] = self.peaks[id].max(self.cluster.replicas[id].memory("VmHWM"));
     }
@@ -139,7 +140,7 @@ impl Site {
 }
 
 /// Runs a command that must succeed. Returns its peak resident memory, as last seen before its end.
-async fn run(mut command: Command) -> u64 {
+pub(crate) async fn run(mut command: Command) -> u64 {
     /// Does not outlive a run that is interrupted.
     struct Running(std::process::Child);
     impl Drop for Running {
