@@ -22,7 +22,7 @@ pub(crate) const QUEUE: &str = "jobs";
 pub(crate) const BATCH: usize = 100;
 /// How many connections the callers share: four to each replica, as in `ftqueue bench`.
 const CONNECTIONS: usize = 12;
-/// Only a limit. A fifth of it holds two million items with options.
+/// Only a limit. It holds two million items with options.
 const MEMORY: &str = "16GiB";
 
 /// How many calls were refused and made again. They disturb the figures.

@@ -8,7 +8,7 @@ use crate::support::backlog::jobs::{Jobs, NONE_FAILS};
 use crate::support::backlog::ledger::Fate;
 use crate::tool::{endpoints, run};
 
-/// So many short jobs take more than all of the memory.
+/// So many short jobs count for 1.4 times the memory. Pushes are refused from 0.3 times, and a replica steps aside from 0.49.
 const TOO_MANY: usize = MEMORY as usize / SHORT;
 
 async fn with_short_jobs(mut site: Site) -> (Site, Jobs) {
@@ -17,11 +17,11 @@ async fn with_short_jobs(mut site: Site) -> (Site, Jobs) {
     (site, jobs)
 }
 
-/// One push that always has the same name. Returns whether it was a duplicate.
+/// One push that always has the same name, and is as large as those that fill the memory. Returns whether it was a duplicate.
 async fn push_by_name(site: &Site) -> Result<bool, Refusal> {
     let push = &PushRequest {
         queue: "other".to_owned(),
-        items: vec![NewItem { body: vec![7; 100_000].into(), ..NewItem::default() }],
+        items: vec![NewItem { body: vec![7; SHORT].into(), ..NewItem::default() }; 100],
         request: Some(RequestName { client: "patient".to_owned(), number: 1 }),
     };
     let answer = site.calls().make(|mut it| async move { it.push(push.clone()).await }).await;
@@ -31,9 +31,11 @@ async fn push_by_name(site: &Site) -> Result<bool, Refusal> {
 #[tokio::test]
 async fn pushes_are_refused_while_workers_backups_and_purges_go_on() {
     let (mut site, jobs) = with_short_jobs(Site::small(3)).await;
+    // A small queue would still take pushes.
+    Jobs::new(site.calls(), "other", SHORT).push(1_000).await.unwrap();
     assert!(!push_by_name(&site).await.unwrap());
     let held = jobs.fill("ITEMS_FULL", TOO_MANY).await;
-    assert!(held > TOO_MANY / 10, "only {held} jobs fit");
+    assert!(held > TOO_MANY / 5, "only {held} jobs fit");
     // A refusal would tell the producer that its first try was not executed.
     assert!(push_by_name(&site).await.unwrap());
 
@@ -54,16 +56,15 @@ async fn pushes_are_refused_while_workers_backups_and_purges_go_on() {
     site.kill_all().await;
 }
 
-/// A job that failed takes several times the memory of a new one.
+/// The errors alone are longer than the limit of pushes.
 #[tokio::test]
 async fn a_backlog_in_which_every_job_fails() {
     let (mut site, jobs) = with_short_jobs(Site::small(3)).await;
     let held = jobs.fill("ITEMS_FULL", TOO_MANY).await;
-    let refusal = jobs.work(held, |_| true).await.expect_err("all jobs were handed out");
-    assert_eq!(refusal.reason, "ITEMS_FULL");
+    jobs.drain(|_| true).await;
     site.restart().await;
+    assert_eq!(jobs.counts().await.dead as usize, held);
 
-    // Jobs that come back need no more room, and their acks make room for the rest.
     let retry = &RetryItemsRequest { queue: jobs.queue.to_owned(), ids: Vec::new() };
     while jobs.counts().await.dead > 0 {
         let call = jobs.calls.make(|mut it| async move { it.retry_items(retry.clone()).await });
@@ -96,11 +97,12 @@ async fn directories_with_more_than_the_memory_admits_open_whole_and_drain() {
     let mut site = Site::small(3);
     site.caps.fill(4 * MEMORY);
     let (mut site, jobs) = with_short_jobs(site).await;
-    // More than the limits of pushes and of first hand-outs.
-    jobs.push(TOO_MANY / 4).await.unwrap();
+    // More than the third of the memory at which even small queues take no pushes.
+    let count = TOO_MANY * 3 / 10;
+    jobs.push(count).await.unwrap();
     site.settings.push(("FTQUEUE_MEMORY", "67108864"));
     site.restart().await;
-    assert_eq!(jobs.counts().await.ready as usize, TOO_MANY / 4);
+    assert_eq!(jobs.counts().await.ready as usize, count);
     // The replicas need some time to agree on the lower limit.
     until("pushes are refused", async || jobs.push(1).await.err().ok_or(())).await;
     jobs.fill("ITEMS_FULL", 1).await;
@@ -133,9 +135,8 @@ async fn a_backlog_that_only_a_stale_replica_holds_stops_nobody() {
     site.kill_all().await;
 }
 
-/// A backup builds the queues a second time, which would end the process here.
 #[tokio::test]
-async fn queues_that_do_not_fit_twice_are_backed_up_once_they_are_drained() {
+async fn queues_that_take_more_than_half_of_the_memory_are_backed_up() {
     let mut site = Site::small(1);
     site.caps.fill(8 * MEMORY);
     let (mut site, jobs) = with_short_jobs(site).await;
@@ -143,18 +144,9 @@ async fn queues_that_do_not_fit_twice_are_backed_up_once_they_are_drained() {
     site.settings.push(("FTQUEUE_MEMORY", "67108864"));
     site.restart().await;
 
-    let (file, endpoints) = (site.backup_file(), endpoints(&site.cluster));
-    let back_up = || run(&["backup", "--endpoints", &endpoints, file.to_str().unwrap()]);
-    let refused = back_up();
-    assert!(refused.exit != 0 && format!("{refused:?}").contains("raise --memory"), "{refused:?}");
-
+    site.back_up(0, &site.backup_file()).await;
+    site.restore_all().await;
     jobs.drain(NONE_FAILS).await;
-    until("a backup is made", async || {
-        let ran = back_up();
-        if ran.exit == 0 { Ok(()) } else { Err(format!("{ran:?}")) }
-    })
-    .await;
-    site.restart().await;
     jobs.pushes_return().await;
     site.kill_all().await;
 }

@@ -215,17 +215,19 @@ async fn short_queues_are_named_for_an_old_dead_or_held_item() {
 
 #[tokio::test]
 async fn memory_disk_and_bodies_show() {
+    /// Nine tenths of a third of the memory.
+    const LIMIT_OF_PUSHES: u64 = 500_000_000 / 3 / 10 * 9;
     let (cluster, addresses) = start(1, &[("FTQUEUE_MEMORY", "500M")]).await;
     until_status(&cluster, "limits that are known", |all| {
         let usage = &all[0]["usage"];
-        usage["disk_size_bytes"] != 0 && usage["items_memory_limit_bytes"] == 100_000_000
+        usage["disk_size_bytes"] != 0 && usage["items_memory_limit_bytes"] == LIMIT_OF_PUSHES
     });
     let endpoint = cluster.replicas[0].grpc.to_string();
     assert_eq!(run(&["send", "mail", &"x".repeat(20_000), "--endpoints", &endpoint]).exit, 0);
     let (_, page) = ask(&addresses[0], "GET /metrics");
     let of = |name: &str| value(&page, &format!("ftqueue_{name}"));
     assert_eq!(of("memory_limit_bytes"), 500e6);
-    assert_eq!(of("item_bytes_limit"), 100e6);
+    assert_eq!(of("item_bytes_limit"), LIMIT_OF_PUSHES as f64);
     assert!((96.0..2_000.0).contains(&of("item_bytes")), "a long body does not count");
     assert!((20_000.0..20_100.0).contains(&of("body_bytes")), "{page}");
     assert_eq!(of("loose_body_bytes"), of("body_bytes"));
