@@ -3,6 +3,7 @@
 pub(crate) mod backlog;
 pub(crate) mod behind;
 pub(crate) mod calls;
+pub(crate) mod capacity;
 pub(crate) mod cluster;
 pub(crate) mod dev_cluster;
 pub(crate) mod load;

@@ -2,6 +2,7 @@
 //! disks. `benches/backlog` uses the same producers, workers and replicas at full size.
 
 mod backups;
+mod capacity;
 mod damage;
 mod disks;
 mod lost_disks;

@@ -1,0 +1,87 @@
+//! The step `quick`: the rate of jobs that are done as soon as they are pushed.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use super::super::backlog::jobs::{Jobs, NONE_FAILS};
+use super::super::backlog::site::Site;
+use super::kinds::quick_options;
+use super::plan::{BODY, Plan};
+use super::report::{Report, per_second};
+
+const ROUNDS: usize = 5;
+/// The least rate of jobs with options, as a part of that of plain ones.
+const WITH_OPTIONS: f64 = 0.8;
+/// "No slower" than the release before, with an allowance for noise.
+const AGAINST_OLD: f64 = 0.95;
+
+/// How jobs travel.
+struct Load {
+    name: &'static str,
+    batch: usize,
+    /// How many producers there are, and how many workers.
+    clients: usize,
+    /// How many jobs a round has.
+    round: usize,
+}
+
+const LOADS: [Load; 2] = [
+    Load { name: "single", batch: 1, clients: 32, round: 10_000 },
+    Load { name: "batches", batch: 100, clients: 6, round: 100_000 },
+];
+
+impl Load {
+    fn jobs(&self, site: &Site, queue: &'static str) -> Jobs {
+        let mut jobs = Jobs::new(site.calls(), queue, BODY);
+        (jobs.batch, jobs.clients) = (self.batch, self.clients);
+        jobs
+    }
+}
+
+pub(super) async fn run(plan: &Plan, report: &mut Report) {
+    let mut site = plan.start(&plan.binary, plan.memory).await;
+    for load in &LOADS {
+        let (plain, mut rich) = (load.jobs(&site, "plain"), load.jobs(&site, "options"));
+        rich.options = Arc::new(quick_options);
+        let figures =
+            compare([&rich, &plain], plan.jobs.unwrap_or(load.round), WITH_OPTIONS, report);
+        println!("quick {}, options against plain: {}", load.name, figures.await);
+    }
+    if let Some(old) = &plan.old {
+        // Both sides begin with empty logs, so that their snapshots come equally often.
+        site.kill_all().await;
+        site = plan.start(&plan.binary, plan.memory).await;
+        let mut old_site = plan.start(old, plan.memory).await;
+        for load in &LOADS {
+            let (new, old) = (load.jobs(&site, "plain"), load.jobs(&old_site, "plain"));
+            let figures =
+                compare([&new, &old], plan.jobs.unwrap_or(load.round), AGAINST_OLD, report);
+            println!("quick {}, new against old: {}", load.name, figures.await);
+        }
+        old_site.kill_all().await;
+    }
+    site.kill_all().await;
+}
+
+/// Two sides take turns with so many jobs each. Judges the median ratio of their rates, and returns the figures.
+async fn compare(sides: [&Jobs; 2], count: usize, target: f64, report: &mut Report) -> String {
+    let mut rounds = [[0.0; 2]; 1 + ROUNDS];
+    for (round, rates) in rounds.iter_mut().enumerate() {
+        for side in [round % 2, 1 - round % 2] {
+            let begun = Instant::now();
+            sides[side].pass(count).await.expect("a quick job was refused");
+            rates[side] = per_second(count, begun);
+        }
+    }
+    for side in sides {
+        side.drain(NONE_FAILS).await;
+    }
+    // The first round only warms up.
+    let (rounds, ratio) = (&mut rounds[1..], |[one, other]: [f64; 2]| one / other);
+    rounds.sort_by(|one, other| ratio(*one).total_cmp(&ratio(*other)));
+    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|index| ratio(rounds[index]));
+    let ([one, other], verdict) = (rounds[ROUNDS / 2], report.time(median >= target));
+    format!(
+        "{one:.0} and {other:.0} jobs/s, ratio {median:.2} ({least:.2} to {most:.2}; target {target}: {verdict})"
+    )
+}
