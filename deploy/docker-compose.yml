@@ -17,7 +17,7 @@
 #   FTQUEUE_METRICS_PORT_0 … _4    the ports for metrics on this machine; without them the engine chooses free ones:
 #                                  docker compose --env-file cluster.env port replica-0 7200
 #   FTQUEUE_CLUSTER_KEY            the cluster's key (openssl rand -hex 32); without one anybody can forge datagrams
-#   FTQUEUE_MEMORY                 the memory of each replica; 512MiB hold a backlog of about a million jobs
+#   FTQUEUE_MEMORY                 the memory of each replica; 512MiB hold a backlog of about 1.5 million jobs
 #   the others below               `ftqueue serve --help` says what they mean
 #
 # Other containers call the replicas as replica-0:7000 … replica-2:7000 over the network `default`. To use a network

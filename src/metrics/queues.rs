@@ -32,7 +32,7 @@ pub(super) fn of_queues(
          are refused as ITEMS_FULL: 'ftqueue status' shows which queue holds the memory, and what to do",
         whole(stats.bytes),
     )?;
-    let help = "How far pushes can raise ftqueue_item_bytes: a fifth of the memory that most replicas have";
+    let help = "How far pushes to large queues can raise ftqueue_item_bytes: 30% of the memory that most replicas have";
     families.gauge("item_bytes_limit", help, whole(stats.most_bytes))?;
     families.seconds(
         "oldest_item_age",

@@ -4,7 +4,7 @@ use super::Queues;
 use super::requests::{Asked, Judgement};
 use crate::operation::work::{JobOp, JobReply};
 use crate::operation::{
-    Command, Executed, InternalOp, Name, Operation, Rejection, Reply, decode_operations,
+    Command, Executed, InternalOp, Operation, Rejection, Reply, decode_operations,
 };
 use crate::types::{Level, Member};
 
@@ -87,10 +87,7 @@ impl Queues {
             JobOp::Release { leases, as_what, error } => {
                 Ok(JobReply::Lost(self.release(leases, *as_what, error)))
             }
-            JobOp::Set { queue, changes } => {
-                let id = self.find_or_make(Name::from(&**queue))?;
-                self.set(id, changes)
-            }
+            JobOp::Set { queue, changes } => self.set(queue, changes),
             JobOp::Delete { queue } => {
                 let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
                 self.delete(id);

@@ -319,7 +319,7 @@ impl Queues {
     fn find_or_make(&mut self, name: Name) -> Result<QueueId, Rejection> {
         match self.id_of(&name) {
             Some(id) => Ok(id),
-            None => self.admit_queues(1).map(|()| self.make(name)),
+            None => self.admit_queues(1, Size::default()).map(|()| self.make(name)),
         }
     }
 

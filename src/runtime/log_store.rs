@@ -167,7 +167,8 @@ impl Store for Log {
         if self.snapshots.is_busy() || self.damaged {
             return Ok(());
         }
-        let has_ended = self.end_segment()?;
+        // Retries on a full disk must not each take a file.
+        let has_ended = self.storage.has_just_ended() || self.end_segment()?;
         let Some(below) = has_ended.then(|| self.storage.segment()).or_else(|| self.snapshot_due())
         else {
             self.not_before = Instant::now() + BEGIN_INTERVAL;

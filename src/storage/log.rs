@@ -302,6 +302,11 @@ impl<D: Disk> Storage<D> {
         Ok(if self.end.segment > before { Append::Written } else { Append::Full })
     }
 
+    /// Whether there are finished segments, and they have all that was written.
+    pub fn has_just_ended(&self) -> bool {
+        !self.whole.is_empty() && self.end.offset == SEGMENT_HEADER_LEN as u64
+    }
+
     /// The segment that is appended to. Those before it are finished.
     pub fn segment(&self) -> u64 {
         self.end.segment

@@ -346,11 +346,16 @@ impl Run {
         }
         assert_eq!((self.unbroken.next_timer(), self.unbroken.needs_clock()), (None, false));
         let mut empty = Queues::new(Limits::DEFAULT);
+        if let Some(memory) = self.unbroken.memory_limit() {
+            for operation in
+                [InternalOp::Raise { level: Level::RATES }, InternalOp::Limit { memory }]
+            {
+                empty.apply(&Operation::new(operation, None));
+            }
+        }
         for queue in queues() {
-            empty.apply(&Operation::new(
-                JobOp::Set { queue, changes: SettingChanges::default() },
-                None,
-            ));
+            let changes = SettingChanges { keep_dead: Some(1), ..Default::default() };
+            empty.apply(&Operation::new(JobOp::Set { queue, changes }, None));
         }
         assert_eq!(self.unbroken.items_memory(), empty.items_memory());
     }

@@ -41,6 +41,10 @@ fn of_queues(holder: Option<&Holder>) -> String {
     };
     let queue = match &*holder.queue {
         "" => "Another queue, on which you have no right,".to_owned(),
+        // Advice has commands that people paste. A name must not pass for one.
+        name if name.contains('\'') || name.contains("--") => {
+            "One queue (see 'ftqueue queues')".to_owned()
+        }
         name => format!("Queue {}", shown_apart(name)),
     };
     let bytes = ByteSize(holder.queue_bytes);

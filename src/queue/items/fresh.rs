@@ -2,6 +2,7 @@
 //! ids is written down.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use crate::blocks::Blocks;
 use crate::operation::integer;
@@ -176,6 +177,19 @@ impl Fresh {
         let last = last.map_or(&self.head, |(_, last)| last);
         last.len() > 0
             && (last.first + last.len() != id || matches!(last.values, Values::Integers(_)))
+    }
+
+    /// The ids of the run that has this id, if it is a further run of at most so many contents.
+    pub(in crate::queue) fn short_run_with(&self, id: u64, most: u64) -> Option<Range<u64>> {
+        let (_, run) = self.more.as_ref()?.range(..=id).next_back()?;
+        let is_short = matches!(run.values, Values::Contents(_)) && run.len() <= most;
+        Some(run.first..run.first + run.len()).filter(|ids| is_short && ids.contains(&id))
+    }
+
+    /// Whether this id is of an integer in the middle of a run.
+    pub(in crate::queue) fn is_between_integers(&self, id: u64) -> bool {
+        let ids = [id.saturating_sub(1), id, id.saturating_add(1)];
+        ids.into_iter().all(|id| matches!(self.get(id), Some(Value::Integer(_))))
     }
 
     /// How many there are.

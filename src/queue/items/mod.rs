@@ -42,6 +42,9 @@ use crate::queue::digest::Digest;
 use crate::queue::memory::size::Size;
 use crate::types::Stub;
 
+/// A run of at most so many contents is not worth its own memory.
+const SHORT_RUN: u64 = 64;
+
 /// A queue.
 #[derive(Clone, Debug)]
 pub(in crate::queue) struct StoredQueue {
@@ -89,12 +92,22 @@ impl StoredQueue {
             Some(due) => (ItemState::NotDue { due }, NO_PLACE),
             None => (ItemState::Ready { claimed: false }, (id, 0)),
         };
-        let error = Error::None;
-        self.add_record(
-            id,
-            Record { value, lease: 0, seconds: 0, attempts: 0, place, state, error, details },
-        );
+        self.add_record(id, Record::unleased(value, place, state, details));
         id
+    }
+
+    /// The removal of this item may have cut a run. Short runs beside it become rows, so that removals do not add memory.
+    pub(in crate::queue) fn dissolve_runs_beside(&mut self, id: u64) {
+        for beside in [id.saturating_sub(1), id.saturating_add(1)] {
+            for id in self.line.fresh().short_run_with(beside, SHORT_RUN).into_iter().flatten() {
+                let Some((place, value)) = self.line.take_fresh(id) else { continue };
+                self.size -= value.size();
+                self.add_record(
+                    id,
+                    Record::unleased(value, place, ItemState::Ready { claimed: false }, None),
+                );
+            }
+        }
     }
 
     /// The ready items that have no group.
@@ -125,7 +138,13 @@ impl StoredQueue {
     /// What it counts for towards the limits, with all that it holds.
     pub(in crate::queue) fn size(&self) -> Size {
         let own = Size::of_queue(&self.name, self.line.fresh().further_runs());
-        self.size + own + self.records().map(Records::size).unwrap_or_default()
+        let records = self.records().map(Records::size);
+        self.size + own + Size::of_use(self.size, records) + records.unwrap_or_default()
+    }
+
+    /// Whether it has paid for settings.
+    pub(in crate::queue) fn is_in_use(&self) -> bool {
+        Size::of_use(self.size, self.records().map(Records::size)) != Size::default()
     }
 
     /// The stubs of its long bodies.

@@ -59,6 +59,16 @@ impl ItemState {
 }
 
 impl Record {
+    /// Of an item that was never handed out.
+    pub(in crate::queue) fn unleased(
+        value: Value,
+        place: Place,
+        state: ItemState,
+        details: Option<Box<Details>>,
+    ) -> Self {
+        Self { value, lease: 0, seconds: 0, attempts: 0, place, state, error: Error::None, details }
+    }
+
     /// What it counts for towards the limits.
     pub(in crate::queue) fn size(&self) -> Size {
         let record = if self.has_options() { Size::default() } else { Self::overhead(&self.value) };

@@ -14,7 +14,8 @@ const FOR_ITEMS: u64 = 3;
 /// The last tenth of that is only for small queues: those that hold at most a hundredth of it.
 const LAST: u64 = 10;
 const SMALL: u64 = 100;
-/// The part of M that leases always have, so that workers can drain full queues. Large queues have half of it.
+/// The part of M that leases always have, so that workers can drain full queues. A large queue that has
+/// leases can add to them only within half of it.
 const FOR_LEASES: u64 = 32;
 /// The part of M that notes always have. They can take more until the state has this part.
 const FOR_NOTES: u64 = 32;
@@ -97,6 +98,11 @@ impl Queues {
         held + more <= self.memory.unwrap_or_default() / FOR_ITEMS / SMALL
     }
 
+    /// Whether a queue is kept out of the last tenth.
+    pub(in crate::queue) fn is_large(&self, queue: QueueId) -> bool {
+        self.is_lean() && !self.is_small(queue, 0)
+    }
+
     /// Whether these queues can grow by so many bytes together.
     fn can_grow(&self, more: u64, queues: impl IntoIterator<Item = QueueId>) -> bool {
         let (used, limit) = self.fill();
@@ -116,10 +122,10 @@ impl Queues {
         if more == 0 || self.can_grow(more, queues) { Ok(()) } else { Err(self.full()) }
     }
 
-    /// Refuses so many new queues if they do not fit.
-    pub(in crate::queue) fn admit_queues(&self, new: u64) -> Result<(), Rejection> {
+    /// Refuses so many new queues if they do not fit, with so much in each.
+    pub(in crate::queue) fn admit_queues(&self, new: u64, content: Size) -> Result<(), Rejection> {
         let count = self.queues.len() as u64;
-        let size = (0..new).map(|_| Size::QUEUE).sum();
+        let size = (0..new).map(|_| Size::QUEUE + content).sum();
         if new > 0 && (count + new > self.limits.queues || self.admit(size, []).is_err()) {
             return Err(Rejection::QueuesFull { limit: count.min(self.limits.queues) });
         }
@@ -153,7 +159,8 @@ impl Queues {
         if self.can_grow(0, [queue]) {
             return Some(u64::MAX);
         }
-        let share = memory / FOR_LEASES / if self.is_small(queue, 0) { 1 } else { 2 };
+        let has_leases = self.queues.get(&queue).is_some_and(|queue| queue.size().leases > 0);
+        let share = memory / FOR_LEASES / if has_leases && self.is_large(queue) { 2 } else { 1 };
         share.checked_sub(self.size.leases).map(|left| left.saturating_sub(self.size.integers))
     }
 

@@ -25,8 +25,10 @@ const NOTES: usize = 15;
 const LEASE: u64 = 380;
 /// The first leased record of a queue begins two trees.
 const FIRST_LEASE: u64 = 1_300;
-/// A queue without its name: with settings, and with the first pages that its items need when they fail.
-const QUEUE: u64 = 1_800;
+/// A queue without its name.
+const QUEUE: u64 = 560;
+/// What a queue takes more with settings, and with the first pages that its items need when they fail.
+const IN_USE: u64 = 1_240;
 /// The indexes of a queue whose items have options, with their first pages.
 const INDEXES: u64 = 1_500;
 /// A further run of items in a line.
@@ -102,6 +104,10 @@ impl Size {
         Self { memory: released::PLACE, lean: INTEGER, payload: 8, ..Self::ZERO };
     pub(in crate::queue) const INDEXES: Self =
         Self { memory: released::FIRST_INDEX, lean: INDEXES, ..Self::ZERO };
+    /// A queue pays this for its first job or its settings.
+    pub(in crate::queue) const IN_USE: Self = Self { lean: IN_USE, ..Self::ZERO };
+    /// What a removal from the middle of a run adds.
+    pub(in crate::queue) const CUT: Self = Self { lean: RUN, ..Self::ZERO };
     /// A queue before its name is known.
     pub(in crate::queue) const QUEUE: Self =
         Self { memory: released::QUEUE, lean: QUEUE, ..Self::ZERO };
@@ -110,6 +116,15 @@ impl Size {
     pub(in crate::queue) fn of_queue(name: &Name, runs: u64) -> Self {
         let name = if let Name::Text(text) = name { allocated(text.len()) } else { 0 };
         Self::QUEUE + Self { memory: RUN * runs, lean: RUN * runs + name, ..Self::ZERO }
+    }
+
+    /// [`Self::IN_USE`], if a queue with these items in runs and these records pays it. No push of an integer has.
+    pub(in crate::queue) fn of_use(in_runs: Self, records: Option<Self>) -> Self {
+        match records {
+            None if in_runs.prepaid == 0 => Self::ZERO,
+            Some(records) if records.integers > 0 => Self { integers: IN_USE, ..Self::IN_USE },
+            _ => Self::IN_USE,
+        }
     }
 
     /// What a queue's stores add while it has any records, and any leased ones.

@@ -4,10 +4,10 @@ use crate::operation::work::limits::{HOUR, MAX_ANSWER};
 use crate::operation::work::{
     Item, JobReply, ReceiveExtras, Released, SettingChanges, State, Which,
 };
-use crate::operation::{QueueId, Rejection};
+use crate::operation::{Name, QueueId, Rejection};
 use crate::planted::planted;
 use crate::queue::Queues;
-use crate::queue::items::Lease;
+use crate::queue::items::{Lease, StoredQueue};
 use crate::queue::memory::size::{Measure, Size};
 
 /// The answer to a receive, while it is filled.
@@ -159,9 +159,14 @@ impl Queues {
 
     pub(in crate::queue) fn set(
         &mut self,
-        id: QueueId,
+        name: &str,
         changes: &SettingChanges,
     ) -> Result<JobReply, Rejection> {
+        let id = match self.find(name) {
+            Some(id) if self.queues.get(&id).is_some_and(StoredQueue::is_in_use) => id,
+            Some(id) => self.admit(Size::IN_USE, [id]).map(|()| id)?,
+            None => self.admit_queues(1, Size::IN_USE).map(|()| self.make(Name::from(name)))?,
+        };
         let clock = self.clock;
         let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
         let changes = &SettingChanges { rate_period, ..*changes };
@@ -183,13 +188,22 @@ impl Queues {
             Which::State(state) => queue.first_in(*state, self.level),
             Which::Key(key) => queue.with_key(key),
         });
+        if let (Which::Ids(ids), Some(queue)) = (which, self.queues.get(&id)) {
+            // A removal from the middle of integers begins a run, which takes far more memory than an integer frees.
+            let cuts = ids.iter().filter(|id| queue.line().fresh().is_between_integers(**id));
+            self.admit(cuts.map(|_| Size::CUT).sum(), [id])?;
+        }
         changed(ids.map(|ids| self.remove_items(id, &ids)))
     }
 
     /// Gives how many of them the queue had.
     pub(in crate::queue) fn remove_items(&mut self, id: QueueId, items: &[u64]) -> usize {
+        let saves_runs = self.is_lean();
         let removed = self.change(id, |queue, leases| {
-            items.iter().filter_map(|item| queue.remove(*item, leases)).collect::<Vec<_>>()
+            let removed: Vec<_> =
+                items.iter().filter_map(|item| queue.remove(*item, leases)).collect();
+            items.iter().filter(|_| saves_runs).for_each(|item| queue.dissolve_runs_beside(*item));
+            removed
         });
         removed.iter().flatten().for_each(|value| self.bodies.leave(value));
         removed.map_or(0, |removed| removed.len())

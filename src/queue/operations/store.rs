@@ -48,7 +48,7 @@ impl Queues {
         batches: impl Iterator<Item = (&'a str, &'a [Content])>,
     ) -> Result<JobReply, Rejection> {
         let leaving = self.plan_acks(acks)?;
-        let (plan, skipped) = self.plan_batches(batches);
+        let (plan, skipped) = self.plan_batches(batches, !acks.is_empty());
         self.check_queues(&plan, &leaving)?;
         self.check_cluster(&plan, &leaving)?;
 
@@ -89,6 +89,7 @@ impl Queues {
     fn plan_batches<'a>(
         &self,
         batches: impl Iterator<Item = (&'a str, &'a [Content])>,
+        has_acks: bool,
     ) -> (Vec<Planned<'a>>, Vec<(usize, &'a str)>) {
         let (mut plan, mut skipped, mut keys) = (Vec::new(), Vec::new(), BTreeSet::new());
         let (mut last_body, mut places) = (self.bodies.last(), 0..);
@@ -112,8 +113,8 @@ impl Queues {
                 last_body += u64::from(kept.stub().is_some());
                 let size =
                     Size::of(&kept) + details.map(|it| it.options_size()).unwrap_or_default();
-                let size =
-                    size + self.size_of_new_group(queue, details.and_then(|it| it.group.as_ref()));
+                let group = details.and_then(|it| it.group.as_ref());
+                let size = size + self.size_of_new_group(queue, group, has_acks);
                 batch.load.add(Load { items: 1, size });
                 batch.items.push(NewItem { pushed, kept, options });
             }
@@ -126,10 +127,16 @@ impl Queues {
         queue.and_then(|id| self.queues.get(&id)).is_some_and(|queue| queue.is_taken(key))
     }
 
-    /// What a group adds that no item of the queue names yet.
-    fn size_of_new_group(&self, queue: Option<QueueId>, group: Option<&Arc<str>>) -> Size {
+    /// What a group adds that no item of the queue names yet. The ack of a group's only item counts as freeing the group.
+    fn size_of_new_group(
+        &self,
+        queue: Option<QueueId>,
+        group: Option<&Arc<str>>,
+        has_acks: bool,
+    ) -> Size {
+        let queue = queue.and_then(|id| self.queues.get(&id));
         let is_new = |name: &&Arc<str>| {
-            queue.and_then(|id| self.queues.get(&id)).is_none_or(|it| it.items_of_group(name) == 0)
+            queue.is_none_or(|it| it.items_of_group(name) <= u32::from(has_acks))
         };
         group.filter(is_new).map(|name| Size::of_group(name)).unwrap_or_default()
     }
@@ -164,10 +171,14 @@ impl Queues {
         if grows_beyond(self.items, comes.items, goes.items, self.limits.items) {
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        self.admit(comes.size.beyond(goes.size), plan.iter().filter_map(|batch| batch.queue))?;
+        let targets = || plan.iter().filter_map(|batch| batch.queue);
+        // Otherwise commits could move the last tenth from small queues into a large one.
+        let fills_large = targets().any(|queue| self.is_large(queue));
+        let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
+        self.admit(comes.size.beyond(freed.map(|(_, load)| load.size).sum()), targets())?;
         let new: BTreeSet<_> =
             plan.iter().filter(|it| it.queue.is_none()).map(|it| it.name).collect();
-        self.admit_queues(new.len() as u64)
+        self.admit_queues(new.len() as u64, Size::default())
     }
 
     /// Gives the id of the first item; 0 if there is none.

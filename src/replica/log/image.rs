@@ -24,7 +24,8 @@ impl Image {
     /// None if it is better to execute the log. `is_in_log`: whether the part of the log that is read has this image's entry.
     pub fn if_useful(self, is_in_log: bool) -> Option<Self> {
         let needs_log = self.is_damaged || !is_in_log;
-        (!needs_log || !self.log_fits).then_some(self)
+        // No record leads to the state before the first entry.
+        (self.delivered_through > Seq(0) && (!needs_log || !self.log_fits)).then_some(self)
     }
 }
 
@@ -49,7 +50,7 @@ impl Replica {
             delivered_through: self.log.delivered_through(),
             configuration: self.log.configuration().clone(),
             state: state.fork(),
-            log_fits: self.snapshots.peak() <= ServiceState::largest_in(self.config.memory),
+            log_fits: self.snapshots.peak() + state.memory() <= self.config.memory / 5 * 4,
             is_damaged: self.counters.bodies_damaged > 0 && !state.bodies().missing().is_empty(),
         })
     }

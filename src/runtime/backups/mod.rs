@@ -35,7 +35,7 @@ const LOOK: Duration = Duration::from_millis(2);
 /// normally takes far less: that record goes with the next write, or within a heartbeat if there is none.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const LEAST_READINGS: u32 = 3;
-/// The pause between two readings.
+/// The pause before the first reading. It doubles with each further one.
 const PAUSE: Duration = Duration::from_millis(25);
 
 /// How many bodies are read at a time, and how many bytes of them.
@@ -291,8 +291,15 @@ impl Replica {
         Ok(0)
     }
 
-    fn image(&self) -> Option<Image> {
-        self.runtime.as_ref()?.block_on(self.handle.ask_in_turn(Query::Image))?.if_useful(true)
+    /// The wait has a limit: a replica that starts again waits for this thread's right to fold before it answers.
+    fn image(&self) -> Result<Option<Image>, Ended> {
+        let Some(runtime) = &self.runtime else { return Ok(None) };
+        let asked =
+            async { tokio::time::timeout(TIMEOUT, self.handle.ask_in_turn(Query::Image)).await };
+        let image = runtime
+            .block_on(asked)
+            .map_err(|_| Ended::Failed("the replica is busy or starts again".to_owned()))?;
+        Ok(image.and_then(|image| image.if_useful(true)))
     }
 
     fn find(&self, stubs: &[Stub]) -> Vec<BodyStatus> {
@@ -311,9 +318,12 @@ fn read_through(
     sequence: u64,
     to: &Caller,
 ) -> Result<Snapshot, Ended> {
-    let (began, image) = (Instant::now(), replica.image());
+    let began = Instant::now();
     for reading in 1.. {
-        let mut state = Reading { state: replica.handle.shared.spilling_state(image.clone()), to };
+        let mut state =
+            Reading { state: replica.handle.shared.spilling_state(replica.image()?), to };
+        // The log must say that the image's entry is delivered. A slow disk takes a while to write that.
+        thread::sleep(PAUSE * (1 << (reading - 1).min(5)));
         let read = scan(&source.disk, Some(source.owner.hash()), &mut state);
         if to.is_closed() {
             return Err(Ended::HungUp);
@@ -332,7 +342,6 @@ fn read_through(
             return Err(Ended::Failed(why));
         }
         debug!(%why, reading, "reading the log again");
-        thread::sleep(PAUSE);
     }
     unreachable!("it is read again and again")
 }

@@ -298,10 +298,11 @@ fn a_push_to_small_queues_can_use_some_of_the_reserve() {
     assert!(!is_refused(size, short, &[("mail", 600)]));
     assert!(is_refused(size, short, &[("mail", 600)]));
     assert!(!is_refused(size, short, &[("mail", 1), ("new", 1)]));
+    assert!(is_refused(size, 70 << 20, &[("mail", 1)]), "the rest is for commits");
     assert!(is_refused(size, tight, &[("mail", 1)]));
 
     // The log's part of this disk's reserve is 800 bytes.
-    alone.tell(Event::Space(Space { size: 6_400, free: 0, stored: 0 }));
+    alone.tell(Event::Space(Space { size: 6_400, free: plenty, stored: 0 }));
     let is_small = |more| alone.replica.service().is_small_on_disk(None, more);
     assert_eq!([100, 101].map(is_small), [true, false]);
 }

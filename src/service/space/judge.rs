@@ -95,9 +95,14 @@ impl Service {
 
     /// The most payload that a small queue has, in bytes.
     fn small_payload(&self) -> u64 {
-        let disk_size = self.space_usage.space.map_or(u64::MAX, |space| space.size);
+        let (size, free) =
+            self.space_usage.space.map_or((u64::MAX, u64::MAX), |it| (it.size, it.free));
+        // Many small queues must not use up what commits need to drain a backlog.
+        if free.saturating_add(self.log_reserve(size) / 4) < self.reserve() {
+            return 0;
+        }
         let (_, all) = self.state.queues.payloads(None);
-        (all / SMALL_OF_PAYLOAD).min(self.log_reserve(disk_size) / SMALL_OF_RESERVE)
+        (all / SMALL_OF_PAYLOAD).min(self.log_reserve(size) / SMALL_OF_RESERVE)
     }
 
     /// Whether a queue is small, even with so many bytes more. None is a queue that does not exist yet.

@@ -116,7 +116,13 @@ fn queues_keys_and_schedules_take_no_more_memory_than_they_count_for() {
     fn all_options() -> ItemOptions {
         ItemOptions { key: name(1, 100), group: name(1, 100), ttl: Some(9), ..Default::default() }
     }
-    let cases: [Step; 7] = [
+    let cases: [Step; 8] = [
+        ("queues of integers", |queues| {
+            for label in 1..=1_000 {
+                act(queues, IntegerOp::Create { label }).unwrap();
+                act(queues, IntegerOp::Push { queue: label, item: 1 }).unwrap();
+            }
+        }),
         ("settings", |queues| each_queue(queues, |_, _| {})),
         ("one dead job", |queues| {
             each_queue(queues, |queues, queue| {

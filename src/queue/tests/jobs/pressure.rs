@@ -195,3 +195,33 @@ fn snapshots_and_forks_of_a_full_state_go_on_alike() {
     }
     assert!(refused > 100 && (8 << 10..=64 << 10).contains(&most_notes), "{refused} {most_notes}");
 }
+
+#[test]
+fn removing_every_second_job_frees_memory() {
+    let (mut queues, jobs) = full();
+    let before = queues.fill().0;
+    let ids: Vec<_> = (2..=jobs).step_by(2).collect();
+    for ids in ids.chunks(100) {
+        let which = Which::Ids(ids.to_vec());
+        call(&mut queues, JobOp::Remove { queue: "hooks".into(), which }).unwrap();
+    }
+    assert!(queues.fill().0 < before * 6 / 10, "{} of {before}", queues.fill().0);
+    let first = take(&mut again(&queues), "hooks").unwrap();
+    assert!(first.iter().map(|item| item.id).eq((1..200).step_by(2)));
+}
+
+#[test]
+fn commits_do_not_move_the_last_tenth_into_a_large_queue() {
+    let (mut queues, _) = full();
+    push_hundred(&mut queues, "mail", PLAIN, 600).unwrap();
+    let mut pass_on = |from: &str| {
+        let acks = take(&mut queues, from).unwrap().iter().map(|item| item.lease).collect();
+        let items = vec![Content::new(1, Vec::new(), &[7; 600]); 100];
+        call(
+            &mut queues,
+            JobOp::Commit { acks, pushes: vec![Batch { queue: "hooks".into(), items }] },
+        )
+    };
+    assert!(matches!(pass_on("mail"), Err(Rejection::BytesFull { .. })));
+    assert!(pass_on("hooks").is_ok());
+}
