@@ -17,8 +17,6 @@ use crate::world::{SCRIPTS, World, run_bulk};
 
 /// Within how many seeds each bug is caught at the latest. The tests without bugs run all of these, too.
 const SEEDS: u64 = 2_000;
-/// Later seeds, for bugs that few runs show. `FTQ_BACKLOG=1 FTQ_RUNS=20000` found this one for `CopyDropsOwnBodies`.
-const RARE: [u64; 1] = [7_398];
 /// The same as [`SEEDS`] for rolling upgrades.
 const UPGRADES: u64 = 10;
 /// And for lists that change.
@@ -70,7 +68,7 @@ fn every_planted_bug_is_caught() {
     runs.extend((1..=2 * SCRIPTS.len() as u64).map(Run::Backlog));
     runs.extend((1..=UPGRADES).map(Run::Upgrade).chain((1..=CHANGES).map(Run::Changes)));
     runs.extend((1..=PUNCTUAL).map(Run::Punctual).chain((1..=JOBS).map(Run::Jobs)));
-    runs.extend((1..=seeds).chain(RARE).map(Run::Seed));
+    runs.extend((1..=seeds).map(Run::Seed));
     // And `FTQ_BACKLOG=1` searches only where there is a backlog, `FTQ_JOBS=1` only where jobs have options.
     if from_environment("FTQ_BACKLOG") == Some(1) {
         runs.retain(|run| match run {

@@ -95,7 +95,12 @@ impl World {
             return;
         };
         let mut effects = Vec::new();
+        let loose: Vec<_> =
+            replica.service().queues().bodies().all_loose().map(|(stub, _)| stub).collect();
         replica.take_over(local, state, &mut effects);
+        let missing = replica.service().queues().bodies().missing();
+        let dropped = loose.iter().find(|stub| missing.get(&stub.number) == Some(stub));
+        assert_eq!(dropped, None, "r{index} misses a body that it had before its copy");
         node.pieces_taken_over = replica.counters().copy_pieces_taken;
         if !replica.service().queues().bodies().missing().is_empty() {
             self.probes.hit("copy_without_all_bodies");
