@@ -5,10 +5,12 @@
 //!
 //! ```text
 //! pages  a sorted map from bytes to bytes
+//! page   one page of it
 //! pack   how keys and values become bytes
 //! ```
 
 mod pack;
+mod page;
 mod pages;
 #[cfg(test)]
 mod tests;

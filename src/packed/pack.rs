@@ -15,9 +15,19 @@ pub(crate) struct Buffer {
 }
 
 impl Buffer {
+    #[inline]
     fn push(&mut self, byte: u8) {
         self.bytes[self.len] = byte;
         self.len += 1;
+    }
+
+    /// Appends these bytes, each with `step` added.
+    fn extend(&mut self, bytes: &[u8], step: i8) {
+        let end = self.len + bytes.len();
+        for (to, byte) in self.bytes[self.len..end].iter_mut().zip(bytes) {
+            *to = byte.wrapping_add_signed(step);
+        }
+        self.len = end;
     }
 }
 
@@ -111,15 +121,14 @@ impl Pack for bool {
 /// UTF-8 has no byte 255. So each byte can be raised by one, which leaves 0 for the end.
 impl Pack for Arc<str> {
     fn pack(&self, buffer: &mut Buffer) {
-        self.bytes().for_each(|byte| buffer.push(byte + 1));
+        buffer.extend(self.as_bytes(), 1);
         buffer.push(0);
     }
 
     fn unpack(bytes: &mut &[u8]) -> Self {
         let mut text = packed(&());
-        while let Some(byte) = u8::unpack(bytes).checked_sub(1) {
-            text.push(byte);
-        }
+        let length = bytes.iter().take_while(|byte| **byte != 0).count();
+        text.extend(&take(bytes, length + 1)[..length], -1);
         str::from_utf8(&text).expect("it was packed").into()
     }
 }

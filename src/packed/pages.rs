@@ -1,131 +1,61 @@
 //! A sorted map from bytes to bytes, in pages that clones share.
-//!
-//! ```text
-//! entry  length of the key 1 | length of the value: 1, or 255 and 4 | key | value
-//! ```
 
-use std::cmp::Ordering;
 use std::collections::VecDeque;
-use std::ops::Range;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-/// A longer page is split, in bytes. Each search reads through one page, and each page costs about 100 bytes of its own.
-const PAGE: usize = 1_536;
-/// A page's memory grows and shrinks by this much, in bytes.
-const STEP: usize = 64;
-/// The length of a value that needs four more bytes to say it.
-const LONG: u8 = u8::MAX;
+use super::page::{Entry, LONG, PAGE, Page, STEP, compare};
 
 /// The memory for so many bytes of entries, with their share of the pages' own.
 pub(crate) const fn memory_for(bytes: usize) -> u64 {
     (bytes + bytes / 8) as u64
 }
 
-/// A key and its value.
-type Entry<'a> = (&'a [u8], &'a [u8]);
-
 /// Keys have at most 255 bytes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pages {
     /// None is empty. Queues add at the back and remove at the front.
-    pages: VecDeque<Arc<Page>>,
+    pages: VecDeque<Slot>,
     len: u64,
 }
 
+/// A page, and how its first key begins. So a search among the pages seldom has to read one.
 #[derive(Clone, Debug)]
-struct Page {
-    bytes: Vec<u8>,
-    /// Where the last entry begins. Most inserts are appends, which then need no search.
-    last: usize,
+struct Slot {
+    start: Start,
+    page: Arc<Page>,
 }
 
-impl Page {
-    fn of(bytes: Vec<u8>) -> Self {
-        let mut page = Self { bytes, last: 0 };
-        page.last = page.before(page.bytes.len());
-        page
+/// The first 16 bytes of a key, filled with zeros. If those of two keys differ, they compare as the keys do.
+type Start = (u64, u64);
+
+fn start_of(key: &[u8]) -> Start {
+    let (mut bytes, length) = ([0; 16], key.len().min(16));
+    bytes[..length].copy_from_slice(&key[..length]);
+    let number = u128::from_be_bytes(bytes);
+    ((number >> 64) as u64, number as u64)
+}
+
+impl Slot {
+    fn of(page: Page) -> Self {
+        Self { start: start_of(page.key(0)), page: Arc::new(page) }
     }
 
-    /// Where the key of the entry at `at` is, and where that entry ends.
-    fn span(&self, at: usize) -> (Range<usize>, usize) {
-        let (start, value) = match self.bytes[at + 1] {
-            LONG => {
-                let length = self.bytes[at + 2..].first_chunk().expect("it was written");
-                (at + 6, u32::from_le_bytes(*length) as usize)
-            }
-            length => (at + 2, length.into()),
-        };
-        let end = start + usize::from(self.bytes[at]);
-        (start..end, end + value)
-    }
-
-    fn entry(&self, at: usize) -> (Entry<'_>, usize) {
-        let (key, end) = self.span(at);
-        ((&self.bytes[key.clone()], &self.bytes[key.end..end]), end)
-    }
-
-    fn key(&self, at: usize) -> &[u8] {
-        &self.bytes[self.span(at).0]
-    }
-
-    /// Where the entry of a key is, or else where it belongs.
-    fn find(&self, key: &[u8]) -> Result<usize, usize> {
-        match compare(self.key(self.last), key) {
-            Ordering::Less => return Err(self.bytes.len()),
-            Ordering::Equal => return Ok(self.last),
-            Ordering::Greater => {}
-        }
-        let mut at = 0;
-        loop {
-            let (its, end) = self.span(at);
-            match compare(&self.bytes[its], key) {
-                Ordering::Less => at = end,
-                Ordering::Equal => return Ok(at),
-                Ordering::Greater => return Err(at),
-            }
-        }
-    }
-
-    /// Where the last entry begins that begins before `end`; 0 if none does.
-    fn before(&self, end: usize) -> usize {
-        let (mut last, mut at) = (0, 0);
-        while at < end {
-            (last, at) = (at, self.span(at).1);
-        }
-        last
-    }
-
-    /// Replaces one entry, or the gap between two, by these bytes.
+    /// As [`Page::splice`]. An entry must be left.
     fn splice(&mut self, old: Range<usize>, new: [&[u8]; 3]) {
-        let (before, added) = (self.bytes.len(), new.iter().map(|it| it.len()).sum::<usize>());
-        let after = before + added - old.len();
-        if after > self.bytes.capacity() {
-            self.bytes.reserve_exact(after.next_multiple_of(STEP) - before);
+        let changes_first = old.start == 0;
+        Arc::make_mut(&mut self.page).splice(old, new);
+        if changes_first {
+            self.start = start_of(self.key(0));
         }
-        self.bytes.resize(after.max(before), 0);
-        self.bytes.copy_within(old.end..before, old.start + added);
-        self.bytes.truncate(after);
-        let mut at = old.start;
-        for bytes in new {
-            self.bytes[at..at + bytes.len()].copy_from_slice(bytes);
-            at += bytes.len();
-        }
-        if after < before && self.bytes.capacity() >= after + 2 * STEP {
-            self.bytes.shrink_to(after.next_multiple_of(STEP));
-        }
-        self.last = match (old.end == before, added) {
-            (false, _) => self.last + added - old.len(),
-            (true, 0) => self.before(after),
-            (true, _) => old.start,
-        };
     }
 }
 
-/// Keys are short and differ early. For those, a call of `memcmp` costs more than the loop.
-fn compare(one: &[u8], other: &[u8]) -> Ordering {
-    match one.iter().zip(other).find(|(one, other)| one != other) {
-        Some((one, other)) => one.cmp(other),
-        None => one.len().cmp(&other.len()),
+impl Deref for Slot {
+    type Target = Page;
+
+    fn deref(&self) -> &Page {
+        &self.page
     }
 }
 
@@ -136,13 +66,19 @@ impl Pages {
 
     /// The page in which a key is or belongs, with the result of [`Page::find`]. None if there is no page.
     fn find(&self, key: &[u8]) -> Option<(usize, Result<usize, usize>)> {
-        let begins_by = |page: &Arc<Page>| compare(page.key(0), key).is_le();
+        let start = start_of(key);
+        let begins_by =
+            |slot: &Slot| slot.start.cmp(&start).then_with(|| compare(slot.key(0), key)).is_le();
         let index = match self.pages.len() {
             0 => return None,
             1 => 0,
             count if begins_by(&self.pages[count - 1]) => count - 1,
             _ if !begins_by(&self.pages[1]) => 0,
-            _ => self.pages.partition_point(begins_by) - 1,
+            _ => {
+                let index = self.pages.partition_point(begins_by) - 1;
+                self.pages[index].prefetch();
+                index
+            }
         };
         Some((index, self.pages[index].find(key)))
     }
@@ -195,7 +131,7 @@ impl Pages {
         let is_new = old.is_empty();
         self.len += u64::from(is_new);
         let has_shrunk = length < old.len();
-        Arc::make_mut(&mut self.pages[index]).splice(old, entry);
+        self.pages[index].splice(old, entry);
         if has_shrunk {
             self.merge(index)
         } else {
@@ -213,10 +149,17 @@ impl Pages {
     fn begin_page(&mut self, length: usize) {
         let capacity =
             if self.pages.is_empty() { length.next_multiple_of(STEP) } else { length.max(PAGE) };
-        if let Some(full) = self.pages.back_mut().and_then(Arc::get_mut) {
+        if let Some(full) = self.pages.back_mut().and_then(|slot| Arc::get_mut(&mut slot.page)) {
             full.bytes.shrink_to_fit();
         }
-        self.pages.push_back(Arc::new(Page { bytes: Vec::with_capacity(capacity), last: 0 }));
+        if self.pages.is_empty() {
+            // Most tables never have a second page.
+            self.pages.reserve_exact(1);
+        }
+        self.pages.push_back(Slot {
+            start: (0, 0),
+            page: Arc::new(Page::of(Vec::with_capacity(capacity))),
+        });
     }
 
     /// Returns whether there was such an entry.
@@ -227,7 +170,7 @@ impl Pages {
         if end - at == self.pages[index].bytes.len() {
             self.remove_page(index);
         } else {
-            Arc::make_mut(&mut self.pages[index]).splice(at..end, [&[]; 3]);
+            self.pages[index].splice(at..end, [&[]; 3]);
             self.merge(index);
         }
         true
@@ -246,7 +189,7 @@ impl Pages {
         if page.bytes.len() > PAGE && page.last > 0 {
             let middle = page.span(page.before(page.bytes.len() / 2)).1.min(page.last);
             let (front, back) = page.bytes.split_at(middle);
-            let [front, back] = [front, back].map(|half| Arc::new(Page::of(half.to_vec())));
+            let [front, back] = [front, back].map(|half| Slot::of(Page::of(half.to_vec())));
             self.pages[index] = front;
             self.pages.insert(index + 1, back);
         }
@@ -262,9 +205,7 @@ impl Pages {
             front + 1 < self.pages.len() && length(*front) + length(front + 1) <= PAGE
         };
         if let Some(front) = index.checked_sub(1).filter(fit).or_else(|| Some(index).filter(fit)) {
-            let (one, other) = (&self.pages[front], &self.pages[front + 1]);
-            let bytes = [&one.bytes[..], &other.bytes].concat();
-            self.pages[front] = Arc::new(Page { bytes, last: one.bytes.len() + other.last });
+            self.pages[front] = Slot::of(self.pages[front].joined(&self.pages[front + 1]));
             self.remove_page(front + 1);
         }
     }
