@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 use std::hint::black_box;
 use std::ops::Range;
 
-/// A longer page is split, in bytes. Each search reads through one page, and each page costs about 100 bytes of its own.
+/// A longer page is split, in bytes. Each search reads through one page, and each page costs about 130 bytes of its own.
 pub(super) const PAGE: usize = 1_536;
 /// A page's memory grows and shrinks by this much, in bytes.
 pub(super) const STEP: usize = 64;

@@ -106,7 +106,7 @@ fn pages_stay_dense() {
     let rising = |pages: &mut Pages| {
         (0..20_000_u64).for_each(|id| assert!(pages.insert(&packed(&id), &[0; 40])))
     };
-    assert!(overhead(rising) <= 6);
+    assert!(overhead(rising) <= 7);
     let any = |pages: &mut Pages| {
         let mut random = Random::new(1);
         (0..20_000).for_each(|_| assert!(pages.insert(&packed(&random.next()), &[])));

@@ -19,7 +19,7 @@ const EXPIRY: usize = 13;
 const IN_GROUP: usize = 3;
 /// A group besides its name; a kept key besides twice its text; the notes of an item besides their texts. Likewise.
 const GROUP: usize = 42;
-const KEPT_KEY: usize = 14;
+const KEPT_KEY: usize = 22;
 const NOTES: usize = 15;
 /// What a leased record takes more than a row, without its texts.
 const LEASE: u64 = 380;

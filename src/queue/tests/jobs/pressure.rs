@@ -215,8 +215,12 @@ fn commits_do_not_move_the_last_tenth_into_a_large_queue() {
     let (mut queues, _) = full();
     push_hundred(&mut queues, "mail", PLAIN, 600).unwrap();
     let mut pass_on = |from: &str| {
-        let acks = take(&mut queues, from).unwrap().iter().map(|item| item.lease).collect();
-        let items = vec![Content::new(1, Vec::new(), &[7; 600]); 100];
+        // With many leases, `mail` would be large too.
+        let (names, extras) = (vec![from.into()], ReceiveExtras::default());
+        let taken =
+            call(&mut queues, JobOp::Receive { queues: names, most: 10, lease: None, extras });
+        let acks = taken.unwrap().handed_out().iter().map(|item| item.lease).collect();
+        let items = vec![Content::new(1, Vec::new(), &[7; 600]); 10];
         call(
             &mut queues,
             JobOp::Commit { acks, pushes: vec![Batch { queue: "hooks".into(), items }] },
