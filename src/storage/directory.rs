@@ -137,7 +137,7 @@ impl DataDirectory {
         &self.path
     }
 
-    /// The directory as a [`Disk`], for the log.
+    /// The directory as a [`super::Disk`], for the log.
     pub(crate) fn folder(&self) -> Folder {
         Folder::new(&self.path)
     }
