@@ -288,7 +288,7 @@ impl Run {
                 assert_eq!((again.duplicate, Some(again.result)), (true, expected.clone()));
             }
         }
-        let kind = format!("{expected:?}").replace("Some(Ok(Done(", "").replace("Some(Err(", "");
+        let kind = format!("{expected:?}").replace("Some(Ok(Job(", "").replace("Some(Err(", "");
         *self
             .seen
             .entry(kind.chars().take_while(char::is_ascii_alphabetic).collect())
@@ -350,7 +350,7 @@ impl Run {
             for operation in
                 [InternalOp::Raise { level: Level::RATES }, InternalOp::Limit { memory }]
             {
-                empty.apply(&Operation::new(operation, None));
+                empty.deliver(ORIGIN, &Operation::new(operation, None));
             }
         }
         for queue in queues() {
