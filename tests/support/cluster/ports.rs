@@ -7,7 +7,7 @@ use std::sync::Mutex;
 /// Ports that are free for TCP and UDP on the loopback, that no other test is given, and that no program gets that asks for
 /// any: a replica that is down has to find its ports again.
 pub(crate) fn free_ports(count: usize) -> Vec<u16> {
-    /// Below those that the system gives to whoever asks for any, and those that tests give to `ftqueue cluster`.
+    /// Below the ephemeral ports, and below the ports that tests give to `ftqueue cluster`.
     const RANGE: Range<u16> = 10_000..22_000;
     static NEXT: Mutex<Option<u16>> = Mutex::new(None);
     let mut next = NEXT.lock().unwrap();

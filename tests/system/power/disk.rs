@@ -51,8 +51,8 @@ impl Drop for Disk {
 
 /// Cuts the power of the file systems that are mounted here, one right after the other: what was not synced is gone.
 ///
-/// Whoever uses them is to be stopped before: a sync that is in progress meanwhile may succeed and have saved nothing, seen
-/// with Linux 6.18 in 12 cuts of 200. A power cut leaves nobody who would hear of that.
+/// Stop the processes that use them first. A sync that is in progress can succeed without saving anything: Linux 6.18 did
+/// that in 12 of 200 cuts. After a real power cut, no process would see that success.
 pub(crate) fn cut(roots: &[&Path]) {
     run(python("cut").args(roots)).unwrap();
 }

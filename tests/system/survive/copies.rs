@@ -68,8 +68,8 @@ fn fill(cluster: &Cluster, id: usize, queue: i64) {
     LongLog::open(cluster, id).append((0..ITEMS / PUSHES).map(|entries| entry(entries * PUSHES)));
 }
 
-/// Whoever copies is killed in the midst of it, and copies again. Then it is the one that is copied of: what the other one holds
-/// is copied then, without which there is no majority any more.
+/// A replica is killed during its copy, and copies again. Then it is the source of another replica's copy, and there is no
+/// majority without that replica.
 #[tokio::test]
 async fn who_copies_is_killed_and_then_who_is_copied_of() {
     let mut cluster = Cluster::start_with(SIZE, &SETTINGS).await;

@@ -161,7 +161,7 @@ fn change_last_whole_segment(data: &Path) -> Option<PathBuf> {
     Some(whole.clone())
 }
 
-/// Whoever meets damage in its own log while it runs rewrites all of it, and has lost nothing.
+/// A running replica that finds damage in its log rewrites the whole log, and loses nothing.
 #[tokio::test]
 async fn what_cannot_be_read_back_is_written_anew() {
     for size in [1, SIZE] {
