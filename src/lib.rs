@@ -11,6 +11,7 @@
 //! queue     the replicated state machine: operation in, answer out
 //! operation what callers ask and are answered, and its bytes
 //! storage   what survives a restart
+//! journal   what happened to each item, beside the replicated state
 //! ```
 //!
 //! `cli` has the commands, `client` calls a cluster from outside, `history` checks what a cluster answered. The table in
@@ -37,6 +38,8 @@ mod api;
 mod callers;
 #[cfg(feature = "server")]
 mod console;
+#[cfg(feature = "server")]
+mod journal;
 #[cfg(feature = "server")]
 mod metrics;
 #[cfg(feature = "server")]
@@ -85,10 +88,10 @@ mod types;
 mod test_tools;
 
 pub use client::{
-    Answered, CallError, Client, ClientOptions, Commit, Endpoint, InvalidEndpoint, Item, ItemState,
-    Job, Named, NewItem, NewJob, NewSchedule, Outcome, Page, Policy, Queue, QueueInfo,
-    QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
-    Trouble, Worker,
+    Answered, CallError, Change, Client, ClientOptions, Commit, Endpoint, Filter, InvalidEndpoint,
+    Item, ItemState, Job, KeyInfo, Named, NewItem, NewJob, NewSchedule, Outcome, Page, Policy,
+    Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release,
+    Remove, Schedule, Selection, Trouble, Worker,
 };
 pub use operation::{QueueId, RequestName};
 

@@ -43,6 +43,8 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("storage", &["codec", "entry", "config", "types"]),
     ("proto", &[]),
+    // Only its tests run the state machine.
+    ("journal", &["codec", "operation", "proto", "queue", "types"]),
     ("console", &[]),
     ("callers", &["operation", "queue"]),
     ("watched", &[]),
@@ -64,15 +66,17 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "proto",
             "counters",
             "callers",
+            "journal",
         ],
     ),
     ("monitor", &["runtime", "replica", "queue", "operation", "callers", "proto", "types"]),
-    ("metrics", &["runtime", "api", "monitor", "operation", "callers", "tls"]),
+    ("metrics", &["runtime", "api", "monitor", "journal", "operation", "queue", "callers", "tls"]),
     (
         "api",
         &[
             "console",
             "cron",
+            "journal",
             "monitor",
             "runtime",
             "replica",
@@ -94,6 +98,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         &[
             "api",
             "cron",
+            "journal",
             "metrics",
             "monitor",
             "runtime",

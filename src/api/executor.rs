@@ -29,6 +29,8 @@ pub(super) struct Call {
     /// How a receive waits for items.
     pub wait: Option<Wait>,
     pub request: Option<RequestName>,
+    /// The method that a denial names, if that is not the operation's own.
+    pub method: Option<&'static str>,
     pass: Option<Pass>,
 }
 
@@ -36,7 +38,7 @@ impl Call {
     /// What the headers of a request say.
     pub(super) fn of<T>(request: &Request<T>) -> Self {
         let pass = request.extensions().get().cloned();
-        Self { timeout: timeout_of(request), wait: None, request: None, pass }
+        Self { timeout: timeout_of(request), wait: None, request: None, method: None, pass }
     }
 }
 
@@ -64,12 +66,14 @@ impl Executor {
     /// # Errors
     /// If the caller lacks a right, the replica refuses, or the queues have no memory for it.
     pub(super) async fn execute(&self, call: Call, command: Command) -> Result<Executed, Failure> {
-        let Call { timeout, wait, request, pass } = call;
+        let Call { timeout, wait, request, method, pass } = call;
         if timeout.is_zero() {
             return Err(Failure::Refused(no_time()));
         }
         let mut operation = Operation::new(command, request);
-        let access_check = self.authorize(pass.as_ref(), &mut operation)?;
+        let access_check = self.authorize(pass.as_ref(), method, &mut operation)?;
+        let audited = pass.as_ref().filter(|_| audit::tells_result(&operation.command));
+        let audited = audited.map(|pass| (pass, operation.command.clone()));
         let deadline = access_check.as_ref().map(|_| Instant::now() + timeout);
         let answer = match (
             self.submit(operation, timeout, wait.clone(), access_check).await,
@@ -82,6 +86,14 @@ impl Executor {
             }
             (Err(stopped), _) => Err(Failure::Refused(stopped.unscreened())),
         };
+        if let (Some((pass, command)), Ok(executed)) = (audited, &answer) {
+            audit::executed(
+                pass.caller.as_deref().map(Caller::name),
+                pass.address,
+                &command,
+                executed,
+            );
+        }
         let failure = match answer {
             Ok(Executed {
                 sequence,
@@ -109,6 +121,7 @@ impl Executor {
     fn authorize(
         &self,
         pass: Option<&Pass>,
+        method: Option<&str>,
         operation: &mut Operation,
     ) -> Result<Option<AccessCheck>, Failure> {
         if !self.gate.asks_who() {
@@ -120,7 +133,9 @@ impl Executor {
         if let Some(caller) = &pass.caller {
             match needs.decide(caller) {
                 Decision::Allowed => {}
-                Decision::Denied(missing) => return Err(self.deny(pass, needs.call, missing)),
+                Decision::Denied(missing) => {
+                    return Err(self.deny(pass, method.unwrap_or(needs.call), missing));
+                }
                 Decision::LookUp => {
                     access_check =
                         Some(AccessCheck { caller: Arc::clone(caller), caught_up: false });

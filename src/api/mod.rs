@@ -103,7 +103,8 @@ pub(crate) async fn serve(
     let capacity = Capacity::of(settings.memory);
     let health = HealthServer::new(health::Health::new(replica.readiness()));
     let gate = security.gate.clone();
-    let monitor = MonitorServer::new(monitor::Service::new(monitor, security.clone(), &capacity));
+    let monitor = monitor::Service::new(monitor, replica.clone(), security.clone(), &capacity);
+    let monitor = MonitorServer::new(monitor);
     let admin = admin::Admin::new(replica.clone(), backups, settings.durability, security);
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());

@@ -91,6 +91,12 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
             }
             JobOp::Remove { queue, which: _ } => ("RemoveItems", Manage, name(queue)),
             JobOp::Retry { queue, ids: _ } => ("RetryItems", Manage, name(queue)),
+            JobOp::Change { queue, action: _, selection: _ } => {
+                ("ChangeItems", Manage, name(queue))
+            }
+            // A caller whose push was skipped can ask why.
+            JobOp::GetKey { queue, key: _ } => ("GetKey", Any, name(queue)),
+            JobOp::FreeKey { queue, key: _ } => ("FreeKey", Manage, name(queue)),
             JobOp::GetItem { queue, by: _ } => ("GetItem", Read, name(queue)),
             JobOp::SetSchedule { queue, schedule: _ } => {
                 also = Some((Push, name(queue)));

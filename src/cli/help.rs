@@ -5,7 +5,7 @@ use clap::{Command, Subcommand as _};
 /// The headings, each with its commands.
 const GROUPS: [(&str, &str); 7] = [
     ("Send jobs and work on them", "send schedule work receive ack release"),
-    ("Manage queues", "queues workers peek set pause resume retry purge delete"),
+    ("Manage queues", "queues workers peek events key set pause resume retry cancel purge delete"),
     ("Run a cluster", "cluster serve status health replicas"),
     ("Back up and recover", "backup restore inspect check-bodies recover"),
     ("Secure a cluster", "certs token callers"),

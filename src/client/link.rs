@@ -8,6 +8,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -51,6 +52,8 @@ struct Opened {
     /// What calls name as their authority: the endpoint, whichever of its addresses this is.
     origin: Uri,
     credentials: Contents,
+    /// Whether its replica has shown that it knows what release 0.4.0 added.
+    is_0_4: AtomicBool,
 }
 
 impl Link {
@@ -121,7 +124,11 @@ impl Link {
                 .map_err(|error| failed(&error))?;
             // The calls on the connection get the reason if it ends.
             drop(tokio::spawn(connection));
-            let opened = Arc::new(Opened { origin: endpoint.origin(scheme), credentials });
+            let opened = Arc::new(Opened {
+                origin: endpoint.origin(scheme),
+                credentials,
+                is_0_4: false.into(),
+            });
             Ok(Self { requests, opened })
         })
     }
@@ -129,6 +136,11 @@ impl Link {
     /// Whether calls can be made on it, as far as is known.
     pub(super) fn is_open(&self) -> bool {
         !self.requests.is_closed()
+    }
+
+    /// See [`Opened::is_0_4`].
+    pub(super) fn is_0_4(&self) -> &AtomicBool {
+        &self.opened.is_0_4
     }
 
     /// Whether the files of the credentials have changed since it was opened.

@@ -14,6 +14,8 @@ mod connection;
 mod credentials;
 mod endpoint;
 mod error;
+#[cfg(feature = "server")]
+mod everywhere;
 mod failure;
 mod host;
 mod learn;
@@ -61,8 +63,9 @@ pub(crate) use location::Location;
 pub use options::ClientOptions;
 pub(crate) use queues::push_request;
 pub use queues::{
-    Commit, Item, ItemState, Job, NewItem, NewJob, NewSchedule, Page, Policy, Queue, QueueInfo,
-    QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Schedule,
+    Change, Commit, Filter, Item, ItemState, Job, KeyInfo, NewItem, NewJob, NewSchedule, Page,
+    Policy, Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received,
+    Release, Remove, Schedule, Selection,
 };
 pub use worker::{Trouble, Worker};
 

@@ -8,7 +8,8 @@ use super::link::{Link, decode};
 use super::{Answered, Ask, CallError, Client, Failure};
 use crate::operation::RequestName;
 use crate::proto::{
-    ListQueueStatusesRequest, ListQueueStatusesResponse, ListWorkersRequest, ListWorkersResponse,
+    ListEventsRequest, ListEventsResponse, ListQueueStatusesRequest, ListQueueStatusesResponse,
+    ListWorkersRequest, ListWorkersResponse,
 };
 
 macro_rules! read {
@@ -35,6 +36,7 @@ macro_rules! read {
 }
 
 read!(ListQueueStatusesRequest, ListQueueStatusesResponse, "ListQueueStatuses");
+read!(ListEventsRequest, ListEventsResponse, "ListEvents");
 read!(ListWorkersRequest, ListWorkersResponse, "ListWorkers");
 
 impl Client {

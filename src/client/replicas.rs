@@ -48,7 +48,7 @@ impl Replicas {
         self.learned.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn all_hosts(&self) -> Vec<Arc<Host>> {
+    pub(super) fn all_hosts(&self) -> Vec<Arc<Host>> {
         self.hosts.iter().chain(self.learned().iter()).cloned().collect()
     }
 

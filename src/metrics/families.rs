@@ -8,11 +8,12 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;
 
 use super::format::Format;
-use super::queues::{of_events, of_events_by_queue, of_queues, whole};
+use super::queues::{of_events, of_events_by_queue, of_queues, of_times, whole};
 use super::security::of_security;
 use super::usage::of_usage;
 use super::writer::{Families, Histogram};
 use crate::api::{CallStats, Security};
+use crate::journal::QueueTimes;
 use crate::operation::Name;
 use crate::runtime::{
     Counters, Durability, ItemEvents, PeerReport, QueueStats, Readiness, Report, RingCounters,
@@ -25,6 +26,7 @@ pub(super) struct Scrape {
     pub(super) durability: Durability,
     pub(super) queues: QueueStats,
     pub(super) by_queue: Vec<(Name, ItemEvents)>,
+    pub(super) times: Vec<(Option<Name>, QueueTimes)>,
     pub(super) calls: CallStats,
     pub(super) security: Security,
     pub(super) now: SystemTime,
@@ -56,6 +58,7 @@ impl Collector for Scrape {
         of_usage(&self.report.service.usage, &mut families)?;
         of_events(&self.report.service.item_events, &mut families)?;
         of_events_by_queue(&self.by_queue, &mut families)?;
+        of_times(&self.times, &mut families)?;
         self.of_calls(&mut families)?;
         of_security(&self.security, &mut families)?;
         self.of_progress(&mut families)?;

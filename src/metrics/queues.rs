@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use super::writer::Families;
+use super::writer::{Families, Histogram};
+use crate::journal::{QueueTimes, Spread};
 use crate::operation::Name;
 use crate::runtime::{ItemEvents, QueueLength, QueueStats};
 use crate::text::shown;
@@ -43,11 +44,17 @@ pub(super) fn of_queues(
     )?;
     families.seconds("longest_held_item", "The longest time for which a worker has held an item that is still leased, across renewals; 0 if there is none. If \
          it rises, a job hangs. It can be too low after a restart", Duration::from_secs(stats.held.into()))?;
+    families.seconds(
+        "blocked_group_age",
+        "How long items have waited behind one of their group that has failed and waits for its retry; 0 if none do. See \
+         `ftqueue peek NAME --state delayed`, then `ftqueue retry --now` or `ftqueue cancel`",
+        stats.blocked_since.map_or(Duration::ZERO, |since| age(since, now)),
+    )?;
     let queues: Vec<_> =
         stats.named().map(|queue| (label(&queue.name.to_string()), queue)).collect();
     families.gauges(
         "queue_items",
-        "Items by queue and state, of the first 100 queues by each of: items, dead items, waiting time, holding time",
+        "Items by queue and state, of the first 100 queues by each of: items, dead items, waiting time, holding time, blocked time",
         queues.iter().flat_map(|(name, queue)| {
             by_state(&queue.items)
                 .map(move |(state, count)| ([("queue", name.as_str()), ("state", state)], count))
@@ -58,6 +65,16 @@ pub(super) fn of_queues(
         "ftqueue_longest_held_item_seconds by queue, of the queues in ftqueue_queue_items",
         queues.iter().map(|(name, queue)| {
             ([("queue", name.as_str())], Duration::from_secs(queue.held.into()))
+        }),
+    )?;
+    families.seconds_of_each(
+        "queue_blocked_group_age",
+        "ftqueue_blocked_group_age_seconds by queue, of the queues in ftqueue_queue_items",
+        queues.iter().map(|(name, queue)| {
+            (
+                [("queue", name.as_str())],
+                queue.blocked_since.map_or(Duration::ZERO, |it| age(it, now)),
+            )
         }),
     )?;
     families.seconds_of_each(
@@ -102,7 +119,7 @@ pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt
         "Leases that ended by themselves: a worker died, hung, or did not renew in time. Others get these items",
         leases_ended,
     )?;
-    let help = "Items that became dead: their last attempt failed, or their worker gave them up";
+    let help = "Items that became dead: their last attempt failed, their worker gave them up, or they were cancelled";
     families.counter("items_died", help, died)
 }
 
@@ -130,6 +147,35 @@ pub(super) fn of_events_by_queue(
             ];
             counts.map(|(event, count)| ([("queue", name.as_str()), ("event", event)], count))
         }),
+    )
+}
+
+/// Writes how long jobs wait and run. None stands for all queues that are not named.
+pub(super) fn of_times(
+    queues: &[(Option<Name>, QueueTimes)],
+    families: &mut Families<'_>,
+) -> fmt::Result {
+    let named =
+        |name: &Option<Name>| name.as_ref().map(|it| label(&it.to_string())).unwrap_or_default();
+    let queues: Vec<_> = queues.iter().map(|(name, times)| (named(name), times)).collect();
+    let histogram = |spread: &Spread| {
+        let buckets = spread.buckets();
+        Histogram {
+            count: buckets.iter().map(|(_, count)| count).sum(),
+            sum: spread.sum(),
+            buckets,
+        }
+    };
+    families.histograms(
+        "job_wait",
+        "How long jobs waited for their first worker after they were due. Up to 100 queues have their own label, and the \
+         others the empty one. Each replica that keeps a journal counts all jobs: use max over replicas, not sum",
+        queues.iter().map(|(name, times)| ([("queue", name.as_str())], histogram(&times.waited))),
+    )?;
+    families.histograms(
+        "job_run",
+        "How long attempts took, from the hand-out to the ack or the failure. Labels as in ftqueue_job_wait_seconds",
+        queues.iter().map(|(name, times)| ([("queue", name.as_str())], histogram(&times.ran))),
     )
 }
 

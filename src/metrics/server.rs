@@ -21,6 +21,9 @@ use super::families::Scrape;
 use super::format::Format;
 use crate::api::{Denial, Observers, Origin, Purpose, Security};
 use crate::callers::Right;
+use crate::journal::QueueTimes;
+use crate::operation::{Name, QueueId};
+use crate::queue::{Lookup, Queues};
 use crate::runtime::{Durability, Handle, QueueStats, Refusal};
 use crate::tls::Protocol;
 
@@ -70,14 +73,29 @@ impl Source {
         Ok(stats)
     }
 
+    /// How long jobs wait and run, by the names of their queues. Deleted queues are left out.
+    async fn times(&self) -> Result<Vec<(Option<Name>, QueueTimes)>, Refusal> {
+        let all = self.replica.journal.timings();
+        let read = move |queues: &Queues| {
+            let named = |(id, times): (Option<QueueId>, _)| match id.map(|id| queues.look_up_id(id))
+            {
+                Some(Lookup::Queue(name)) => Some((Some(name.clone()), times)),
+                Some(Lookup::Gone | Lookup::NotYet) => None,
+                None => Some((None, times)),
+            };
+            all.into_iter().filter_map(named).collect()
+        };
+        self.replica.read(read).await
+    }
+
     async fn scrape(&self) -> Result<Scrape, Refusal> {
-        let queues = self.queues().await?;
+        let (queues, times) = (self.queues().await?, self.times().await?);
         let by_queue = self.observers.monitor.look().await?.counters();
         let (report, counters) = self.replica.report_and_counters().await?;
         let (durability, calls, now) =
             (self.durability, self.observers.calls.clone(), SystemTime::now());
         let security = self.security.clone();
-        Ok(Scrape { report, counters, durability, queues, by_queue, calls, security, now })
+        Ok(Scrape { report, counters, durability, queues, by_queue, times, calls, security, now })
     }
 }
 

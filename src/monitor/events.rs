@@ -35,6 +35,15 @@ impl Events {
         self.queues.push_front((queue.clone(), event));
     }
 
+    /// The same for something that began at this time. If that already has an event, its text is replaced.
+    pub(super) fn since(&mut self, queue: &Name, kind: &str, time_ms: u64, text: &str) {
+        self.queues.retain(|(of, it)| (of, &*it.kind, it.time_ms) != (queue, kind, time_ms));
+        let place = self.queues.partition_point(|(_, it)| it.time_ms > time_ms);
+        let event = Event { queue: queue.to_string(), time_ms, ..event(kind, text) };
+        self.queues.insert(place, (queue.clone(), event));
+        self.queues.truncate(OF_QUEUES);
+    }
+
     /// The last events of the queues that are `wanted`.
     pub(super) fn about(&self, wanted: impl Fn(&Name) -> bool) -> Vec<Event> {
         let events = self.queues.iter().filter(|(queue, _)| wanted(queue));

@@ -12,12 +12,16 @@
 //! holder     which queue holds the memory or the disk
 //! diagnosis  what is wrong with the cluster, for the page and `ftqueue status`
 //! events     what happened lately
+//! bursts     deaths and ended leases, as few such events
+//! deaths     dead items by their errors
 //! status     a queue's status, and why it does not move
 //! viewer     what a caller may see
 //! overview, report, workers   the answers
 //! ```
 
 mod askers;
+mod bursts;
+mod deaths;
 pub(crate) mod diagnosis;
 mod events;
 mod history;

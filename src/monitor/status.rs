@@ -6,8 +6,9 @@ use super::history::{milliseconds, wall_clock};
 use super::tracks::Obstacle;
 use super::viewer::Viewer;
 use super::watch::Watch;
+use crate::callers::Right;
 use crate::operation::Name;
-use crate::proto::{ListQueueStatusesResponse, QueueStatus};
+use crate::proto::{BlockedGroup, ListQueueStatusesResponse, QueueStatus};
 use crate::queue::{Hindrance, QueueFacts, Queues};
 use crate::runtime::Refusal;
 
@@ -134,6 +135,15 @@ impl Watch {
                 || reaches(facts.summary.bytes, settings.max_bytes),
             trend: Vec::new(),
             may: Some(viewer.rights_on(name)),
+            blocked_group: facts.blocked_group.as_ref().map(|it| BlockedGroup {
+                group: if viewer.has(Right::Read, name) {
+                    it.name.to_string()
+                } else {
+                    String::new()
+                },
+                item_id: it.blocker,
+                oldest_ms: wall_clock().saturating_sub(it.waits_since),
+            }),
         }
     }
 

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use super::bursts::Bursts;
 use super::events::Events;
-use super::history::{History, Point};
+use super::history::{History, Point, wall_clock};
 use super::traffic::Traffic;
 use crate::operation::Name;
 use crate::operation::work::State;
@@ -13,8 +14,6 @@ use crate::queue::{Activity, ItemEvents, QueueFacts};
 
 /// How many queues have a track.
 pub(super) const MOST_TRACKS: usize = 1_000;
-/// While items keep dying or leases keep ending, a queue has an event for that once in this time.
-const RETOLD_AFTER: Duration = Duration::from_secs(300);
 /// What a step leaves of a queue's weight: it halves in about 6 minutes.
 const DECAY: f64 = 0.98;
 
@@ -45,20 +44,8 @@ pub(super) struct Track {
     /// What the events have said so far.
     is_paused: bool,
     has_no_worker: bool,
-    died: Told,
-    leases_ended: Told,
-}
-
-/// How far a count was told, and when.
-#[derive(Default)]
-struct Told(u64, Option<Instant>);
-
-impl Told {
-    /// How much the count has grown, if it is time to tell that.
-    fn news(&mut self, count: u64) -> Option<u64> {
-        let is_time = count > self.0 && self.1.is_none_or(|told| told.elapsed() >= RETOLD_AFTER);
-        is_time.then(|| count - std::mem::replace(self, Self(count, Some(Instant::now()))).0)
-    }
+    died: Bursts,
+    leases_ended: Bursts,
 }
 
 impl Tracks {
@@ -87,10 +74,13 @@ impl Tracks {
     }
 
     pub(super) fn add(&mut self, activity: &Activity, now: Instant) {
+        let time = wall_clock();
         for (name, events) in &activity.queues {
             if self.0.len() < MOST_TRACKS || self.0.contains_key(name) {
                 let track = self.0.entry(name.clone()).or_default();
                 track.total.add(*events);
+                track.died.add(events.died, time);
+                track.leases_ended.add(events.leases_ended, time);
                 track.asked = (events.done > 0).then_some(now).or(track.asked);
             }
         }
@@ -163,20 +153,17 @@ impl Track {
             }
             _ => {}
         }
-        match self.died.news(self.total.died) {
-            Some(1) => tell("items_died", "1 item became dead"),
-            Some(count) => tell("items_died", &format!("{count} items became dead")),
-            None => {}
+        let name = &facts.summary.name;
+        if let Some((time, count)) = self.died.end_step() {
+            let items = if count == 1 { "item" } else { "items" };
+            events.since(name, "items_died", time, &format!("{count} {items} became dead"));
         }
-        match self.leases_ended.news(self.total.leases_ended) {
-            Some(1) => tell("leases_ended", "1 lease ended: its worker died, hung or was too slow"),
-            Some(count) => {
-                tell(
-                    "leases_ended",
-                    &format!("{count} leases ended: workers died, hung or were too slow"),
-                );
-            }
-            None => {}
+        if let Some((time, count)) = self.leases_ended.end_step() {
+            let text = match count {
+                1 => "1 lease ended: its worker died, hung or was too slow".to_owned(),
+                _ => format!("{count} leases ended: workers died, hung or were too slow"),
+            };
+            events.since(name, "leases_ended", time, &text);
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::askers::Askers;
+use super::deaths::RecentDeaths;
 use super::events::Events;
 use super::history::{History, Point, Slowest};
 use super::replicas::Replicas;
@@ -25,6 +26,7 @@ pub(crate) struct Watch {
     pub(super) tracks: Tracks,
     pub(super) replicas: Replicas,
     pub(super) events: Events,
+    pub(super) deaths: RecentDeaths,
     /// The queues that lead by some measure, and until when that counts.
     pub(super) leaders: Option<(Vec<Name>, Instant)>,
     slowest: Slowest,
@@ -45,6 +47,7 @@ impl Watch {
             tracks: Tracks::default(),
             replicas: Replicas::default(),
             events: Events::default(),
+            deaths: RecentDeaths::default(),
             leaders: None,
             slowest,
             step,

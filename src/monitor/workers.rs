@@ -20,34 +20,43 @@ const QUEUES: usize = 16;
 /// How many items it has: of each worker, and in all besides each worker's first.
 const ITEMS: (usize, usize) = (10, 1_000);
 
+#[derive(Default)]
+struct Worker {
+    status: WorkerStatus,
+    queues: BTreeSet<Name>,
+    /// By their leases. Those rise with each hand-out, so the items that are held longest come first.
+    items: BTreeMap<u64, HeldItem>,
+}
+
 /// The answer so far.
 #[derive(Default)]
 struct Table {
-    workers: BTreeMap<Arc<str>, (WorkerStatus, BTreeSet<Name>)>,
+    workers: BTreeMap<Arc<str>, Worker>,
     items: usize,
     is_partial: bool,
 }
 
 impl Table {
     /// A worker of this queue, if there is room for it.
-    fn worker(&mut self, name: &Arc<str>, queue: &Name) -> Option<&mut WorkerStatus> {
+    fn worker(&mut self, name: &Arc<str>, queue: &Name) -> Option<&mut Worker> {
         if self.workers.len() == WORKERS && !self.workers.contains_key(name) {
             self.is_partial = true;
             return None;
         }
-        let (worker, queues) = self.workers.entry(Arc::clone(name)).or_default();
-        queues.extend((queues.len() < QUEUES).then(|| queue.clone()));
+        let worker = self.workers.entry(Arc::clone(name)).or_default();
+        worker.queues.extend((worker.queues.len() < QUEUES).then(|| queue.clone()));
         Some(worker)
     }
 
-    fn add(&mut self, Holding { queue, id, worker, seconds, attempts }: Holding) {
+    fn add(&mut self, Holding { queue, id, lease, worker, seconds, attempts }: Holding) {
         let most = if self.items < ITEMS.1 { ITEMS.0 } else { 1 };
         let Some(worker) = self.worker(&worker, &queue) else { return };
-        worker.leased += 1;
-        if worker.items.len() < most {
-            let held_ms = u64::from(seconds) * 1_000;
-            worker.items.push(HeldItem { queue: queue.to_string(), id, held_ms, attempts });
-            self.items += 1;
+        let (held_ms, has_capacity) = (u64::from(seconds) * 1_000, worker.items.len() < most);
+        worker.status.leased += 1;
+        worker.items.insert(lease, HeldItem { queue: queue.to_string(), id, held_ms, attempts });
+        match has_capacity {
+            true => self.items += 1,
+            false => drop(worker.items.pop_last()),
         }
     }
 }
@@ -64,8 +73,7 @@ impl Watch {
     ) -> Result<ListWorkersResponse, Refusal> {
         let wanted =
             |queue: &Name| only.is_none_or(|it| it == queue) && viewer.has(Right::Read, queue);
-        // Leases rise with each hand-out, so the items that are held longest come first.
-        let (mut table, mut next) = (Table::default(), Some(0));
+        let (mut table, mut next) = (Table::default(), Some((0, 0)));
         for _ in 0..LEASES.1 / LEASES.0 {
             let Some(after) = next else { break };
             let holdings;
@@ -74,15 +82,16 @@ impl Watch {
             holdings.into_iter().filter(|it| wanted(&it.queue)).for_each(|it| table.add(it));
         }
         for (queue, name, asked) in self.askers.all().filter(|(queue, ..)| wanted(queue)) {
-            if let Some(worker) = table.worker(name, queue) {
+            if let Some(Worker { status: worker, .. }) = table.worker(name, queue) {
                 let ago = milliseconds(asked.elapsed());
                 worker.asked_ms = Some(worker.asked_ms.map_or(ago, |other| other.min(ago)));
             }
         }
-        let named = |(name, (worker, queues)): (Arc<str>, (_, BTreeSet<Name>))| WorkerStatus {
+        let named = |(name, Worker { status, queues, items }): (Arc<str>, Worker)| WorkerStatus {
             name: name.to_string(),
             queues: queues.iter().map(Name::to_string).collect(),
-            ..worker
+            items: items.into_values().collect(),
+            ..status
         };
         Ok(ListWorkersResponse {
             time_ms: wall_clock(),

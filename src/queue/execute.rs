@@ -58,7 +58,7 @@ impl Queues {
         }
     }
 
-    /// An `Action` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
+    /// An `IntegerOp` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
     fn execute(&mut self, command: &Command) -> Executed {
         let result = match command {
             Command::Integer(action) => self.act(*action).map(Reply::Integer),
@@ -102,6 +102,11 @@ impl Queues {
             }
             JobOp::Remove { queue, which } => self.remove(queue, which),
             JobOp::Retry { queue, ids } => self.retry(queue, ids),
+            JobOp::Change { queue, action, selection } => {
+                self.change_items(queue, *action, selection)
+            }
+            JobOp::GetKey { queue, key } => self.get_key(queue, key),
+            JobOp::FreeKey { queue, key } => self.free_key(queue, key),
             JobOp::GetItem { queue, by } => self.get_item(queue, by),
             JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
             JobOp::DeleteSchedule { queue, name } => Ok(self.delete_schedule(queue, name)),

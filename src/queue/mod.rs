@@ -29,6 +29,8 @@ use observe::activity::Noted;
 pub(crate) use observe::activity::{Activity, MOST_ACTIVE};
 pub(crate) use observe::facts::{Hindrance, Holding, QueueFacts};
 pub(crate) use observe::lookup::{Lookup, Pattern};
+use observe::recorder::Recorder;
+pub(crate) use observe::recorder::Recording;
 use operations::schedules::Schedules;
 pub(crate) use operations::uploads::check_of;
 pub(crate) use parts::{MAX_STATE_PART, body_part};
@@ -136,6 +138,8 @@ pub struct Queues {
     events: ItemEvents,
     /// The same by queue, once the monitor has asked. No part of the state.
     noted: Option<Noted>,
+    /// The same item by item, once the journal has asked. No part of the state.
+    recorder: Recorder,
     /// The slots of rates that the last call took. No part of the state.
     taken: Vec<Taken>,
     /// How many of all items are ready, leased, delayed and dead.
@@ -181,6 +185,7 @@ impl Queues {
             woken: None,
             events: ItemEvents::default(),
             noted: None,
+            recorder: Recorder::default(),
             taken: Vec::new(),
             by_state: [0; 4],
             announced: [0; 4],
@@ -207,6 +212,7 @@ impl Queues {
             requests: self.requests.clone(),
             woken: None,
             noted: None,
+            recorder: Recorder::default(),
             taken: Vec::new(),
             ..*self
         }
@@ -313,6 +319,10 @@ impl Queues {
             Name::Label(label) => self.labels.get(label).copied(),
             Name::Text(text) => self.names.get(text).copied(),
         }
+    }
+
+    fn named(&self, name: &Name) -> Option<&StoredQueue> {
+        self.queues.get(&self.id_of(name)?)
     }
 
     /// The queue of a name, made if there is none.

@@ -1,8 +1,10 @@
 //! How large a replica's disk is, and how much of it is free.
 
 use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::shared::Shared;
+use crate::journal;
 use crate::storage::{BODIES, COPY, Disk as _, Folder};
 
 impl Shared {
@@ -17,11 +19,16 @@ impl Shared {
     fn used(&self) -> u64 {
         let length = |folder: Folder| -> u64 {
             let names = folder.list().unwrap_or_default();
-            let files = names.iter().filter(|name| ![BODIES, COPY].contains(&name.as_str()));
+            let files = names
+                .iter()
+                .filter(|name| ![BODIES, COPY, journal::FOLDER].contains(&name.as_str()));
             files.filter_map(|name| folder.length(name).ok()).sum()
         };
         let copy = Folder::inside(&self.directory, COPY);
-        length(self.log()) + length(copy) + self.files.bytes_on_disk()
+        length(self.log())
+            + length(copy)
+            + self.files.bytes_on_disk()
+            + self.journal_size.load(Relaxed)
     }
 }
 

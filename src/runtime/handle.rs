@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::counters::Counters;
+use super::journaling::Journaling;
 use super::shared::Shared;
 use crate::callers::{AccessCheck, Blocked};
 use crate::operation::{Executed, Operation};
@@ -135,6 +136,7 @@ pub(crate) struct Handle {
     readiness: watch::Receiver<Readiness>,
     pub(super) departures: Departures,
     pub(super) shared: Shared,
+    pub(crate) journal: Journaling,
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -151,6 +153,7 @@ impl Handle {
             readiness,
             departures: Departures::default(),
             shared: Shared::default(),
+            journal: Journaling::default(),
             turn: Arc::default(),
         }
     }

@@ -20,6 +20,7 @@ mod event_loop;
 mod exit_reason;
 mod handle;
 mod incarnation;
+mod journaling;
 mod links;
 mod log_store;
 mod offload;
@@ -49,6 +50,7 @@ pub(crate) use handle::Submission;
 pub(crate) use handle::{Handle, Stopped, Wait, WaitsSince};
 pub(crate) use incarnation::NextIncarnation;
 use incarnation::{Recipe, Running};
+use journaling::Journaling;
 use links::Links;
 use peers::Peers;
 use service_log::ServiceLog;
@@ -67,9 +69,9 @@ pub(crate) use crate::replica::{
 pub(crate) use crate::service::Usage;
 
 use crate::config::Config;
-use crate::storage;
 use crate::types::{Incarnation, ReplicaId};
 use crate::wire::ClusterKey;
+use crate::{journal, storage};
 
 /// What a replica needs to start.
 pub(crate) struct Start {
@@ -83,6 +85,8 @@ pub(crate) struct Start {
     pub directory: PathBuf,
     /// How many bytes that directory may take, if that is less than the file system says.
     pub disk_quota: Option<u64>,
+    /// What is kept of the items' events.
+    pub journal: journal::Settings,
     /// Why the directory's contents cannot be trusted, if they cannot.
     pub distrusted: Option<storage::Error>,
     /// A hash of the log's owner: cluster and replica.
@@ -141,6 +145,7 @@ pub(crate) async fn start(
         next_incarnation,
         directory,
         disk_quota,
+        journal,
         distrusted,
         owner,
         segment_length,
@@ -193,7 +198,8 @@ pub(crate) async fn start(
     let (readiness, watched) =
         watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
     let mut handle = Handle::new(submit, ask, watched);
-    handle.shared = shared.clone();
+    let journal = Journaling::start(&shared, journal, recipe.config.memory)?;
+    (handle.shared, handle.journal) = (shared.clone(), journal.clone());
     let event_loop = EventLoop {
         peers: Peers::new(others, socket.family(), clock.now()),
         links: Links::new(socket.local().ip()),
@@ -205,6 +211,7 @@ pub(crate) async fn start(
         recipe,
         next_incarnation,
         shared,
+        journal,
         space: None,
         durable: 0,
         full: false,

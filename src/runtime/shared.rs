@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::Duration;
 
@@ -25,6 +25,8 @@ pub(super) struct Shared {
     pub(super) directory: PathBuf,
     /// How many bytes that directory may take, if the file system does not tell.
     pub(super) quota: Option<u64>,
+    /// How many of them the journal takes.
+    pub(super) journal_size: Arc<AtomicU64>,
     spill_limits: SpillLimits,
     folding: Arc<Mutex<()>>,
     /// How many answers wait for space.

@@ -33,6 +33,7 @@ impl Message {
         if operations.iter().any(|operation| operation.level() > service.config.level) {
             return Err(Malformed("an operation's tag is unknown"));
         }
+        service.state.queues.begin_entry(seq.0);
         service.plant_in_delivery(seq, name, &mut operations);
         let is_own = name.member() == service.me;
         let calls = if is_own { service.calls.delivered(name.local) } else { Vec::new() };
@@ -88,6 +89,7 @@ impl Service {
             }
         }
         if message.is_done() {
+            self.state.queues.end_entry();
             self.note_executed(message);
         }
         self.state.queues.steps() - before

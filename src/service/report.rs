@@ -1,10 +1,13 @@
 //! What the runtime asks of the service directly, bypassing the protocol.
 
+use std::ops::Range;
+
 use super::Service;
 use super::cluster::Cluster;
 use super::space::usage::Usage;
-use crate::queue::{Activity, Holder, ItemEvents, Queues};
-use crate::types::Instant;
+use crate::operation::work::job_event::Position;
+use crate::queue::{Activity, Holder, ItemEvents, Queues, Recording};
+use crate::types::{Instant, Seq};
 
 /// What the service says of itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -58,6 +61,21 @@ impl Service {
     /// What happened in the queues since this was asked last.
     pub(crate) fn take_activity(&mut self) -> Activity {
         self.state.queues.take_activity()
+    }
+
+    /// See [`Queues::drain_events`].
+    pub(crate) fn drain_events(
+        &mut self,
+        recording: Recording,
+        delivered_through: Seq,
+        take: impl FnOnce(Range<Position>, &[u8]),
+    ) {
+        self.state.queues.drain_events(recording, delivered_through.0, take);
+    }
+
+    /// How much of the disk must stay free, in bytes.
+    pub(crate) fn disk_reserve(&self) -> u64 {
+        self.reserve()
     }
 
     /// Sets whether earlier answers still wait for their callers. Further answers then carry only stubs, since no bound

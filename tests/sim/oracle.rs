@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ftqueue::testing::work::{
-    Batch, By, Content, ItemOptions, JobOp, JobReply, Occurrence, ReceiveExtras, Released,
-    Schedule, SettingChanges, State, Which,
+    Batch, By, Content, ItemAction, ItemOptions, JobOp, JobReply, Occurrence, ReceiveExtras,
+    Released, Schedule, Selection, SettingChanges, State, Which,
 };
 use ftqueue::testing::{
     Command, Incarnation, IntegerOp, InternalOp, Level, Limits, Member, Name, Operation, Queues,
@@ -75,6 +75,7 @@ impl Run {
             priority: self.maybe(priority, &[-9, -1, 1, 9]),
             key: self.maybe(key, &["k", "l", "m", "n", "o"]).map(Arc::from),
             ttl: self.maybe(ttl, &[1, 200, 900]),
+            replace: self.maybe(key, &[true]).filter(|_| self.unbroken.level() >= Level::RATES),
         };
         let headers = self.maybe(200, &[("kind", "x")]).into_iter().collect();
         Content::with_options(
@@ -124,7 +125,8 @@ impl Run {
         let (queue, key) = (self.queue(), self.random.pick(&["k", "l"]).into());
         let (id, lease) =
             (self.random.below(self.leases.len() as u64 + 5), self.maybe(700, &[1, 2]));
-        let work = match self.random.below(100) {
+        let work = match self.random.below(110) {
+            100.. if self.unbroken.level() >= Level::RATES => self.intervention(queue, key),
             0..12 => JobOp::Push { queue, items: self.batch().items },
             12..20 => JobOp::Commit {
                 acks: self.leases(0),
@@ -203,6 +205,30 @@ impl Run {
             _ => return self.internal().into(),
         };
         work.into()
+    }
+
+    /// What an operator does in an incident.
+    fn intervention(&mut self, queue: Box<str>, key: Box<str>) -> JobOp {
+        use ItemAction::{Cancel, Remove, Retry, RetryNow};
+        let list = JobOp::ListItems { queue: queue.clone(), state: None, after: 0, most: 1_000 };
+        let Some(JobReply::Items(items, _)) = self.execute(list.into()) else {
+            return JobOp::GetKey { queue, key };
+        };
+        let known: Vec<u64> = items.iter().map(|item| item.id).chain([0]).collect();
+        let selection = Selection {
+            ids: (0..=self.random.below(4)).map(|_| self.random.pick(&known)).collect(),
+            states: (0..self.random.below(3)).map(|_| self.random.pick(&STATES)).collect(),
+            before_lease: self.leases(0).first().copied().unwrap_or(0),
+        };
+        match self.random.below(10) {
+            0..2 => JobOp::GetKey { queue, key },
+            2 => JobOp::FreeKey { queue, key },
+            _ => JobOp::Change {
+                queue,
+                action: self.random.pick(&[Retry, RetryNow, RetryNow, Cancel, Cancel, Remove]),
+                selection,
+            },
+        }
     }
 
     fn occurrence(&mut self) -> Occurrence {
@@ -384,6 +410,7 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         "Stored",
         "Exchanged",
         "Schedules",
+        "Key",
         "QueueAtLimit",
         "LeaseLost",
         "ItemNotFound",

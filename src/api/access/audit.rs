@@ -9,8 +9,9 @@ use tracing::field::display;
 use tracing::{info, warn};
 
 use super::denial::Denial;
-use crate::callers::Caller;
-use crate::operation::QueueId;
+use crate::callers::{Caller, needs};
+use crate::operation::work::{JobOp, JobReply, Which};
+use crate::operation::{Command, Executed, QueueId, Reply};
 use crate::text::beginning;
 use crate::types::ReplicaId;
 
@@ -97,6 +98,49 @@ pub(in crate::api) fn requested(
     (queue, queue_id): (Option<&str>, Option<QueueId>),
 ) {
     info!(target: TARGET, caller, %address, call, queue, queue_id, "audit: requested");
+}
+
+/// Whether a call changes items by an operator's will, so that [`executed`] has a line for it.
+pub(in crate::api) fn tells_result(command: &Command) -> bool {
+    let Command::Job(work) = command else { return false };
+    matches!(**work, JobOp::Remove { .. } | JobOp::Retry { .. } | JobOp::Change { .. })
+}
+
+/// Logs how many items such a call has changed, and which it named.
+pub(in crate::api) fn executed(
+    caller: Option<&str>,
+    address: SocketAddr,
+    command: &Command,
+    Executed { sequence, result, .. }: &Executed,
+) {
+    let (Command::Job(work), Ok(Reply::Job(JobReply::Changed(count)))) = (command, result) else {
+        return;
+    };
+    let (mut action, mut state) = (None, None);
+    let ids = match &**work {
+        JobOp::Remove { which: Which::Ids(ids), .. } | JobOp::Retry { ids, .. } => &ids[..],
+        JobOp::Change { action: its, selection, .. } => {
+            action = Some(its.name());
+            &selection.ids
+        }
+        JobOp::Remove { which: Which::State(its), .. } => {
+            state = Some(its.name());
+            &[]
+        }
+        _ => &[],
+    };
+    let (needs, ids) = (needs(command), (!ids.is_empty()).then(|| as_runs(ids)));
+    let (call, queue) = (needs.call, needs.queue());
+    info!(target: TARGET, caller, %address, call, queue, action, state, ids, count, sequence, "audit: executed");
+}
+
+/// Such as `3,7-9`.
+fn as_runs(ids: &[u64]) -> String {
+    let runs = ids.chunk_by(|id, next| id.checked_add(1) == Some(*next)).map(|run| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => run[0].to_string(),
+    });
+    runs.collect::<Vec<_>>().join(",")
 }
 
 /// Logs a list of replicas that the cluster has accepted.

@@ -8,7 +8,7 @@ use crate::api::request::Violation;
 use crate::operation::work::limits::{MAX_HEADERS, MAX_ITEMS};
 
 /// Twice as many as a valid push can have: each item with its body, options and headers.
-const MAX_FIELDS: usize = 2 * MAX_ITEMS * (8 + MAX_HEADERS);
+const MAX_FIELDS: usize = 2 * MAX_ITEMS * (9 + MAX_HEADERS);
 /// The tag of `PushRequest.items`, `CommitRequest.pushes` and `Batch.items`: field 2, with a length.
 const ITEMS: u64 = 2 << 3 | 2;
 /// The tag of `CommitRequest.acks`, packed.

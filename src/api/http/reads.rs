@@ -16,10 +16,11 @@ use super::request::malformed;
 use crate::api::errors::Failure;
 
 /// Each path, and the method behind it. The query has the fields of its request.
-pub(super) const READS: [(&str, &str); 3] = [
+pub(super) const READS: [(&str, &str); 4] = [
     ("/status.json", "/ftqueue.v1.Monitor/GetOverview"),
     ("/queue.json", "/ftqueue.v1.Monitor/GetQueueReport"),
     ("/workers.json", "/ftqueue.v1.Monitor/ListWorkers"),
+    ("/events.json", "/ftqueue.v1.Monitor/ListEvents"),
 ];
 
 pub(super) async fn read(
@@ -40,17 +41,25 @@ pub(super) async fn read(
     bridge.pass(head, message, Format::Json(options)).await
 }
 
-/// A query as a JSON object. Protobuf's JSON takes numbers as strings too.
+/// A query as a JSON object. Protobuf's JSON takes numbers as strings too, but no truth values. `headers.NAME` is an entry of
+/// that map.
 fn fields(query: &str) -> Result<Value, Failure> {
     let decoded = |text: &str| {
         percent_decode_str(&text.replace('+', " ")).decode_utf8().map(String::from).ok()
     };
-    let mut fields = Map::new();
+    let (mut fields, mut headers) = (Map::new(), Map::new());
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         let wrong = || malformed(&format_args!("{name} must be UTF-8, such as caf%C3%A9"));
         let (name, value) = decoded(name).zip(decoded(value)).ok_or_else(wrong)?;
-        fields.insert(name, value.into());
+        match (name.strip_prefix("headers."), value.parse::<bool>()) {
+            (Some(header), _) => drop(headers.insert(header.to_owned(), value.into())),
+            (None, Ok(truth)) if name == "oldest_first" => drop(fields.insert(name, truth.into())),
+            (None, _) => drop(fields.insert(name, value.into())),
+        }
+    }
+    if !headers.is_empty() {
+        fields.insert("headers".to_owned(), headers.into());
     }
     Ok(fields.into())
 }

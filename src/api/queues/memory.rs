@@ -102,6 +102,11 @@ impl<'a> Reservation<'a> {
         self.take(longest, false).await.map(|()| self.left())
     }
 
+    /// The same for a page of ids.
+    pub(super) async fn for_ids(&mut self, most: usize) -> Result<Duration, Failure> {
+        self.take(most * size_of::<u64>(), false).await.map(|()| self.left())
+    }
+
     /// The same for a page of schedules. Half the size of a schedule's item is plenty for its other texts.
     pub(super) async fn for_schedules(&mut self, most: u32) -> Result<Duration, Failure> {
         let longest = MAX_PUSH.min(most as usize * MAX_SCHEDULED * 3 / 2);

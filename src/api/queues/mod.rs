@@ -1,6 +1,9 @@
 //! The gRPC service `Queues`: turns requests into operations, and their results into responses.
 
+mod answered;
 mod bodies;
+mod filter;
+mod find;
 mod memory;
 mod new_items;
 mod request;
@@ -13,20 +16,26 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
+use self::answered::{Answered, subject, unanswerable};
+use self::find::{Found, MOST_IDS, Search};
 use self::memory::Reservation;
 pub(super) use self::memory::bounded;
-use self::request::{Check, wait_of};
+pub(super) use self::request::Check;
+use self::request::wait_of;
+use super::access::gate::viewer;
 use super::bounds::capacity::Capacity;
 use super::bounds::long_answers::LongAnswers;
 use super::errors::Failure;
 use super::executor::{Call, Executor};
 use crate::operation::work::{JobOp, JobReply};
-use crate::operation::{Command, Executed, Rejection, Reply};
+use crate::operation::{Command, Executed, Name, Rejection, Reply};
 use crate::proto::queues_server::Queues;
 use crate::proto::{
-    AckRequest, AckResponse, CommitRequest, CommitResponse, DeleteQueueRequest,
-    DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse, GetItemRequest,
-    GetItemResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
+    AckRequest, AckResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
+    CheckLeasesResponse, CommitRequest, CommitResponse, DeleteQueueRequest, DeleteQueueResponse,
+    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
+    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
+    GetKeyResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
     ListSchedulesRequest, ListSchedulesResponse, PushRequest, PushResponse, ReceiveRequest,
     ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse,
     RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse, SetQueueRequest,
@@ -41,14 +50,6 @@ pub(super) struct QueuesService {
     receives: Semaphore,
     max_receives: usize,
     answers: LongAnswers,
-}
-
-/// The result of a call.
-struct Answered {
-    work: Arc<JobOp>,
-    done: JobReply,
-    sequence: u64,
-    duplicate: bool,
 }
 
 impl QueuesService {
@@ -71,23 +72,6 @@ impl QueuesService {
                 Err(Failure::Rejected { rejection, sequence, duplicate }.about(subject))
             }
         }
-    }
-}
-
-impl Answered {
-    /// The ids of the items of a push or a commit.
-    fn ids(&self) -> Vec<u64> {
-        let lengths: Vec<_> = self.work.batches().map(|(_, items)| items.len()).collect();
-        self.done.ids(&lengths).unwrap_or_else(|| unanswerable(&self.done))
-    }
-
-    /// The leases of the call that do not count any more.
-    fn lost(&self) -> Vec<u64> {
-        let (JobReply::Lost(lost) | JobReply::Exchanged(lost, _)) = self.done else {
-            return Vec::new();
-        };
-        let leases = self.work.leases().iter().enumerate();
-        leases.filter(|(index, _)| lost & 1 << index != 0).map(|(_, lease)| *lease).collect()
     }
 }
 
@@ -184,6 +168,18 @@ impl Queues for QueuesService {
         Ok(Response::new(RenewResponse { lost, sequence: answered.sequence }))
     }
 
+    async fn check_leases(
+        &self,
+        request: Request<CheckLeasesRequest>,
+    ) -> Result<Response<CheckLeasesResponse>, Status> {
+        let (viewer, mut check) = (viewer(request.extensions().get()), Check::default());
+        let CheckLeasesRequest { leases } = request.into_inner();
+        check.ids("leases", &leases);
+        check.finish().map_err(Failure::Invalid)?;
+        let cancelled = find::cancelled(self.executor.replica(), viewer, leases).await;
+        Ok(Response::new(CheckLeasesResponse { cancelled: cancelled.map_err(Failure::Refused)? }))
+    }
+
     async fn release(
         &self,
         request: Request<ReleaseRequest>,
@@ -268,7 +264,83 @@ impl Queues for QueuesService {
             unanswerable(&answered.done)
         };
         bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
-        Ok(reservation.respond(response::page(items, next, sequence, as_text)))
+        let mut page = response::page(items, next, sequence, as_text);
+        find::add_blockers(self.executor.replica(), &mut page.items).await;
+        Ok(reservation.respond(page))
+    }
+
+    async fn find_items(
+        &self,
+        request: Request<FindItemsRequest>,
+    ) -> Result<Response<FindItemsResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let mut check = Check::default();
+        let FindItemsRequest { queue, filter, page_size, page_token, as_text, ids_only } =
+            request.into_inner();
+        let (queue, most) = (check.name("queue", queue), check.page_size(page_size));
+        let search = Search {
+            queue: Name::from(&*queue),
+            filter: Arc::new(check.filter(filter.unwrap_or_default())),
+            after: check.id_token(&page_token),
+            most_items: (!ids_only).then_some(most as usize),
+        };
+        call.timeout = match ids_only && search.filter.headers.is_empty() {
+            true => reservation.for_ids(MOST_IDS).await?,
+            false => reservation.for_items(most).await?,
+        };
+        // An empty page goes through the order first. That checks the right, and brings this replica up to date.
+        call.method = Some("FindItems");
+        let nothing = JobOp::ListItems { queue, state: None, after: u64::MAX, most: 1 };
+        let Answered { sequence, .. } = self.execute(call, check, nothing).await?;
+        let replica = self.executor.replica();
+        let Found { items, ids, next, next_lease } =
+            search.run(replica, reservation.left()).await?;
+        let ListItemsResponse { mut items, next_page_token, .. } =
+            response::page(items, next, sequence, as_text);
+        find::add_blockers(replica, &mut items).await;
+        let ids = if ids_only { ids } else { Vec::new() };
+        Ok(reservation.respond(FindItemsResponse {
+            items,
+            next_page_token,
+            sequence,
+            ids,
+            next_lease,
+        }))
+    }
+
+    async fn change_items(
+        &self,
+        request: Request<ChangeItemsRequest>,
+    ) -> Result<Response<ChangeItemsResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let work = check.change(request.into_inner());
+        let (changed, sequence) = self.execute(call, check, work).await?.changed();
+        Ok(Response::new(ChangeItemsResponse { changed, sequence }))
+    }
+
+    async fn get_key(
+        &self,
+        request: Request<GetKeyRequest>,
+    ) -> Result<Response<GetKeyResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let GetKeyRequest { queue, key } = request.into_inner();
+        let work = JobOp::GetKey { queue: check.name("queue", queue), key: check.name("key", key) };
+        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let JobReply::Key(status) = done else { unanswerable(&done) };
+        Ok(Response::new(response::key(status, sequence)))
+    }
+
+    async fn free_key(
+        &self,
+        request: Request<FreeKeyRequest>,
+    ) -> Result<Response<FreeKeyResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let FreeKeyRequest { queue, key } = request.into_inner();
+        let work =
+            JobOp::FreeKey { queue: check.name("queue", queue), key: check.name("key", key) };
+        let (freed, sequence) = self.execute(call, check, work).await?.changed();
+        Ok(Response::new(FreeKeyResponse { freed: freed > 0, sequence }))
     }
 
     async fn get_item(
@@ -289,7 +361,8 @@ impl Queues for QueuesService {
         bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
         // The item can have been removed while its body was read.
         let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
-        let item = Some(response::item(items.pop().ok_or(gone)?, as_text));
+        let mut item = Some(response::item(items.pop().ok_or(gone)?, as_text));
+        find::add_blockers(self.executor.replica(), item.as_mut_slice()).await;
         Ok(reservation.respond(GetItemResponse { item, sequence }))
     }
 
@@ -302,10 +375,8 @@ impl Queues for QueuesService {
         let RemoveItemsRequest { queue, ids, state, key } = request.into_inner();
         let queue = check.name("queue", queue);
         let which = check.which(ids, state, key);
-        let answered = self.execute(call, check, JobOp::Remove { queue, which }).await?;
-        let Answered { done: JobReply::Changed(removed), sequence, .. } = answered else {
-            unanswerable(&answered.done)
-        };
+        let (removed, sequence) =
+            self.execute(call, check, JobOp::Remove { queue, which }).await?.changed();
         Ok(Response::new(RemoveItemsResponse { removed, sequence }))
     }
 
@@ -318,10 +389,8 @@ impl Queues for QueuesService {
         let RetryItemsRequest { queue, ids } = request.into_inner();
         let queue = check.name("queue", queue);
         check.any_ids("ids", &ids);
-        let answered = self.execute(call, check, JobOp::Retry { queue, ids }).await?;
-        let Answered { done: JobReply::Changed(retried), sequence, .. } = answered else {
-            unanswerable(&answered.done)
-        };
+        let (retried, sequence) =
+            self.execute(call, check, JobOp::Retry { queue, ids }).await?.changed();
         Ok(Response::new(RetryItemsResponse { retried, sequence }))
     }
 
@@ -382,22 +451,4 @@ impl Queues for QueuesService {
             page.iter().map(|schedule| response::schedule(&name, schedule, as_text)).collect();
         Ok(reservation.respond(ListSchedulesResponse { schedules, next_page_token, sequence }))
     }
-}
-
-/// The queue or the lease that a rejection is about. The state machine gives only its index in the call.
-fn subject(work: &JobOp, rejection: Rejection) -> Option<(&'static str, String)> {
-    match rejection {
-        Rejection::QueueAtLimit { batch, .. } => {
-            Some(("queue", work.batches().nth(batch.into())?.0.to_owned()))
-        }
-        Rejection::LeaseLost { place } => {
-            Some(("lease", work.leases().get(usize::from(place))?.to_string()))
-        }
-        _ => None,
-    }
-}
-
-/// The state machine answers each call with its own kind of answer.
-fn unanswerable(done: &JobReply) -> ! {
-    panic!("a call was answered {done:?}")
 }

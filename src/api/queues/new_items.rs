@@ -100,6 +100,11 @@ impl Check {
             self.wrong(field("headers"), allowed);
         } else if item.delay.is_some() && item.due_time.is_some() {
             self.wrong(field("due_time"), "is set as well as delay: give one of them");
+        } else if item.replace && item.key.is_empty() {
+            self.wrong(
+                field("replace"),
+                "is set, but key is not: only an item with the same key is replaced",
+            );
         } else if self.in_range(&options, field) {
             let headers = headers.iter().map(|(key, value)| (key.as_str(), value.as_str()));
             return Some(Content::with_options(now, &options, headers.collect(), body));
@@ -110,8 +115,18 @@ impl Check {
 
 /// An option at its default is left out, so that the item stays plain. A time that cannot be read stays out of range.
 fn options(item: &proto::NewItem, now: u64) -> ItemOptions {
-    let proto::NewItem { group, delay, due_time, priority, key, ttl, body: _, text: _, headers: _ } =
-        item;
+    let proto::NewItem {
+        group,
+        delay,
+        due_time,
+        priority,
+        key,
+        ttl,
+        replace,
+        body: _,
+        text: _,
+        headers: _,
+    } = item;
     let text = |text: &str| (!text.is_empty()).then(|| Arc::from(text));
     let length = |length| times::length(length).unwrap_or(u64::MAX);
     let time = |time| times::time(time).filter(|time| *time <= now + MAX_AHEAD).unwrap_or(u64::MAX);
@@ -122,6 +137,7 @@ fn options(item: &proto::NewItem, now: u64) -> ItemOptions {
         priority: Some(*priority).filter(|priority| *priority != 0),
         key: text(key),
         ttl: ttl.map(length),
+        replace: replace.then_some(true),
     }
 }
 

@@ -22,13 +22,13 @@ const BESIDES_WAIT: Duration = Duration::from_secs(10);
 
 /// Collects all violations in a request. The values that its methods return are valid only if there are none.
 #[derive(Default)]
-pub(super) struct Check {
+pub(in crate::api) struct Check {
     names: request::Check,
     violations: Vec<Violation>,
 }
 
 impl Check {
-    pub(super) fn wrong(&mut self, field: impl Into<String>, allowed: impl Into<String>) {
+    pub(in crate::api) fn wrong(&mut self, field: impl Into<String>, allowed: impl Into<String>) {
         let (field, allowed) = (field.into(), allowed.into());
         self.violations.push(Violation::OutOfRange { field, allowed });
     }
@@ -224,7 +224,7 @@ impl Check {
     }
 
     /// Gives what is wrong, if anything.
-    pub(super) fn finish(self) -> Result<(), Vec<Violation>> {
+    pub(in crate::api) fn finish(self) -> Result<(), Vec<Violation>> {
         let mut violations = self.names.finish().err().unwrap_or_default();
         violations.extend(self.violations);
         if violations.is_empty() { Ok(()) } else { Err(violations) }

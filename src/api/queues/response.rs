@@ -9,7 +9,7 @@ use prost::Message as _;
 
 use super::times::{duration, now, timestamp};
 use crate::operation::work::limits::MAX_ANSWER;
-use crate::operation::work::{Content, Item, Schedule, State};
+use crate::operation::work::{Content, Item, KeyStatus, Schedule, State};
 use crate::proto;
 
 /// An item.
@@ -47,6 +47,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         key: text(options.key),
         expire_time: expires.map(timestamp),
         worker: text(worker),
+        waits_for: 0,
     }
 }
 
@@ -71,11 +72,25 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto
             priority: options.priority.unwrap_or(0),
             key: text(options.key),
             ttl: options.ttl.map(Duration::from_millis).map(duration),
+            replace: options.replace.is_some(),
         }),
         next_time: Some(timestamp(crate::cron::next_time(schedule))),
         last_time: time(schedule.last_pushed()),
         skipped: skips.count,
         last_skipped_time: time(skips.last),
+    }
+}
+
+pub(super) fn key(
+    KeyStatus { holder, kept_for }: KeyStatus,
+    sequence: u64,
+) -> proto::GetKeyResponse {
+    let taken = holder.is_some() || kept_for.is_some();
+    proto::GetKeyResponse {
+        taken,
+        sequence,
+        holder: holder.unwrap_or(0),
+        kept_for: kept_for.map(duration),
     }
 }
 
@@ -108,8 +123,8 @@ pub(super) fn page(
     let mut page = proto::ListItemsResponse { items: Vec::new(), next_page_token, sequence };
     let mut bytes = page.encoded_len();
     for item in items.into_iter().map(|it| item(it, as_text)) {
-        let length = item.encoded_len();
-        // With its tag and its length.
+        // With its tag and its length, and with space for `waits_for`.
+        let length = item.encoded_len() + if item.group.is_empty() { 0 } else { 12 };
         bytes += 1 + prost::length_delimiter_len(length) + length;
         if let Some(last) = page.items.last().filter(|_| bytes > MAX_ANSWER) {
             next = Some(last.id);

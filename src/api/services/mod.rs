@@ -2,6 +2,7 @@
 
 pub(super) mod admin;
 pub(super) mod backup;
+mod events;
 pub(super) mod health;
 pub(super) mod integers;
 pub(super) mod monitor;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
+use super::events;
 use crate::api::access::denial::Denial;
 use crate::api::access::gate::{self, Pass};
 use crate::api::access::security::Security;
@@ -17,13 +18,13 @@ use crate::api::transport::origin::Origin;
 use crate::callers::{Missing, Right};
 use crate::monitor::{Monitor, Viewer};
 use crate::operation::Name;
-use crate::operation::work::limits::MAX_NAME;
+use crate::operation::work::limits::{MAX_ANSWER, MAX_NAME};
 use crate::proto::{
     GetOverviewRequest, GetOverviewResponse, GetQueueReportRequest, GetQueueReportResponse,
-    ListQueueStatusesRequest, ListQueueStatusesResponse, ListWorkersRequest, ListWorkersResponse,
-    monitor_server,
+    ListEventsRequest, ListEventsResponse, ListQueueStatusesRequest, ListQueueStatusesResponse,
+    ListWorkersRequest, ListWorkersResponse, monitor_server,
 };
-use crate::runtime::Refusal;
+use crate::runtime::{Handle, Refusal};
 
 /// The most queues in an answer.
 const MOST: u32 = 1_000;
@@ -31,16 +32,25 @@ const MOST: u32 = 1_000;
 const PER_QUEUE: usize = 512;
 const REPORT: usize = 128 << 10;
 const WORKERS: usize = 1 << 20;
+/// The same for the longest event, and for the gaps of a journal.
+const PER_EVENT: usize = 6 << 10;
+const GAPS: usize = 12 << 10;
 
 pub(in crate::api) struct Service {
     monitor: Monitor,
+    replica: Handle,
     security: Security,
     answers: LongAnswers,
 }
 
 impl Service {
-    pub(in crate::api) fn new(monitor: Monitor, security: Security, capacity: &Capacity) -> Self {
-        Self { monitor, security, answers: LongAnswers::new(capacity) }
+    pub(in crate::api) fn new(
+        monitor: Monitor,
+        replica: Handle,
+        security: Security,
+        capacity: &Capacity,
+    ) -> Self {
+        Self { monitor, replica, security, answers: LongAnswers::new(capacity) }
     }
 
     /// Reserves memory for an answer of this size, and then waits for the answer, until the call's deadline.
@@ -157,5 +167,18 @@ impl monitor_server::Monitor for Service {
         let (queue, viewer) = (queue.transpose()?, viewer(&request));
         let answer = async { self.monitor.look().await?.workers(&viewer, queue.as_ref()).await };
         self.answer(&request, WORKERS, answer).await
+    }
+
+    async fn list_events(
+        &self,
+        request: Request<ListEventsRequest>,
+    ) -> Result<Response<ListEventsResponse>, Status> {
+        let asked = request.get_ref();
+        self.allowed(&request, "ListEvents", Right::Read, &asked.queue)?;
+        let search = events::search(asked.clone(), size("page_size", asked.page_size, 100)?)?;
+        let bytes = MAX_ANSWER.min(search.most * PER_EVENT) + GAPS;
+        let answer = events::page(&self.replica, search);
+        let (metadata, page, extensions) = self.answer(&request, bytes, answer).await?.into_parts();
+        Ok(Response::from_parts(metadata, page.ok_or(Failure::QueueNotHere)?, extensions))
     }
 }

@@ -1,4 +1,4 @@
-//! A bar on standard error that shows how far a long copy of bytes is. It draws nothing unless that is a terminal.
+//! A bar on standard error that shows how far a long copy of bytes is, or work on many items. It draws nothing unless that is a terminal.
 
 use std::io::Read;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 const TICK: Duration = Duration::from_millis(200);
 const WITH_TOTAL: &str = "{prefix} [{bar:20}] {percent}%  {bytes}, {bytes_per_sec}, {eta} left";
 const WITHOUT_TOTAL: &str = "{prefix} {spinner} {bytes}, {bytes_per_sec}";
+const OF_ITEMS: &str = "{prefix} [{bar:20}] {human_pos} of {human_len} items, {eta} left";
 
 /// The bar. It leaves the screen when it is dropped, even if another thread still uses it.
 pub(crate) struct Progress(ProgressBar);
@@ -22,6 +23,12 @@ impl Progress {
             bar.enable_steady_tick(TICK);
         }
         Self(bar)
+    }
+
+    /// The same for so many items.
+    pub(crate) fn of_items(doing: &'static str, total: u64, hidden: bool) -> Self {
+        let bar = if hidden { ProgressBar::hidden() } else { ProgressBar::new(total) };
+        Self(bar.with_style(style(OF_ITEMS)).with_prefix(doing))
     }
 
     /// Says about how many bytes there are in all. Zero says nothing.
@@ -38,7 +45,7 @@ impl Progress {
         self.0.inc(bytes as u64);
     }
 
-    /// Lets another thread say how many bytes are done in all.
+    /// Lets another thread say how many bytes or items are done in all.
     pub(crate) fn setter(&self) -> impl Fn(u64) + use<> {
         let bar = self.0.clone();
         move |bytes| bar.set_position(bytes)

@@ -37,6 +37,8 @@ pub(super) struct ItemRecord<'a> {
     expire_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     worker: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waits_for: Option<u64>,
     #[serde(flatten)]
     content: ContentRecord<'a>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -57,6 +59,7 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
             due_time_ms: job.due_time().map(since_1970),
             expire_time_ms: job.expire_time().map(since_1970),
             worker: job.worker(),
+            waits_for: job.waits_for(),
             content: ContentRecord {
                 group: job.group(),
                 key: job.key(),
@@ -114,6 +117,8 @@ pub(super) struct ScheduleRecord<'a> {
     last_skipped_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ttl_ms: Option<u128>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    replace: bool,
     #[serde(flatten)]
     content: ContentRecord<'a>,
 }
@@ -130,6 +135,7 @@ impl<'a> From<&'a Schedule> for ScheduleRecord<'a> {
             skipped: Some(schedule.skipped).filter(|count| *count > 0),
             last_skipped_time_ms: schedule.last_skipped_time.map(since_1970),
             ttl_ms: schedule.ttl.map(|ttl| ttl.as_millis()),
+            replace: schedule.replace,
             content: ContentRecord {
                 group: schedule.group.as_deref(),
                 key: schedule.key.as_deref(),

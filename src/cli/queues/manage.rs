@@ -1,17 +1,16 @@
-//! `ftqueue retry`, `purge` and `delete`: what an operator does to many items.
+//! `ftqueue purge` and `delete`: items, or a whole queue, are removed for good.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io;
 
 use clap::Args;
-use clap::builder::PossibleValuesParser;
 use serde_json::json;
 
-use super::options::short_text;
-use super::{Caller, interruptible, items, named, names, peek, queue_name, schedule, tell};
+use super::bulk::{Bulk, ConsentArguments, items_in, refused};
+use super::filter::{FILTER, FilterArguments, Simple};
+use super::{Caller, interruptible, items, named, names, queue_name, schedule};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::client::{CallError, ItemState, QueueUpdate, Remove};
-use crate::operation::work::limits::MAX_IDS;
+use crate::client::{Change, ItemState, QueueInfo, QueueUpdate, Remove};
 
 /// The most items that one call touches. If a call reaches this number, there may be more.
 const MOST: u32 = 1_000;
@@ -33,97 +32,78 @@ impl QueueArguments {
     pub(super) fn caller(&self) -> Caller {
         Caller::new(&self.connection, self.output)
     }
-}
 
-/// The arguments of `retry`.
-#[derive(Args, Debug)]
-#[command(after_help = "\
-Each item gets the queue's full number of attempts again. One that dies again while this runs stays dead. `ftqueue peek NAME \
---state dead` shows why they failed.
-
-Examples:
-  ftqueue retry mail
-  ftqueue retry mail 17 18")]
-pub(crate) struct RetryArguments {
-    #[command(flatten)]
-    queue: QueueArguments,
-
-    /// The ids of the items; without any, all dead items
-    #[arg(value_name = "ID")]
-    ids: Vec<u64>,
-}
-
-/// Runs `retry`.
-pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
-    let RetryArguments { queue, mut ids } = arguments;
-    ids.sort_unstable();
-    ids.dedup();
-    let (caller, name) = (queue.caller(), &queue.name);
-    let mut retried = 0;
-    let calls = async {
-        if ids.is_empty() {
-            caller.client.retry_all(name, |so_far| retried = so_far).await?;
-        }
-        for ids in ids.chunks(MAX_IDS) {
-            retried += u64::from(caller.client.retry_items(name, ids).await?.answer);
-        }
-        Ok(())
-    };
-    if let Err(error) = calls.await {
-        return incomplete(&caller, name, ("retry", "retried"), retried, &error).await;
+    pub(super) fn bulk(&self, change: Change) -> Bulk<'_> {
+        Bulk { caller: self.caller(), queue: &self.name, change }
     }
-    let text = format!("retried {} of {}", items(retried), named(name));
-    caller.done(&text, &json!({ "retried": retried }))
 }
 
 /// The arguments of `purge`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Removes items for good, including those that workers hold now. The queue, its settings and its schedules stay. Asks \
-first, unless --id or --key names the items; a script must pass --yes.
+Removes items for good, including those that workers hold now. The queue, its settings and its schedules stay. Counts them and \
+asks first, unless --id or --key alone names the items; a script must pass --yes.
 
 Examples:
   ftqueue purge mail
   ftqueue purge mail --state dead --yes
-  ftqueue purge mail --key reminder-7")]
+  ftqueue purge mail --key reminder-7
+  ftqueue purge hooks --group customer-42 --before 2d")]
 pub(crate) struct PurgeArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// Only items in this state
-    #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(ItemState::ALL.map(ItemState::name)))]
-    state: Option<String>,
-
     /// Only the item with this id
-    #[arg(long = "id", value_name = "N", conflicts_with_all = ["state", "key"])]
+    #[arg(long = "id", value_name = "N", conflicts_with_all = [FILTER, "dry_run"])]
     item_id: Option<u64>,
 
-    /// Only items with this key
-    #[arg(long, value_name = "KEY", value_parser = short_text, conflicts_with = "state")]
-    key: Option<String>,
-
-    /// Do not ask
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    consent: ConsentArguments,
+    #[command(flatten)]
+    filter: FilterArguments,
 }
 
 /// Runs `purge`.
 pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
-    let PurgeArguments { queue, state, item_id, key, yes } = arguments;
-    if let Some(chosen) = item_id.map(Chosen::Id).or_else(|| key.as_deref().map(Chosen::Key)) {
-        return interruptible(remove(&queue, [chosen])).await;
-    }
-    let state = peek::state(state.as_deref());
-    if !yes {
+    let PurgeArguments { queue, item_id, consent, filter } = arguments;
+    let bulk = queue.bulk(Change::Remove);
+    let question = |items: &str| format!("Remove {items} for good?");
+    let state = match (item_id, filter.simple().filter(|_| !consent.dry_run)) {
+        (Some(id), _) => return interruptible(remove(&bulk, 1, [Chosen::Id(id)])).await,
+        (None, Some(Simple::Key(key))) => {
+            return interruptible(remove(&bulk, 1, [Chosen::Key(key)])).await;
+        }
+        (None, Some(Simple::All)) => None,
+        (None, Some(Simple::State(state))) => Some(state),
+        (None, None) => return bulk.by_filter((&filter, &[]), consent, Some(question)).await,
+    };
+    // Leased items come last, so that items handed out meanwhile are still found.
+    let states = ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one));
+    // This changes nothing, so a signal may end the process. If it fails, so does the removal, which then says why.
+    let counts = bulk.caller.client.describe_queue(&queue.name).await.ok().flatten();
+    let count = counts.map(|it| states.clone().map(|state| count_in(&it, state)).sum());
+    if !consent.yes {
         let which = state.map_or_else(|| "all".to_owned(), |state| format!("all {state}"));
-        let question = format!("Remove {which} items of {} for good?", named(&queue.name));
+        let held = count.map(|count| {
+            format!("{} holds {}. ", named(&queue.name), items_in(count, state.as_slice()))
+        });
+        let question = held.unwrap_or_default()
+            + &question(&format!("{which} items of {}", named(&queue.name)));
         if let Some(exit) = refused(&question, "nothing was removed")? {
             return Ok(exit);
         }
     }
-    // Leased items come last, so that items handed out meanwhile are still found.
-    let states = ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one));
-    interruptible(remove(&queue, states.map(Chosen::State))).await
+    interruptible(remove(&bulk, count.unwrap_or(0), states.map(Chosen::State))).await
+}
+
+fn count_in(queue: &QueueInfo, state: ItemState) -> u64 {
+    match state {
+        ItemState::Ready => queue.ready,
+        ItemState::Leased => queue.leased,
+        ItemState::Delayed => queue.delayed,
+        ItemState::Dead => queue.dead,
+        ItemState::Unknown => 0,
+    }
 }
 
 /// Which items one call removes.
@@ -134,68 +114,32 @@ enum Chosen<'a> {
     State(ItemState),
 }
 
-/// Asks a person; gives the exit code if the answer is no, or nobody is there. No call may be in flight: a signal ends the
-/// process.
-fn refused(question: &str, nothing: &str) -> io::Result<Option<Exit>> {
-    if !io::stdin().is_terminal() {
-        tell(&format!("{question} Cannot ask without a terminal: pass --yes"));
-        return Ok(Some(Exit::Usage));
-    }
-    write!(io::stderr(), "{question} [y/N] ")?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    if ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()) {
-        return Ok(None);
-    }
-    tell(nothing);
-    Ok(Some(Exit::Refused))
-}
-
+/// Removes about so many items. That works with replicas of earlier releases, and without the right `read`.
 async fn remove(
-    queue: &QueueArguments,
+    bulk: &Bulk<'_>,
+    expected: u64,
     chosen: impl IntoIterator<Item = Chosen<'_>>,
 ) -> io::Result<Exit> {
-    let caller = queue.caller();
-    let mut removed = 0;
-    let (client, name) = (&caller.client, &queue.name);
-    for chosen in chosen {
-        loop {
-            let called = match chosen {
-                Chosen::Id(id) => client.remove_items(name, Remove::Ids(&[id])).await,
-                Chosen::Key(key) => client.remove_by_key(name, key).await,
-                Chosen::State(state) => client.remove_items(name, Remove::State(state)).await,
-            };
-            match called {
-                Ok(more) => {
-                    removed += u64::from(more.answer);
-                    if more.answer < MOST {
-                        break;
-                    }
-                }
-                Err(error) => {
-                    let words = ("purge", "removed");
-                    return incomplete(&caller, &queue.name, words, removed, &error).await;
-                }
+    let (client, name, mut removed) = (&bulk.caller.client, bulk.queue, 0);
+    let calls = async {
+        let bar = bulk.bar(expected);
+        for chosen in chosen {
+            let mut more = MOST;
+            while more == MOST {
+                let called = match chosen {
+                    Chosen::Id(id) => client.remove_items(name, Remove::Ids(&[id])).await,
+                    Chosen::Key(key) => client.remove_by_key(name, key).await,
+                    Chosen::State(state) => client.remove_items(name, Remove::State(state)).await,
+                };
+                more = called?.answer;
+                removed += u64::from(more);
+                bar.advance(more as usize);
             }
         }
-    }
-    let text = format!("removed {} of {}", items(removed), named(&queue.name));
-    caller.done(&text, &json!({ "removed": removed }))
-}
-
-/// A call failed after others had done a part of the work.
-async fn incomplete(
-    caller: &Caller,
-    queue: &str,
-    (what, done): (&str, &str),
-    count: u64,
-    error: &CallError,
-) -> io::Result<Exit> {
-    let exit = names::failed(caller, what, queue, error).await?;
-    if count > 0 {
-        tell(&format!("  before   {done} {}", items(count)));
-    }
-    Ok(exit)
+        Ok(())
+    };
+    let error = calls.await.err();
+    bulk.end(removed, error).await
 }
 
 /// The arguments of `delete`.

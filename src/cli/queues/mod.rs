@@ -1,7 +1,10 @@
-//! Work queues: `ftqueue send`, `work`, `queues`, `workers`, `peek`, `set`, `pause`, `resume`, `retry`, `purge`, `delete`, `receive`,
-//! `ack`, `release`, `schedule`.
+//! The commands for work queues.
 
+mod bulk;
+mod events;
+mod filter;
 mod json;
+mod key;
 mod leases;
 mod manage;
 mod motion;
@@ -10,6 +13,7 @@ mod options;
 mod peek;
 mod policy;
 mod rate;
+mod retry;
 mod schedule;
 mod schedule_body;
 mod send;
@@ -53,6 +57,12 @@ pub(crate) enum QueuesCommand {
     /// List a queue's items and why their last attempts failed
     Peek(peek::PeekArguments),
 
+    /// Show what happened to a queue's items, also to finished ones
+    Events(events::EventsArguments),
+
+    /// Show what holds a key, or free one that is kept
+    Key(key::KeyArguments),
+
     /// Change a queue's lease, retries and limits
     Set(settings::SetArguments),
 
@@ -62,10 +72,13 @@ pub(crate) enum QueuesCommand {
     /// Hand out the items of a paused queue again
     Resume(settings::ResumeArguments),
 
-    /// Make the dead items of a queue ready again
-    Retry(manage::RetryArguments),
+    /// Make dead items ready again, or run delayed ones now
+    Retry(retry::RetryArguments),
 
-    /// Remove all items of a queue, or cancel one
+    /// Stop running jobs, and keep their items as dead
+    Cancel(retry::CancelArguments),
+
+    /// Remove items of a queue: one, some or all
     Purge(manage::PurgeArguments),
 
     /// Delete a queue with all its items
@@ -102,7 +115,10 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Set(arguments) => interruptible(settings::set(arguments)).await,
         QueuesCommand::Pause(arguments) => interruptible(settings::pause(arguments)).await,
         QueuesCommand::Resume(arguments) => interruptible(settings::resume(arguments)).await,
-        QueuesCommand::Retry(arguments) => interruptible(manage::retry(arguments)).await,
+        QueuesCommand::Retry(arguments) => retry::retry(arguments).await,
+        QueuesCommand::Cancel(arguments) => retry::cancel(arguments).await,
+        QueuesCommand::Events(arguments) => events::run(arguments).await,
+        QueuesCommand::Key(arguments) => interruptible(key::run(arguments)).await,
         QueuesCommand::Purge(arguments) => manage::purge(arguments).await,
         QueuesCommand::Delete(arguments) => manage::delete(arguments).await,
         QueuesCommand::Schedule(arguments) => interruptible(schedule::run(arguments)).await,

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::client::Client;
-use crate::proto::{ListQueueStatusesRequest, QueueStatus};
+use crate::proto::{BlockedGroup, ListQueueStatusesRequest, QueueStatus};
+
+/// A group that is blocked for less is not worth a note, in milliseconds.
+const BLOCKED_MS: u64 = 60_000;
 
 /// How one queue moves. The fields are those of `QueueStatus`.
 #[derive(Serialize)]
@@ -16,6 +19,16 @@ pub(super) struct Motion {
     failed_per_second: f64,
     hindrance: String,
     at_limit: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blocked_group: Option<Blocked>,
+}
+
+/// The fields are those of `BlockedGroup`.
+#[derive(Serialize)]
+struct Blocked {
+    group: String,
+    item_id: u64,
+    oldest_ms: u64,
 }
 
 /// By name, for a page of queues. Empty if the replica cannot tell, as one of release 0.2.0: the counts are shown all the same.
@@ -33,8 +46,11 @@ pub(super) async fn of_page(
             failed_per_second,
             hindrance,
             at_limit,
+            blocked_group,
             ..
         } = status;
+        let blocked =
+            |BlockedGroup { group, item_id, oldest_ms }| Blocked { group, item_id, oldest_ms };
         (
             name,
             Motion {
@@ -44,6 +60,7 @@ pub(super) async fn of_page(
                 failed_per_second,
                 hindrance,
                 at_limit,
+                blocked_group: blocked_group.map(blocked),
             },
         )
     };
@@ -63,8 +80,17 @@ impl Motion {
             ("paused", _) => "paused",
             _ => "",
         };
-        let age = self.oldest_ms.map(age).unwrap_or_default();
-        [age, rate(self.in_per_second), rate(self.out_per_second), note.to_owned()]
+        let blocked = self.blocked_group.as_ref().filter(|it| it.oldest_ms >= BLOCKED_MS);
+        let note = match blocked.filter(|_| matches!(note, "" | "groups wait")) {
+            Some(group) => format!("group blocked {}", age(group.oldest_ms)),
+            None => note.to_owned(),
+        };
+        [
+            self.oldest_ms.map(age).unwrap_or_default(),
+            rate(self.in_per_second),
+            rate(self.out_per_second),
+            note,
+        ]
     }
 }
 

@@ -27,6 +27,10 @@ pub(super) struct ItemArguments {
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     pub(super) key: Option<String>,
 
+    /// Debounce: remove the item that waits with this key, if it was sent with --replace too
+    #[arg(long, requires = "key")]
+    replace: bool,
+
     /// From -9 to 9; higher ones are handed out first [default: 0]
     #[arg(
         long,
@@ -47,6 +51,7 @@ impl ItemArguments {
         let job = NewJob::default()
             .group(self.group.clone().unwrap_or_default())
             .key(self.key.clone().unwrap_or_default())
+            .replace(self.replace)
             .priority(self.priority.unwrap_or_default());
         let job = self.headers.iter().fold(job, |job, (key, value)| job.header(key, value));
         self.ttl.into_iter().fold(job, NewJob::ttl)
@@ -60,6 +65,7 @@ impl ItemArguments {
         let others = [
             flag("group", self.group.as_ref()),
             flag("key", self.key.as_ref()),
+            if self.replace { "--replace ".to_owned() } else { String::new() },
             flag("priority", self.priority),
             flag("ttl", self.ttl.map(format_length)),
         ];
@@ -123,7 +129,7 @@ pub(super) fn short_text(text: &str) -> Result<String, String> {
     Err(format!("expected 1 to {MAX_NAME} bytes"))
 }
 
-fn header(text: &str) -> Result<(String, String), String> {
+pub(super) fn header(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     if key.is_empty() {
         return Err("the key is empty".to_owned());
@@ -131,7 +137,7 @@ fn header(text: &str) -> Result<(String, String), String> {
     Ok((key.to_owned(), value.to_owned()))
 }
 
-fn time(text: &str) -> Result<SystemTime, String> {
+pub(super) fn time(text: &str) -> Result<SystemTime, String> {
     // `peek` and other programs print a blank before the zone.
     let text = match text.rsplit_once(' ') {
         Some((time, "UTC")) => format!("{time}Z"),

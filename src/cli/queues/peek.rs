@@ -4,16 +4,15 @@ use std::io::{self, Write as _};
 use std::time::SystemTime;
 
 use clap::Args;
-use clap::builder::PossibleValuesParser;
 
+use super::filter::{FILTER, FilterArguments, Simple};
 use super::json::{ItemRecord, since_1970};
-use super::options::short_text;
 use super::tables::table;
 use super::{Caller, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::utc::utc;
-use crate::client::{CallError, ItemState, Job};
+use crate::client::{CallError, Job};
 use crate::text::{beginning, set_apart, shown, shown_apart};
 
 /// The most items of a page.
@@ -26,30 +25,23 @@ const DETAILS: usize = 4;
 /// The arguments of `peek`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Lists items by id and changes nothing. A long body is cut; --json has all of it. With --id or --key, the exit code is 1 if \
-there is no such item.
+Lists items by id and changes nothing. A long body is cut; --json has all of it. --key alone shows the newest item with \
+that key. With that or with --id, the exit code is 1 if there is no such item. `ftqueue events` also finds finished items.
 
 Examples:
   ftqueue peek mail
   ftqueue peek mail --state dead
   ftqueue peek mail --key reminder-7
+  ftqueue peek hooks --group customer-42 --error timeout
   ftqueue peek mail --limit 1 --json | jq -r .body")]
 pub(crate) struct PeekArguments {
     /// The queue's name
     #[arg(value_name = "NAME", value_parser = queue_name)]
     queue: String,
 
-    /// Only items in this state
-    #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(ItemState::ALL.map(ItemState::name)))]
-    state: Option<String>,
-
     /// Only the item with this id
-    #[arg(long = "id", value_name = "N", conflicts_with_all = ["state", "key"])]
+    #[arg(long = "id", value_name = "N", conflicts_with = FILTER)]
     item_id: Option<u64>,
-
-    /// Only the newest item with this key
-    #[arg(long, value_name = "KEY", value_parser = short_text, conflicts_with = "state")]
-    key: Option<String>,
 
     /// The most items to list
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
@@ -59,15 +51,16 @@ pub(crate) struct PeekArguments {
     connection: ConnectionArguments,
     #[command(flatten)]
     output: OutputArguments,
-}
-
-/// The state of this name.
-pub(super) fn state(name: Option<&str>) -> Option<ItemState> {
-    ItemState::ALL.into_iter().find(|state| Some(state.name()) == name)
+    #[command(flatten)]
+    filter: FilterArguments,
 }
 
 /// Runs `peek`.
 pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
+    if let Some(why) = arguments.filter.contradiction() {
+        tell(why);
+        return Ok(Exit::Usage);
+    }
     let caller = Caller::new(&arguments.connection, arguments.output);
     let mut rows = Vec::new();
     let show = |job: &Job| {
@@ -110,6 +103,7 @@ fn row(job: &Job) -> Vec<String> {
         ("due", job.due_time().map(time)),
         ("expires", job.expire_time().map(time)),
         ("worker", job.worker().map(shown_apart)),
+        ("waits for", job.waits_for().map(|id| format!("item {id}"))),
     ];
     let line = |(name, value): (&str, Option<String>)| Some(format!("{name} {}", value?));
     let details: Vec<_> = details.into_iter().filter_map(line).collect();
@@ -128,22 +122,27 @@ async fn list(
     arguments: &PeekArguments,
     mut show: impl FnMut(&Job) -> io::Result<()>,
 ) -> io::Result<Result<bool, CallError>> {
-    let PeekArguments { queue, limit, item_id, key, .. } = arguments;
-    let one = match (item_id, key) {
+    let PeekArguments { queue, limit, item_id, filter, .. } = arguments;
+    let one = match (item_id, filter.simple()) {
         (Some(id), _) => Some(caller.client.get_job(queue, *id).await),
-        (None, Some(key)) => Some(caller.client.get_job_by_key(queue, key).await),
-        (None, None) => None,
+        (None, Some(Simple::Key(key))) => Some(caller.client.get_job_by_key(queue, key).await),
+        (None, _) => None,
     };
     match one {
         Some(Ok(found)) => return show(&found.answer).map(|()| Ok(false)),
         Some(Err(error)) => return Ok(Err(error)),
         None => {}
     }
-    let state = state(arguments.state.as_deref());
     let (mut listed, mut next) = (0, None);
     loop {
         let size = (limit - listed).min(PAGE);
-        let page = match caller.client.list_jobs(queue, state, size, next.as_deref()).await {
+        let page = match filter.simple() {
+            Some(_) => caller.client.list_jobs(queue, filter.state(), size, next.as_deref()).await,
+            None => {
+                caller.client.find_jobs(queue, &filter.for_items(&[]), size, next.as_deref()).await
+            }
+        };
+        let page = match page {
             Ok(page) => page.answer,
             Err(error) => return Ok(Err(error)),
         };

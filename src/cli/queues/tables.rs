@@ -31,7 +31,7 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 #[derive(Args, Debug)]
 #[command(after_help = "\
 `ready` items wait for a worker. `leased` items are with a worker. `delayed` items wait for their time or their next attempt. \
-`dead` items expired or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries them again.
+`dead` items expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries them again.
 
 `age` is that of the next ready item. `in/s` and `out/s` count the items that were pushed and done, over the last minute. `note` \
 says why ready items do not move.

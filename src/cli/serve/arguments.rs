@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::http::HttpArguments;
+use super::journal::JournalArguments;
 use super::members::Members;
 use super::security::SecurityArguments;
 use super::{advertise, logs};
@@ -117,6 +118,9 @@ pub(crate) struct ServeArguments {
     /// that limit, and workers go on.
     #[arg(long, env = "FTQUEUE_DISK_QUOTA", value_name = "SIZE", value_parser = disk_quota)]
     pub(super) disk_quota: Option<u64>,
+
+    #[command(flatten)]
+    pub(super) journal: JournalArguments,
 
     /// The UDP address at which this replica listens for the others, if it differs from its address in --cluster
     ///

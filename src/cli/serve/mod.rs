@@ -4,6 +4,7 @@ mod advertise;
 mod arguments;
 mod failure;
 mod http;
+mod journal;
 pub(super) mod logs;
 pub(super) mod members;
 mod protection;
@@ -125,6 +126,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             }),
             directory: directory.path().to_owned(),
             disk_quota: arguments.disk_quota,
+            journal: arguments.journal.settings(last == Incarnation(0) && distrusted.is_none()),
             distrusted,
             owner: owner.hash(),
             durability: arguments.durability,

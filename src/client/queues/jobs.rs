@@ -73,6 +73,14 @@ impl NewJob {
         self
     }
 
+    /// Debounce: if the job that waits with its [key](Self::key) was sent with this option too, that one is removed, and this
+    /// one is stored. It needs a key, and replicas of release 0.4.0.
+    #[must_use]
+    pub fn replace(mut self, replace: bool) -> Self {
+        self.0.replace = replace;
+        self
+    }
+
     /// The same options and headers with another body.
     pub(crate) fn with_body(&self, body: Vec<u8>) -> Self {
         Self(proto::NewItem { body: body.into(), ..self.0.clone() })
@@ -101,6 +109,7 @@ pub struct Job {
     due_time: Option<SystemTime>,
     expire_time: Option<SystemTime>,
     worker: Option<String>,
+    waits_for: Option<u64>,
 }
 
 impl Job {
@@ -138,6 +147,11 @@ impl Job {
     pub fn worker(&self) -> Option<&str> {
         self.worker.as_deref()
     }
+
+    /// If it is ready, but its group has no capacity: the id of the job that it waits for. Only a listed job can say so.
+    pub fn waits_for(&self) -> Option<u64> {
+        self.waits_for
+    }
 }
 
 impl From<proto::Item> for Job {
@@ -150,6 +164,7 @@ impl From<proto::Item> for Job {
             due_time: time(item.due_time),
             expire_time: time(item.expire_time),
             worker: given(take(&mut item.worker)),
+            waits_for: (item.waits_for > 0).then_some(item.waits_for),
             item: item.into(),
         }
     }

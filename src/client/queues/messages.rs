@@ -4,15 +4,18 @@ use std::time::Duration;
 
 use prost::Message;
 
-use super::older::{New, explained, has_options, push_by_commit, require};
+use super::older::{New, has_options, needing, push_by_commit, require};
 use crate::client::ask::on_the_wire;
 use crate::client::link::{Link, decode};
 use crate::client::{Answered, Ask, Failure};
 use crate::operation::RequestName;
+use crate::proto::change_items_request::Action;
 use crate::proto::{
-    AckRequest, AckResponse, CommitRequest, CommitResponse, DeleteQueueRequest,
-    DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse, GetItemRequest,
-    GetItemResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
+    AckRequest, AckResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
+    CheckLeasesResponse, CommitRequest, CommitResponse, DeleteQueueRequest, DeleteQueueResponse,
+    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
+    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
+    GetKeyResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
     ListSchedulesRequest, ListSchedulesResponse, PushRequest, PushResponse, ReceiveRequest,
     ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse,
     RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse, SetQueueRequest,
@@ -24,13 +27,15 @@ macro_rules! call {
     ($link:expr, $method:literal, $request:expr, $timeout:expr) => {{
         let path = concat!("/ftqueue.v1.Queues/", $method);
         let answer = $link.unary(path, $request.encode_to_vec(), $timeout).await;
-        decode(answer.map_err(|failure| explained(failure, concat!("the call ", $method)))?)?
+        decode(answer.map_err(|failure| {
+            needing(failure, concat!("the call ", $method), release_of($method))
+        })?)?
     }};
 }
 
 /// A call that has a name: however often it is sent, it is executed once.
 macro_rules! named {
-    ($request:ident, $response:ident, $method:literal) => {
+    ($request:ident, $response:ident, $method:literal $(, new: $new:ident)?) => {
         impl Ask for $request {
             type Answer = $response;
 
@@ -48,6 +53,10 @@ macro_rules! named {
                 name: Option<&RequestName>,
                 timeout: Duration,
             ) -> Result<Answered<$response>, Failure> {
+                $(let timeout = match $new(self) {
+                    Some(new) => require(&link, new, timeout).await?,
+                    None => timeout,
+                };)?
                 let request = Self { request: name.map(on_the_wire), ..self.clone() };
                 let answer: $response = call!(link, $method, request, timeout);
                 answered(answer.sequence, answer.duplicate, answer)
@@ -59,7 +68,7 @@ macro_rules! named {
 /// A call without a name. Each says whether it can be retried after it may have been executed. `new` names what a request
 /// has that an older replica would ignore.
 macro_rules! nameless {
-    ($request:ident, $response:ident, $method:literal, repeatable: $is_repeatable:literal
+    ($request:ident, $response:ident, $method:literal, repeatable: $is_repeatable:expr
         $(, wait: $wait:ident)? $(, new: $new:ident)?) => {
         impl Ask for $request {
             type Answer = $response;
@@ -69,7 +78,8 @@ macro_rules! nameless {
             }
 
             fn is_repeatable(&self) -> bool {
-                $is_repeatable
+                let is_repeatable: fn(&Self) -> bool = $is_repeatable;
+                is_repeatable(self)
             }
 
             $(fn wait(&self) -> Duration {
@@ -119,26 +129,79 @@ impl Ask for PushRequest {
     }
 }
 
-named!(CommitRequest, CommitResponse, "Commit");
+named!(CommitRequest, CommitResponse, "Commit", new: replaces);
 named!(AckRequest, AckResponse, "Ack");
 // A lost answer loses no item: the lease ends by itself, and the item is handed out again.
-nameless!(ReceiveRequest, ReceiveResponse, "Receive", repeatable: true, wait: wait_of);
+nameless!(ReceiveRequest, ReceiveResponse, "Receive", repeatable: |_| true, wait: wait_of);
 // Renewing is idempotent.
-nameless!(RenewRequest, RenewResponse, "Renew", repeatable: true);
-nameless!(SetQueueRequest, SetQueueResponse, "SetQueue", repeatable: true, new: policy);
-nameless!(SetScheduleRequest, SetScheduleResponse, "SetSchedule", repeatable: true);
-nameless!(DeleteScheduleRequest, DeleteScheduleResponse, "DeleteSchedule", repeatable: true);
+nameless!(RenewRequest, RenewResponse, "Renew", repeatable: |_| true);
+nameless!(SetQueueRequest, SetQueueResponse, "SetQueue", repeatable: |_| true, new: policy);
+nameless!(SetScheduleRequest, SetScheduleResponse, "SetSchedule", repeatable: |_| true, new: fires_replacing);
+nameless!(DeleteScheduleRequest, DeleteScheduleResponse, "DeleteSchedule", repeatable: |_| true);
 // A released item has another lease when it is handed out again, so the second try finds nothing to release.
-nameless!(ReleaseRequest, ReleaseResponse, "Release", repeatable: true);
+nameless!(ReleaseRequest, ReleaseResponse, "Release", repeatable: |_| true);
 // Between two tries somebody may make a queue of the same name.
-nameless!(DeleteQueueRequest, DeleteQueueResponse, "DeleteQueue", repeatable: false);
-nameless!(ListQueuesRequest, ListQueuesResponse, "ListQueues", repeatable: true);
-nameless!(ListItemsRequest, ListItemsResponse, "ListItems", repeatable: true);
-nameless!(GetItemRequest, GetItemResponse, "GetItem", repeatable: true);
-nameless!(ListSchedulesRequest, ListSchedulesResponse, "ListSchedules", repeatable: true);
+nameless!(DeleteQueueRequest, DeleteQueueResponse, "DeleteQueue", repeatable: |_| false);
+nameless!(ListQueuesRequest, ListQueuesResponse, "ListQueues", repeatable: |_| true);
+nameless!(ListItemsRequest, ListItemsResponse, "ListItems", repeatable: |_| true);
+nameless!(GetItemRequest, GetItemResponse, "GetItem", repeatable: |_| true);
+nameless!(ListSchedulesRequest, ListSchedulesResponse, "ListSchedules", repeatable: |_| true);
 // A second try would affect other items, or count none.
-nameless!(RemoveItemsRequest, RemoveItemsResponse, "RemoveItems", repeatable: false, new: key);
-nameless!(RetryItemsRequest, RetryItemsResponse, "RetryItems", repeatable: false);
+nameless!(RemoveItemsRequest, RemoveItemsResponse, "RemoveItems", repeatable: |_| false, new: key);
+nameless!(RetryItemsRequest, RetryItemsResponse, "RetryItems", repeatable: |_| false);
+nameless!(FindItemsRequest, FindItemsResponse, "FindItems", repeatable: |_| true);
+nameless!(ChangeItemsRequest, ChangeItemsResponse, "ChangeItems", repeatable: changes_once);
+nameless!(GetKeyRequest, GetKeyResponse, "GetKey", repeatable: |_| true);
+// Between two tries, another item with this key may be acked.
+nameless!(FreeKeyRequest, FreeKeyResponse, "FreeKey", repeatable: |_| false);
+
+/// It is not ordered, so it has no sequence.
+impl Ask for CheckLeasesRequest {
+    type Answer = CheckLeasesResponse;
+
+    fn is_named(&self) -> bool {
+        false
+    }
+
+    async fn send(
+        &self,
+        link: Link,
+        _: Option<&RequestName>,
+        timeout: Duration,
+    ) -> Result<Answered<CheckLeasesResponse>, Failure> {
+        Ok(Answered {
+            answer: call!(link, "CheckLeases", self, timeout),
+            sequence: 0,
+            duplicate: false,
+        })
+    }
+}
+
+/// The release that brought a method, if 0.2.0 lacks it.
+fn release_of(method: &str) -> &'static str {
+    match method {
+        "FindItems" | "ChangeItems" | "GetKey" | "FreeKey" | "CheckLeases" => "0.4.0",
+        _ => "0.3.0",
+    }
+}
+
+/// A second try of a retry could find an item that has run and died again, unless the request excludes that.
+fn changes_once(request: &ChangeItemsRequest) -> bool {
+    request.before_lease > 0 || matches!(request.action(), Action::Cancel | Action::Remove)
+}
+
+fn replaces(request: &CommitRequest) -> Option<New> {
+    request
+        .pushes
+        .iter()
+        .flat_map(|batch| &batch.items)
+        .any(|item| item.replace)
+        .then_some(New::Replace)
+}
+
+fn fires_replacing(request: &SetScheduleRequest) -> Option<New> {
+    request.schedule.as_ref()?.item.as_ref()?.replace.then_some(New::Replace)
+}
 
 /// A long push takes seconds on a slow link, and until all replicas are upgraded. A second try would only add to that load.
 fn time_to_upload(request: &impl Message) -> Duration {

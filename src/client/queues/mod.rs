@@ -1,8 +1,10 @@
 //! Work queues: the calls of `ftqueue.v1.Queues`, with the same tries, names and timeouts as the others.
 
 mod commit;
+mod find;
 mod fixed;
 mod jobs;
+mod keys;
 mod messages;
 mod older;
 mod receive;
@@ -14,7 +16,9 @@ mod types;
 use std::time::{Duration, SystemTime};
 
 pub use self::commit::Commit;
+pub use self::find::{Change, Filter, Selection};
 pub use self::jobs::{Job, NewJob, ReceiveOptions, Received};
+pub use self::keys::KeyInfo;
 pub use self::schedules::{NewSchedule, Schedule};
 pub use self::settings::{Policy, QueueInfo, QueueUpdate, Rate};
 pub use self::types::{

@@ -1,8 +1,9 @@
 //! A replica of release 0.2.0 ignores fields that it does not know. These keep it from dropping what a caller asked for.
 //!
 //! It does refuse the method `Commit`. So items with options travel in a commit, and other requests with new fields follow an
-//! empty commit on the same connection. Release 0.3.0 ignores `Policy.rate` in the same way.
+//! empty commit on the same connection. Release 0.3.0 ignores `Policy.rate` and `NewItem.replace` in the same way.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use prost::Message as _;
@@ -22,13 +23,25 @@ pub(super) enum New {
     /// Something that came with 0.3.0, in words.
     Since0_3(&'static str),
     Rate,
+    Replace,
 }
 
 /// Whether an item has more than a body and headers.
 pub(super) fn has_options(item: &NewItem) -> bool {
-    let NewItem { body: _, text: _, headers: _, group, delay, due_time, priority, key, ttl } = item;
+    let NewItem {
+        body: _,
+        text: _,
+        headers: _,
+        group,
+        delay,
+        due_time,
+        priority,
+        key,
+        ttl,
+        replace,
+    } = item;
     let has_time = delay.is_some() || due_time.is_some() || ttl.is_some();
-    has_time || *priority != 0 || !group.is_empty() || !key.is_empty()
+    has_time || *replace || *priority != 0 || !group.is_empty() || !key.is_empty()
 }
 
 /// Tries a push as a commit.
@@ -45,7 +58,10 @@ pub(super) async fn push_by_commit(
         if failure.code == Code::InvalidArgument {
             failure.message = failure.message.replace("pushes[0].", "");
         }
-        explained(failure, "options of items, such as a delay or a key")
+        match push.items.iter().any(|item| item.replace) {
+            true => needing(failure, "the option replace", "0.4.0"),
+            false => explained(failure, "options of items, such as a delay or a key"),
+        }
     })?;
     let CommitResponse { ids, sequence, duplicate, .. } = committed.answer;
     Ok(Answered { answer: PushResponse { ids, sequence, duplicate }, sequence, duplicate })
@@ -57,6 +73,7 @@ pub(super) async fn require(link: &Link, new: New, timeout: Duration) -> Result<
     let checked = match new {
         New::Since0_3(what) => require_commit(link, what, timeout).await,
         New::Rate => require_rate(link, timeout).await,
+        New::Replace => require_replace(link, timeout).await,
     };
     checked.map_err(|failure| Failure { outcome: Outcome::NotExecuted, ..failure })?;
     Ok(timeout.saturating_sub(begun.elapsed()))
@@ -87,11 +104,30 @@ async fn require_rate(link: &Link, timeout: Duration) -> Result<(), Failure> {
     }
 }
 
+/// A replica that knows `GetKey` objects to its empty request. A connection asks once, because pushes come often.
+async fn require_replace(link: &Link, timeout: Duration) -> Result<(), Failure> {
+    if !link.is_0_4().load(Relaxed) {
+        match link.clone().unary("/ftqueue.v1.Queues/GetKey", Vec::new(), timeout).await {
+            Err(failure) if failure.code != Code::InvalidArgument => {
+                return Err(needing(failure, "the option replace", "0.4.0"));
+            }
+            _ => link.is_0_4().store(true, Relaxed),
+        }
+    }
+    Ok(())
+}
+
 /// If a replica does not know a method, says what the caller cannot have and what to do.
-pub(super) fn explained(mut failure: Failure, what: &str) -> Failure {
+pub(super) fn explained(failure: Failure, what: &str) -> Failure {
+    needing(failure, what, "0.3.0")
+}
+
+/// The same for what came with another release.
+pub(super) fn needing(mut failure: Failure, what: &str, release: &str) -> Failure {
     if failure.is_unknown_method() {
-        failure.message =
-            format!("this replica is too old for {what}: upgrade all replicas to 0.3.0 or later");
+        failure.message = format!(
+            "this replica is too old for {what}: upgrade all replicas to {release} or later"
+        );
     }
     failure
 }

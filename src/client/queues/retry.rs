@@ -3,7 +3,7 @@
 //! `RetryItems` without ids takes the dead items with the lowest ids. A second such call would take those of the first one that
 //! have died again. So more items than one call takes are listed in the order of their ids, and retried by id.
 
-use super::ItemState;
+use super::{ItemState, QueueInfo};
 use crate::client::{CallError, Client};
 use crate::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
 
@@ -28,7 +28,8 @@ impl Client {
             retried += u64::from(more);
             progress(retried);
         };
-        let calls = self.count_dead(queue).await?.div_ceil(PAGE.into()).max(1);
+        let dead = self.describe_queue(queue).await?.map_or(0, |it| it.dead);
+        let calls = dead.div_ceil(PAGE.into()).max(1);
         if calls == 1 || !self.retry_listed(queue, &mut add).await? {
             for _ in 0..calls {
                 add(self.retry_items(queue, &[]).await?.answer);
@@ -37,14 +38,14 @@ impl Client {
         Ok(retried)
     }
 
-    /// 0 if there is no such queue.
-    async fn count_dead(&self, queue: &str) -> Result<u64, CallError> {
+    /// None if there is no such queue. Any right on it is enough.
+    pub(crate) async fn describe_queue(&self, queue: &str) -> Result<Option<QueueInfo>, CallError> {
         let mut next = None;
         loop {
             let page = self.describe_queues(queue, PAGE, next.as_deref()).await?.answer;
-            let found = page.entries.iter().find(|it| it.name == queue);
+            let found = page.entries.into_iter().find(|it| it.name == queue);
             if found.is_some() || page.next.is_none() {
-                return Ok(found.map_or(0, |it| it.dead));
+                return Ok(found);
             }
             next = page.next;
         }

@@ -58,6 +58,8 @@ pub struct Schedule {
     pub key: Option<String>,
     /// How long after their time they expire.
     pub ttl: Option<Duration>,
+    /// Whether each replaces the one before, if that still waits.
+    pub replace: bool,
 }
 
 impl From<proto::Schedule> for Schedule {
@@ -78,6 +80,7 @@ impl From<proto::Schedule> for Schedule {
             priority: item.priority,
             key: given(item.key),
             ttl: item.ttl.and_then(proto::length),
+            replace: item.replace,
         }
     }
 }

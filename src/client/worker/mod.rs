@@ -1,5 +1,6 @@
 //! A worker: receives items, runs a job for each, and keeps their leases while it does.
 
+mod cancellations;
 mod finish;
 mod leases;
 mod name;
@@ -14,6 +15,7 @@ use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::sleep;
 
+use self::cancellations::Cancellations;
 use self::leases::{Asked, Unkept};
 use self::pace::Pace;
 use super::{CallError, Client, Commit, Item, Job, Receive, ReceiveOptions, Received, Release};
@@ -29,7 +31,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 ///
 /// Each item is done at least once: acked if its job ends well, given back if it fails or panics. While a job runs, its
 /// lease is renewed. If the lease is lost all the same, since the item was removed or no replica could be reached for long, the
-/// job is dropped. The worker outlives outages of the cluster. It starts no job whose lease has ended, and slows down while its jobs
+/// job is dropped. So is a job that is cancelled, within about 2 s. The worker outlives outages of the cluster. It starts no job whose lease has ended, and slows down while its jobs
 /// keep failing: see [`max_backoff`](Self::max_backoff).
 ///
 /// Renewals are tasks on the caller's runtime, so a job must not block its thread: use [`tokio::task::spawn_blocking`].
@@ -73,6 +75,8 @@ pub enum Trouble<'a> {
     Failed(&'a CallError),
     /// The item's lease no longer counts: others do this work again, or it was removed.
     Lost(&'a Item),
+    /// The item was cancelled, and its job was dropped.
+    Cancelled(&'a Item),
     /// Two thirds of the item's lease have passed without a renewal, so another worker may get the item soon. The worker
     /// keeps trying.
     Unrenewed(&'a Item),
@@ -219,13 +223,14 @@ impl Worker {
     {
         let mut stop = pin!(stop);
         let (pace, is_stopping) = (Pace::new(self.max_backoff), Arc::new(AtomicBool::new(false)));
+        let (cancellations, mut watching) = (Cancellations::new(&self.client), JoinSet::new());
+        watching.spawn(cancellations.clone().watch());
         // Owns `job`, which need not be `Sync`.
-        let shared = (pace.clone(), is_stopping.clone());
+        let shared = (pace.clone(), is_stopping.clone(), cancellations);
         let start = move |jobs: &mut JoinSet<_>, (item, since): (Job, Asked)| {
-            let (pace, is_stopping) = shared.clone();
-            pace.started();
+            shared.0.started();
             let running = job(item.clone());
-            jobs.spawn(self.clone().see_through(item.into(), since, running, pace, is_stopping));
+            jobs.spawn(self.clone().see_through(item.into(), since, running, shared.clone()));
         };
         // A job's ack can bring the next item, which takes over its slot.
         let mut jobs = JoinSet::new();
@@ -319,8 +324,7 @@ impl Worker {
         item: Item,
         since: Asked,
         running: impl Future<Output = Result<Commit, Release>> + Send + 'static,
-        pace: Pace,
-        is_stopping: Arc<AtomicBool>,
+        (pace, is_stopping, cancellations): (Pace, Arc<AtomicBool>, Cancellations),
     ) -> Option<(Job, Asked)> {
         // A task of its own: a panic fails this item alone.
         let mut job = JoinSet::new();
@@ -334,9 +338,15 @@ impl Worker {
                 job.shutdown().await;
                 Err(Release::failed(format!("stopped at the time limit of {limit:?}")))
             }
+            () = cancellations.of(item.lease) => {
+                job.shutdown().await;
+                self.tell(Trouble::Cancelled(&item));
+                return None;
+            }
             unkept = &mut keeping => {
                 job.shutdown().await;
                 self.tell(match unkept {
+                    Unkept::Lost if cancellations.explains(item.lease).await => Trouble::Cancelled(&item),
                     Unkept::Lost => Trouble::Lost(&item),
                     Unkept::Unrenewed => Trouble::Abandoned(&item),
                 });

@@ -19,9 +19,13 @@ impl Asked {
         };
         match work {
             JobOp::Commit { .. } => other(work.batches().map(|(queue, _)| queue).collect()),
-            JobOp::GetItem { .. } | JobOp::ListSchedules { .. } => other(Vec::new()),
+            JobOp::GetItem { .. } | JobOp::GetKey { .. } | JobOp::ListSchedules { .. } => {
+                other(Vec::new())
+            }
             JobOp::SetSchedule { queue, .. }
             | JobOp::DeleteSchedule { queue, .. }
+            | JobOp::Change { queue, .. }
+            | JobOp::FreeKey { queue, .. }
             | JobOp::Remove { queue, which: Which::Key(_) } => other(vec![queue]),
             JobOp::Push { queue, items } if !items.iter().all(Content::is_plain) => {
                 other(vec![queue])
@@ -104,9 +108,13 @@ impl Told {
                 Self::Page(items.iter().map(item).collect(), next.is_none())
             }
             (_, JobReply::Changed(count)) => Self::Changed((*count).into()),
-            (_, JobReply::Pushed { .. } | JobReply::Stored(_) | JobReply::Schedules(..)) => {
-                Self::Refused
-            }
+            (
+                _,
+                JobReply::Pushed { .. }
+                | JobReply::Stored(_)
+                | JobReply::Schedules(..)
+                | JobReply::Key(_),
+            ) => Self::Refused,
         }
     }
 }

@@ -22,6 +22,7 @@ use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::types::Level;
 
 const END: u8 = 0;
+const OUT_OF_RANGE: Malformed = Malformed("an option is out of its range");
 
 /// One option.
 #[derive(Debug)]
@@ -83,7 +84,7 @@ pub(crate) trait Options: Default {
     /// If the value is outside its range.
     fn accept(&mut self, row: &Row, value: Value<'_>) -> Result<(), Malformed> {
         let fits = row.range.contains(&value.size()) && self.put(row.tag, value);
-        if fits { Ok(()) } else { Err(Malformed("an option is out of its range")) }
+        if fits { Ok(()) } else { Err(OUT_OF_RANGE) }
     }
 
     /// Appends the options that are set, with their tags.
@@ -101,17 +102,31 @@ pub(crate) trait Options: Default {
     /// If a tag is unknown or does not rise, or a value is outside its range. Also if release 0.2.0 knew all the options:
     /// those keep its bytes, which have no tags.
     fn decode_tagged(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (mut options, mut rows) = (Self::default(), Self::ROWS.iter());
+        let mut options = Self::default();
+        Self::visit_tagged(reader, |row, value| options.accept(row, value))?;
+        Ok(options)
+    }
+
+    /// The same without building them: `each` gets every option. Returns the level that they need.
+    ///
+    /// # Errors
+    /// As [`Self::decode_tagged`], and those of `each`.
+    fn visit_tagged<'a>(
+        reader: &mut Reader<'a>,
+        mut each: impl FnMut(&'static Row, Value<'a>) -> Result<(), Malformed>,
+    ) -> Result<Level, Malformed> {
+        let (mut level, mut rows) = (Level::WORK, Self::ROWS.iter());
         while let tag @ 1.. = reader.u8()? {
             let row = rows.find(|row| row.tag == tag);
             let row = row.ok_or(Malformed("an option's tag is unknown, or out of order"))?;
-            options.accept(row, Value::decode(row.kind, reader)?)?;
+            let value = Value::decode(row.kind, reader)?;
+            if !row.range.contains(&value.size()) {
+                return Err(OUT_OF_RANGE);
+            }
+            each(row, value)?;
+            level = level.max(row.level);
         }
-        if options.needs_tags() {
-            Ok(options)
-        } else {
-            Err(Malformed("options have needless tags"))
-        }
+        if level > Level::WORK { Ok(level) } else { Err(Malformed("options have needless tags")) }
     }
 
     /// Skips options that were validated before, without building them.
@@ -121,7 +136,7 @@ pub(crate) trait Options: Default {
     fn skip_tagged(reader: &mut Reader<'_>) -> Result<(), Malformed> {
         while let tag @ 1.. = reader.u8()? {
             let row = Self::ROWS.iter().find(|row| row.tag == tag);
-            Value::decode(row.ok_or(Malformed("an option's tag is unknown"))?.kind, reader)?;
+            Value::skip(row.ok_or(Malformed("an option's tag is unknown"))?.kind, reader)?;
         }
         Ok(())
     }

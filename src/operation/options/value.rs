@@ -41,6 +41,13 @@ impl<'a> Value<'a> {
         }
     }
 
+    pub(super) fn skip(kind: Kind, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        match kind {
+            Kind::Unsigned | Kind::Signed => reader.varint().map(drop),
+            Kind::Text => reader.count(usize::MAX).and_then(|length| reader.take(length)).map(drop),
+        }
+    }
+
     pub(super) fn decode(kind: Kind, reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         match kind {
             Kind::Unsigned => reader.varint().map(Self::Unsigned),

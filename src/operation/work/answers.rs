@@ -31,10 +31,21 @@ pub enum JobReply {
     Queues(Vec<QueueSummary>, Option<Name>),
     /// List items: a page, and after which id the next one begins, if more may follow. Get item: that item.
     Items(Vec<Item>, Option<u64>),
-    /// Remove and retry: how many.
+    /// Remove, retry, change and free key: how many.
     Changed(u32),
+    /// Get key.
+    Key(KeyStatus),
     /// List schedules: a page, and whether more follow. Set schedule: that schedule.
     Schedules(Vec<Schedule>, bool),
+}
+
+/// Why a key is taken. It is free if both are none.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct KeyStatus {
+    /// The id of the item that holds it.
+    pub holder: Option<u64>,
+    /// For how much longer it is kept after an ack, at least.
+    pub kept_for: Option<Duration>,
 }
 
 /// The ids that the items of a push or a commit got.

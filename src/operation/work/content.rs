@@ -9,8 +9,8 @@ use std::sync::Arc;
 use super::limits::{MAX_BODY, MAX_HEADER_BYTES, MAX_HEADERS};
 use super::tables::ItemOptions;
 use crate::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
-use crate::operation::options::{Options as _, longest};
-use crate::types::Stub;
+use crate::operation::options::{Options as _, Value, longest};
+use crate::types::{Level, Stub};
 
 /// An item's push time, options, headers and body, in one piece of memory that never changes. Cheap to clone.
 ///
@@ -66,8 +66,10 @@ impl Content {
         body: &[u8],
     ) -> Self {
         headers.sort_unstable();
+        let texts = [&options.group, &options.key].into_iter().flatten().map(|text| text.len());
         let mut bytes = Vec::with_capacity(
-            16 + headers.iter().map(|(key, value)| key.len() + value.len() + 4).sum::<usize>()
+            32 + texts.sum::<usize>()
+                + headers.iter().map(|(key, value)| key.len() + value.len() + 4).sum::<usize>()
                 + body.len(),
         );
         let mut writer = Writer::new(&mut bytes);
@@ -134,9 +136,12 @@ impl Content {
 
     /// Its push time and options, with `stub` instead of headers and body.
     pub(crate) fn reduced_to(&self, stub: Stub) -> Self {
-        let mut bytes = Vec::with_capacity(32);
+        let options = self.tagged_options().unwrap_or_default();
+        let mut bytes = Vec::with_capacity(32 + options.len());
         let mut writer = Writer::new(&mut bytes);
-        write_head(self.push_time(), STUB, &self.options(), &mut writer);
+        writer.varint(self.push_time());
+        writer.count(if options.is_empty() { STUB } else { STUB | HAS_OPTIONS });
+        writer.bytes(options);
         stub.encode(&mut writer);
         Self::own(&bytes)
     }
@@ -192,6 +197,35 @@ impl Content {
             Ok(byte) if byte & HAS_OPTIONS == 0 => ItemOptions::default(),
             _ => ItemOptions::decode_tagged(&mut reader).expect("a content was read before"),
         }
+    }
+
+    /// The bytes of those, if it has any.
+    fn tagged_options(&self) -> Option<&[u8]> {
+        let (_, rest) = self.without_time().split_first().filter(|_| !self.is_plain())?;
+        let mut reader = Reader::new(rest);
+        ItemOptions::skip_tagged(&mut reader).expect("a content was read before");
+        Some(rest.split_at(rest.len() - reader.remaining()).0)
+    }
+
+    /// The level that its push needs.
+    pub(crate) fn level(&self) -> Level {
+        let level = |bytes| ItemOptions::visit_tagged(&mut Reader::new(bytes), |_, _| Ok(())).ok();
+        self.tagged_options().and_then(level).unwrap_or(Level::WORK)
+    }
+
+    /// Since when it waits for a worker, in milliseconds since 1970: its push, or its due time if that is later.
+    pub(crate) fn waits_since(&self) -> u64 {
+        let (mut numbers, push_time) = (ItemOptions::default(), self.push_time());
+        if let Some(bytes) = self.tagged_options() {
+            // Texts would cost an allocation each.
+            let read =
+                ItemOptions::visit_tagged(&mut Reader::new(bytes), |row, value| match value {
+                    Value::Unsigned(_) => numbers.accept(row, value),
+                    _ => Ok(()),
+                });
+            read.expect("a content was read before");
+        }
+        numbers.due(push_time).unwrap_or(0).max(push_time)
     }
 
     /// Whether it was pushed without options.
@@ -301,7 +335,7 @@ fn write_head(push_time: u64, count: usize, options: &ItemOptions, writer: &mut 
 
 /// Reads the push time and the number of headers, and checks the options.
 fn checked_head(reader: &mut Reader<'_>) -> Result<(u64, usize), Malformed> {
-    head_with(reader, |reader| ItemOptions::decode_tagged(reader).map(drop))
+    head_with(reader, |reader| ItemOptions::visit_tagged(reader, |_, _| Ok(())).map(drop))
 }
 
 /// The same for a content that was checked before.

@@ -6,8 +6,8 @@ use super::limits::{
     LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
 };
 use super::{
-    Batch, By, Content, JobOp, MAX_CONTENT, ReceiveExtras, Released, Schedule, SettingChanges,
-    State, Which,
+    Batch, By, Content, ItemAction, JobOp, MAX_CONTENT, ReceiveExtras, Released, Schedule,
+    Selection, SettingChanges, State, StateSet, Which,
 };
 use crate::codec::{Malformed, Reader, Writer, varint_len};
 use crate::operation::options::Options as _;
@@ -30,6 +30,9 @@ const GET_ITEM: u8 = 22;
 const SET_SCHEDULE: u8 = 23;
 const DELETE_SCHEDULE: u8 = 24;
 const LIST_SCHEDULES: u8 = 25;
+const CHANGE: u8 = 26;
+const GET_KEY: u8 = 27;
+const FREE_KEY: u8 = 28;
 
 /// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
@@ -38,9 +41,13 @@ const FAILED: u8 = 0;
 const UNTRIED: u8 = 1;
 const DEAD: u8 = 2;
 
+/// By their bytes.
+const ACTIONS: [ItemAction; 4] =
+    [ItemAction::Retry, ItemAction::RetryNow, ItemAction::Cancel, ItemAction::Remove];
+
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    (PUSH..=LIST_SCHEDULES).contains(&tag)
+    (PUSH..=FREE_KEY).contains(&tag)
 }
 
 impl JobOp {
@@ -63,6 +70,9 @@ impl JobOp {
             Self::ListItems { .. } => LIST_ITEMS,
             Self::Remove { .. } => REMOVE,
             Self::Retry { .. } => RETRY,
+            Self::Change { .. } => CHANGE,
+            Self::GetKey { .. } => GET_KEY,
+            Self::FreeKey { .. } => FREE_KEY,
             Self::GetItem { .. } => GET_ITEM,
             Self::SetSchedule { .. } => SET_SCHEDULE,
             Self::DeleteSchedule { .. } => DELETE_SCHEDULE,
@@ -152,7 +162,7 @@ impl JobOp {
             }
             Self::ListItems { queue, state, after, most } => {
                 text(queue, writer);
-                writer.u8(state.map_or(0, state_tag));
+                writer.u8(state.map_or(0, State::tag));
                 writer.varint(*after);
                 writer.varint((*most).into());
             }
@@ -163,7 +173,7 @@ impl JobOp {
                         writer.u8(0);
                         number_list(ids, writer);
                     }
-                    Which::State(state) => writer.u8(state_tag(*state)),
+                    Which::State(state) => writer.u8(state.tag()),
                     Which::Key(key) => {
                         writer.u8(BY_KEY);
                         text(key, writer);
@@ -173,6 +183,17 @@ impl JobOp {
             Self::Retry { queue, ids } => {
                 text(queue, writer);
                 number_list(ids, writer);
+            }
+            Self::Change { queue, action, selection: Selection { ids, states, before_lease } } => {
+                text(queue, writer);
+                writer.u8(*action as u8);
+                number_list(ids, writer);
+                writer.u8(states.bits());
+                writer.varint(*before_lease);
+            }
+            Self::GetKey { queue, key } | Self::FreeKey { queue, key } => {
+                text(queue, writer);
+                text(key, writer);
             }
             Self::GetItem { queue, by } => {
                 text(queue, writer);
@@ -262,6 +283,9 @@ impl JobOp {
                 Self::Remove { queue, which }
             }
             RETRY => Self::Retry { queue: name(reader)?, ids: list_of_numbers(reader, MAX_IDS)? },
+            CHANGE => change(reader)?,
+            GET_KEY => Self::GetKey { queue: name(reader)?, key: name(reader)? },
+            FREE_KEY => Self::FreeKey { queue: name(reader)?, key: name(reader)? },
             GET_ITEM => {
                 let queue = name(reader)?;
                 let by =
@@ -310,6 +334,17 @@ fn commit(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<JobOp, Mal
     Ok(JobOp::Commit { acks, pushes })
 }
 
+fn change(reader: &mut Reader<'_>) -> Result<JobOp, Malformed> {
+    let queue = name(reader)?;
+    let action =
+        *ACTIONS.get(usize::from(reader.u8()?)).ok_or(Malformed("an action is unknown"))?;
+    let ids = list_of_numbers(reader, MAX_TOUCHED)?;
+    at_least_one(ids.len())?;
+    let states = StateSet::of_bits(reader.u8()?).ok_or(UNKNOWN_STATE)?;
+    let selection = Selection { ids, states, before_lease: reader.varint()? };
+    Ok(JobOp::Change { queue, action, selection })
+}
+
 fn extras(reader: &mut Reader<'_>) -> Result<ReceiveExtras, Malformed> {
     let (acks, worker) = (list_of_numbers(reader, MAX_IDS)?, read_text(reader, MAX_NAME)?);
     at_least_one(acks.len() + worker.len())?;
@@ -333,24 +368,10 @@ pub(super) fn content(
     }
 }
 
-/// The byte of a state: 1 to 4.
-pub(crate) fn state_tag(state: State) -> u8 {
-    match state {
-        State::Ready => 1,
-        State::Leased => 2,
-        State::Delayed => 3,
-        State::Dead => 4,
-    }
-}
+const UNKNOWN_STATE: Malformed = Malformed("an item's state is unknown");
 
 fn state_of(tag: u8) -> Result<State, Malformed> {
-    match tag {
-        1 => Ok(State::Ready),
-        2 => Ok(State::Leased),
-        3 => Ok(State::Delayed),
-        4 => Ok(State::Dead),
-        _ => Err(Malformed("an item's state is unknown")),
-    }
+    State::of_tag(tag).ok_or(UNKNOWN_STATE)
 }
 
 pub(super) fn text(text: &str, writer: &mut Writer<'_>) {

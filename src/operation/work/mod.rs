@@ -4,19 +4,23 @@
 mod answers;
 mod content;
 mod encoding;
+pub(crate) mod filter;
+pub(crate) mod job_event;
 pub mod limits;
 mod schedule;
+mod state;
 mod tables;
 mod untagged;
 
 use std::sync::Arc;
 
-pub use self::answers::{Item, JobReply, NewIds, QueueSummary};
+pub use self::answers::{Item, JobReply, KeyStatus, NewIds, QueueSummary};
 pub use self::content::Content;
 pub(crate) use self::content::MAX_CONTENT;
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
 pub(super) use self::schedule::time;
 pub use self::schedule::{Occurrence, Schedule, Skips};
+pub use self::state::{State, StateSet};
 pub use self::tables::{ItemOptions, SettingChanges, Settings};
 use super::options::Options as _;
 use crate::types::Level;
@@ -123,6 +127,29 @@ pub enum JobOp {
         /// At most [`limits::MAX_IDS`]; none for the first [`limits::MAX_TOUCHED`] dead ones.
         ids: Vec<u64>,
     },
+    /// Retry, cancel or remove items.
+    Change {
+        /// The queue's name.
+        queue: Box<str>,
+        /// What is done.
+        action: ItemAction,
+        /// To which items.
+        selection: Selection,
+    },
+    /// Tell what holds a key.
+    GetKey {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The key.
+        key: Box<str>,
+    },
+    /// Forget a key that is kept after an ack.
+    FreeKey {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The key.
+        key: Box<str>,
+    },
     /// Create or replace a schedule. Creates the queue if needed.
     SetSchedule {
         /// The queue's name.
@@ -178,17 +205,16 @@ pub enum By {
 impl JobOp {
     /// The level that a replica must know to execute it.
     pub fn level(&self) -> Level {
+        let of_items = self.batches().flat_map(|(_, items)| items).map(Content::level);
         match self {
-            Self::Push { items, .. } => {
-                let with_options = items.iter().filter(|item| !item.is_plain());
-                with_options.map(|item| item.options().level()).fold(Level::WORK, Level::max)
-            }
+            Self::Push { .. } => of_items.fold(Level::WORK, Level::max),
+            Self::Commit { .. } => of_items.fold(Level::WIDE, Level::max),
+            Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
+            Self::Change { .. } | Self::GetKey { .. } | Self::FreeKey { .. } => Level::RATES,
             Self::Set { changes, .. } => changes.level(),
             Self::Receive { extras, .. } if *extras != ReceiveExtras::default() => Level::WIDE,
-            Self::Commit { .. }
-            | Self::GetItem { .. }
+            Self::GetItem { .. }
             | Self::Remove { which: Which::Key(_), .. }
-            | Self::SetSchedule { .. }
             | Self::DeleteSchedule { .. }
             | Self::ListSchedules { .. } => Level::WIDE,
             Self::Receive { .. }
@@ -249,15 +275,38 @@ pub enum Which {
     Key(Box<str>),
 }
 
-/// An item's state.
+/// What [`JobOp::Change`] does to items.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum State {
-    /// It waits for a worker.
-    Ready,
-    /// A worker has it.
-    Leased,
-    /// It waits for its due time, or for the time of its next attempt.
-    Delayed,
-    /// Its last attempt failed, or it expired.
-    Dead,
+pub enum ItemAction {
+    /// Dead ones become ready.
+    Retry,
+    /// So do delayed ones.
+    RetryNow,
+    /// They become dead.
+    Cancel,
+    /// They are removed.
+    Remove,
+}
+
+impl ItemAction {
+    /// Its word in logs.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Retry => "retry",
+            Self::RetryNow => "retry_now",
+            Self::Cancel => "cancel",
+            Self::Remove => "remove",
+        }
+    }
+}
+
+/// Items by their ids, and what must still hold of each when the operation is executed.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Selection {
+    /// 1 to [`limits::MAX_TOUCHED`].
+    pub ids: Vec<u64>,
+    /// It is in one of these states.
+    pub states: StateSet,
+    /// Its last lease is below this one; 0 for any.
+    pub before_lease: u64,
 }

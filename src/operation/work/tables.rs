@@ -67,6 +67,8 @@ options! {
         key: Arc<str>, 5, WIDE, 1..=MAX_NAME, "key" "is longer than 100 bytes";
         /// How long after its due time, or else its push, it expires, in milliseconds.
         ttl: u64, 6, WIDE, 1..=MAX_AHEAD, "ttl" "is out of its range: 1 ms to 366 days";
+        /// Whether it replaces a waiting item that has its key and this option too. It is true or absent.
+        replace: bool, 7, RATES, 1..=1, "replace" "is not true";
     }
 }
 

@@ -15,6 +15,8 @@ pub(in crate::queue) struct Details {
     pub(in crate::queue) group: Option<Arc<str>>,
     pub(in crate::queue) key: Option<Arc<str>>,
     pub(in crate::queue) rank: Rank,
+    /// Whether it replaces, and can be replaced by, another item with its key.
+    pub(in crate::queue) replaces: bool,
     /// Whether it was pushed with a time to live.
     pub(in crate::queue) has_ttl: bool,
     /// In milliseconds since 1970. A retry of a dead item clears it.
@@ -33,8 +35,18 @@ impl Details {
         let (due, expires) = (options.due(push_time), options.expiry(push_time));
         let rank = Rank::try_from(-options.priority.unwrap_or(0)).unwrap_or(0);
         let (group, key, has_ttl) = (options.group, options.key, expires.is_some());
+        let replaces = options.replace.is_some();
         Some((
-            Self { has_options: true, group, key, rank, has_ttl, expires, ..Self::default() },
+            Self {
+                has_options: true,
+                group,
+                key,
+                rank,
+                replaces,
+                has_ttl,
+                expires,
+                ..Self::default()
+            },
             due,
         ))
     }

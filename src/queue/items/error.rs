@@ -19,6 +19,7 @@ pub(in crate::queue) enum Error {
     ExpiredAfterLease,
     /// It expired after an attempt of which this was told.
     ExpiredAfter(Arc<str>),
+    Cancelled,
 }
 
 /// What is said of an attempt that nobody reported on.
@@ -56,6 +57,7 @@ impl Error {
             Self::Told(error) => Arc::clone(error),
             Self::NotKept => NOT_KEPT.into(),
             Self::Expired => EXPIRED.into(),
+            Self::Cancelled => "cancelled".into(),
             Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
             Self::ExpiredAfter(error) => expired_after(error),
         })
@@ -88,6 +90,7 @@ impl Error {
             Self::Expired => 4,
             Self::ExpiredAfterLease => 5,
             Self::ExpiredAfter(_) => EXPIRED_AFTER,
+            Self::Cancelled => 7,
         });
         if let Some(text) = self.told_text() {
             writer.count(text.len());
@@ -109,6 +112,7 @@ impl Error {
             4 => Self::Expired,
             5 => Self::ExpiredAfterLease,
             EXPIRED_AFTER => Self::ExpiredAfter(text()?),
+            7 => Self::Cancelled,
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }

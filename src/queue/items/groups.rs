@@ -69,17 +69,19 @@ struct Group {
     rank: Rank,
     /// 0 while it takes no turns.
     turn: u64,
+    /// The item that was leased or failed last, while it is leased or waits for its retry; or 0. Only people read it.
+    busy: u64,
 }
 
 impl Pack for Group {
     fn pack(&self, buffer: &mut Buffer) {
-        let Self { number, items, ready, leases, retries, rank, turn } = *self;
-        (number, (items, ready, leases, retries), rank, turn).pack(buffer);
+        let Self { number, items, ready, leases, retries, rank, turn, busy } = *self;
+        (number, (items, ready, leases, retries), rank, (turn, busy)).pack(buffer);
     }
 
     fn unpack(bytes: &mut &[u8]) -> Self {
-        let (number, (items, ready, leases, retries), rank, turn) = Pack::unpack(bytes);
-        Self { number, items, ready, leases, retries, rank, turn }
+        let (number, (items, ready, leases, retries), rank, (turn, busy)) = Pack::unpack(bytes);
+        Self { number, items, ready, leases, retries, rank, turn, busy }
     }
 }
 
@@ -174,6 +176,22 @@ impl Groups {
         })
     }
 
+    /// The id of an item that takes a group's capacity, if the group has none left.
+    pub(in crate::queue) fn blocker_of(&self, name: &Arc<str>, limit: u32) -> Option<u64> {
+        let group = self.groups.get(name).filter(|group| group.busy > 0)?;
+        (!has_capacity(group.retries > 0, group.leases, limit)).then_some(group.busy)
+    }
+
+    /// The first ready item of each group that has a retry. Within a rank, those that were served longest ago come first.
+    pub(in crate::queue) fn behind_retries(&self) -> impl Iterator<Item = u64> {
+        let rank_from = |rank: Rank| Some(self.order.iter_from(&(rank, false, 0, 0)).next()?.0.0);
+        let ranks = std::iter::successors(rank_from(Rank::MIN), move |rank| rank_from(rank + 1));
+        ranks.flat_map(|rank| {
+            let rest = self.order.iter_from(&(rank, true, 0, 0));
+            rest.map_while(move |(order, (_, id, _))| (order.0 == rank).then_some(id))
+        })
+    }
+
     /// The groups with room: in their order, for each rank with and without retries.
     fn with_capacity(
         &self,
@@ -229,6 +247,11 @@ impl Groups {
             }
             if let Some(Role::Ready(place)) = after {
                 groups.lines.insert(&(group.number, (rank, place)), &id);
+            }
+            if matches!(after, Some(Role::Leased | Role::Retry)) {
+                group.busy = id;
+            } else if group.busy == id {
+                group.busy = 0;
             }
             if [group.ready, group.leases, group.retries] == [0; 3] {
                 group.turn = 0;

@@ -47,11 +47,19 @@ impl Keys {
         has(Hold::Waits) || keeps && (has(Hold::Runs) || self.kept.get(key).is_some())
     }
 
+    /// The id of the newest item that makes [`Self::is_taken`] true. One that waits comes before one that runs.
+    pub(in crate::queue) fn holder(&self, key: &Arc<str>, keeps: bool) -> Option<u64> {
+        self.last(key, Hold::Waits).or_else(|| self.last(key, Hold::Runs).filter(|_| keeps))
+    }
+
     /// The id of the newest item with this key.
     pub(in crate::queue) fn newest(&self, key: &Arc<str>) -> Option<u64> {
         let holds = [Hold::Waits, Hold::Runs, Hold::Dead].into_iter();
-        let last = |hold: Hold| self.items.last_under(&(Arc::clone(key), hold as u8), &u64::MAX);
-        holds.filter_map(last).map(|(id, ())| id).max()
+        holds.filter_map(|hold| self.last(key, hold)).max()
+    }
+
+    fn last(&self, key: &Arc<str>, hold: Hold) -> Option<u64> {
+        self.items.last_under(&(Arc::clone(key), hold as u8), &u64::MAX).map(|(id, ())| id)
     }
 
     /// The ids of all items with this key.
@@ -109,9 +117,19 @@ impl Keys {
 
     /// Forgets the oldest kept key. False if there is none.
     pub(in crate::queue) fn forget_oldest(&mut self) -> bool {
-        let Some((oldest, ())) = self.kept_by_tick.first() else { return false };
-        self.kept_size -= Size::of_kept_key(&oldest.1);
-        self.kept_by_tick.remove(&oldest) && self.kept.remove(&oldest.1)
+        self.kept_by_tick.first().is_some_and(|((_, key), ())| self.forget(&key))
+    }
+
+    /// Forgets a kept key. False if it is not kept.
+    pub(in crate::queue) fn forget(&mut self, key: &Arc<str>) -> bool {
+        let Some(tick) = self.kept_since(key) else { return false };
+        self.kept_size -= Size::of_kept_key(key);
+        self.kept_by_tick.remove(&(tick, Arc::clone(key))) && self.kept.remove(key)
+    }
+
+    /// The tick of a kept key's last ack.
+    pub(in crate::queue) fn kept_since(&self, key: &Arc<str>) -> Option<u64> {
+        self.kept.get(key)
     }
 
     /// Adds what the records do not have.

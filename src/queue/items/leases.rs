@@ -23,13 +23,4 @@ impl Leases {
             self.0.remove(&lease);
         }
     }
-
-    /// Those after this one.
-    pub(in crate::queue) fn after(
-        &self,
-        lease: u64,
-    ) -> impl Iterator<Item = (u64, (QueueId, u64))> {
-        let rest = self.0.iter_from(&lease).skip_while(move |(its, _)| *its == lease);
-        rest.map(|(lease, (queue, id))| (lease, (queue.cast_signed(), id)))
-    }
 }

@@ -1,6 +1,7 @@
 //! The lists in which a queue's records stand. They follow from the records: [`Lists::shift`] is told of every move.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::dead::Dead;
 use super::groups::{Groups, Role};
@@ -122,6 +123,13 @@ impl Lists {
         let had_one = self.indexes.as_mut().is_some_and(|indexes| indexes.keys.forget_oldest());
         self.tidy();
         had_one
+    }
+
+    /// Forgets a kept key. False if it is not kept.
+    pub(in crate::queue) fn free_key(&mut self, key: &Arc<str>) -> bool {
+        let was_kept = self.indexes.as_mut().is_some_and(|indexes| indexes.keys.forget(key));
+        self.tidy();
+        was_kept
     }
 
     fn tidy(&mut self) {

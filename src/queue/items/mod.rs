@@ -3,11 +3,13 @@
 //! Plain items that were never handed out stand in the line by their ids, in runs, and are nowhere else. Any other has a
 //! record until it is done, removed or deleted. So a queue of integers that the seven calls use has no records.
 
+mod actions;
 pub(super) mod dead;
 pub(super) mod details;
 pub(super) mod error;
 pub(super) mod fresh;
 pub(super) mod groups;
+mod key_holders;
 pub(super) mod keys;
 pub(super) mod leases;
 pub(super) mod line;
@@ -100,14 +102,19 @@ impl StoredQueue {
     pub(in crate::queue) fn dissolve_runs_beside(&mut self, id: u64) {
         for beside in [id.saturating_sub(1), id.saturating_add(1)] {
             for id in self.line.fresh().short_run_with(beside, SHORT_RUN).into_iter().flatten() {
-                let Some((place, value)) = self.line.take_fresh(id) else { continue };
-                self.size -= value.size();
-                self.add_record(
-                    id,
-                    Record::unleased(value, place, ItemState::Ready { claimed: false }, None),
-                );
+                self.leave_run(id);
             }
         }
+    }
+
+    /// An item that stands in a run gets a record instead.
+    fn leave_run(&mut self, id: u64) {
+        let Some((place, value)) = self.line.take_fresh(id) else { return };
+        self.size -= value.size();
+        self.add_record(
+            id,
+            Record::unleased(value, place, ItemState::Ready { claimed: false }, None),
+        );
     }
 
     /// The ready items that have no group.
@@ -183,12 +190,6 @@ impl StoredQueue {
         indexes.map_or(0, |indexes| indexes.groups.items_of(name))
     }
 
-    /// Whether a new item with this key is skipped.
-    pub(in crate::queue) fn is_taken(&self, key: &Arc<str>) -> bool {
-        let keys = self.records().and_then(|work| work.lists.keys());
-        keys.is_some_and(|keys| keys.is_taken(key, self.settings().keep_keys > 0))
-    }
-
     /// What a ready item counts for once it is handed out, besides what it counts for now.
     pub(in crate::queue) fn needs(&self, id: u64, value: &Value) -> Size {
         let has_record = self.records().is_some_and(|work| work.records.contains(id));
@@ -255,20 +256,28 @@ impl StoredQueue {
     pub(in crate::queue) fn freed_by_ack(&self, id: u64, lease: u64) -> Option<Size> {
         let record = self.record(id).filter(|record| record.is_claimed_by(lease))?;
         let kept = record.key().filter(|_| self.settings().keep_keys > 0);
-        let group = record.group().filter(|name| self.items_of_group(name) == 1);
-        let freed =
-            record.pushed_size() + group.map(|name| Size::of_group(name)).unwrap_or_default();
-        Some(freed.beyond(kept.map(|key| Size::of_kept_key(key)).unwrap_or_default()))
+        let kept = kept.map(|key| Size::of_kept_key(key)).unwrap_or_default();
+        Some(self.freed_by_removal(&record).beyond(kept))
     }
 
-    /// An item is done. Gives what it held, unless the lease does not count any more.
+    /// The same for the removal of an item.
+    pub(in crate::queue) fn freed_by_removal(&self, record: &Record) -> Size {
+        let group = record.group().filter(|name| self.items_of_group(name) == 1);
+        record.pushed_size() + group.map(|name| Size::of_group(name)).unwrap_or_default()
+    }
+
+    /// An item is done. Gives its record, unless the lease does not count any more.
     pub(in crate::queue) fn ack(
         &mut self,
         (id, lease): (u64, u64),
         clock: u64,
         leases: &mut Leases,
-    ) -> Option<Value> {
-        if self.claimed(id, lease) { self.finish(id, clock, leases) } else { None }
+    ) -> Option<Record> {
+        if !self.claimed(id, lease) {
+            return None;
+        }
+        self.keep_key(id, clock);
+        self.remove_record(id, leases)
     }
 
     /// A ready item is handed out and acked in one step.
@@ -279,16 +288,16 @@ impl StoredQueue {
         leases: &mut Leases,
     ) -> Option<Value> {
         self.work.iter_mut().for_each(|work| work.serve(id, now));
-        self.finish(id, now.clock, leases)
+        self.keep_key(id, now.clock);
+        self.remove(id, leases)
     }
 
-    fn finish(&mut self, id: u64, clock: u64, leases: &mut Leases) -> Option<Value> {
+    fn keep_key(&mut self, id: u64, clock: u64) {
         if let Some(work) = self.work.as_mut().filter(|work| work.settings.keep_keys > 0)
             && let Some(key) = work.records.get(id).and_then(|record| record.key().cloned())
         {
             work.lists.indexes.get_or_insert_default().keys.keep(&key, clock);
         }
-        self.remove(id, leases)
     }
 
     /// A lease starts again. False if it does not count any more, or has ended and another one cannot begin. That also
@@ -341,9 +350,7 @@ impl StoredQueue {
 
     /// Takes an item away, wherever it stands. Gives what it held, if there is one.
     pub(in crate::queue) fn remove(&mut self, id: u64, leases: &mut Leases) -> Option<Value> {
-        if let Some(record) = self.work.as_mut().and_then(|work| work.take(&mut self.line, id)) {
-            leases.remove(record.lease);
-            self.tidy();
+        if let Some(record) = self.remove_record(id, leases) {
             return Some(record.value);
         }
         let (_, value) = self.line.take_fresh(id)?;
@@ -351,19 +358,11 @@ impl StoredQueue {
         Some(value)
     }
 
-    /// A dead item gets ready. Its attempts count from 0 again, and it no longer expires. False if it is not dead.
-    pub(in crate::queue) fn retry(&mut self, id: u64) -> bool {
-        let is_dead = self.record(id).is_some_and(|it| matches!(it.state, ItemState::Dead { .. }));
-        if let Some(work) = self.work.as_mut().filter(|_| is_dead) {
-            work.change(&mut self.line, id, |record| {
-                record.attempts = 0;
-                if let Some(details) = &mut record.details {
-                    (details.expires, details.has_expired) = (None, false);
-                }
-            });
-            work.join(&mut self.line, id, false);
-        }
-        is_dead
+    fn remove_record(&mut self, id: u64, leases: &mut Leases) -> Option<Record> {
+        let record = self.work.as_mut()?.take(&mut self.line, id)?;
+        leases.remove(record.lease);
+        self.tidy();
+        Some(record)
     }
 
     /// The items, which are integers that were never handed out, get the ids from 1 on.

@@ -159,6 +159,7 @@ impl Record {
             Error::NotKept => digest.add(2),
             Error::Expired => digest.add(3),
             Error::ExpiredAfterLease => digest.add(4),
+            Error::Cancelled => digest.add(6),
             Error::ExpiredAfter(error) => {
                 digest.add(5);
                 digest.add_bytes(error.as_bytes());

@@ -1,5 +1,6 @@
 //! What a queue has only while workers use it: its settings, its records, and the moves that these make.
 
+use super::error::Error;
 use super::groups::Turns;
 use super::line::{NO_PLACE, ReadyList};
 use super::lists::{Lists, Position};
@@ -132,6 +133,14 @@ impl Records {
         });
     }
 
+    /// A delayed item gets ready: in its old place if it has kept that, or else at the end.
+    pub(in crate::queue) fn end_delay(&mut self, line: &mut ReadyList, id: u64) {
+        match self.records.get(id).is_some_and(|record| record.place == NO_PLACE) {
+            true => self.join(line, id, false),
+            false => self.put(line, id, ItemState::Ready { claimed: false }),
+        }
+    }
+
     /// How many hand-outs the rate allows now. Without a debt and without held slots, both rules allow the same.
     pub(in crate::queue) fn allowed_by_rate(&self) -> u64 {
         let by_slots = self.slots.allowance(&self.settings);
@@ -206,6 +215,11 @@ impl Records {
     pub(in crate::queue) fn bury_expired(&mut self, line: &mut ReadyList, id: u64, now: Now) {
         self.change(line, id, |record| record.error = record.error.after_expiry(now.level));
         self.bury(line, id, now.clock);
+    }
+
+    pub(in crate::queue) fn cancel(&mut self, line: &mut ReadyList, id: u64, clock: u64) {
+        self.change(line, id, |record| record.error = Error::Cancelled);
+        self.bury(line, id, clock);
     }
 
     fn bury(&mut self, line: &mut ReadyList, id: u64, clock: u64) {

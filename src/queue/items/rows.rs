@@ -58,6 +58,11 @@ impl Rows {
         self.leased.get(&id)
     }
 
+    /// The leased records after an id.
+    pub(in crate::queue) fn leased_after(&self, id: u64) -> impl Iterator<Item = (u64, &Record)> {
+        self.leased.range(id.saturating_add(1)..).map(|(id, record)| (*id, record))
+    }
+
     /// What an item holds.
     pub(in crate::queue) fn value(&self, id: u64) -> Option<Value> {
         self.row(id)

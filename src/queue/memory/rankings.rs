@@ -18,6 +18,8 @@ pub(in crate::queue) struct Rankings {
     memory: Ranking,
     payload: Ranking,
     notes: Ranking,
+    /// The queues that have leased items, all with the number 0.
+    leasing: Ranking,
 }
 
 impl Rankings {
@@ -27,6 +29,12 @@ impl Rankings {
         shift(&mut self.memory, id, sizes.map(|size| rank(Measure::Lean.of(size) / STEP)));
         shift(&mut self.payload, id, sizes.map(|size| rank(size.payload / STEP)));
         shift(&mut self.notes, id, sizes.map(|size| rank(size.notes.div_ceil(STEP_OF_NOTES))));
+        shift(&mut self.leasing, id, sizes.map(|size| (size.leases > 0).then_some(0)));
+    }
+
+    /// The queues from this one on that have leased items.
+    pub(in crate::queue) fn leasing_from(&self, id: QueueId) -> impl Iterator<Item = QueueId> {
+        self.leasing.range((0, id)..).map(|(_, id)| *id)
     }
 
     pub(in crate::queue) fn most_memory(&self) -> Option<QueueId> {

@@ -18,7 +18,7 @@ const KEY: usize = 9;
 const EXPIRY: usize = 13;
 const IN_GROUP: usize = 3;
 /// A group besides its name; a kept key besides twice its text; the notes of an item besides their texts. Likewise.
-const GROUP: usize = 42;
+const GROUP: usize = 46;
 const KEPT_KEY: usize = 22;
 const NOTES: usize = 15;
 /// What a leased record takes more than a row, without its texts.

@@ -7,7 +7,15 @@ use super::size::Size;
 use crate::operation::{Name, QueueId};
 use crate::queue::items::leases::Leases;
 use crate::queue::items::records::Records;
-use crate::queue::{ItemEvents, Queues, StoredQueue};
+use crate::queue::observe::recorder::Recorder;
+use crate::queue::{Bodies, ItemEvents, Queues, StoredQueue};
+
+/// What all queues share, for a change of one of them.
+pub(in crate::queue) struct Shared<'a> {
+    pub(in crate::queue) leases: &'a mut Leases,
+    pub(in crate::queue) bodies: &'a mut Bodies,
+    pub(in crate::queue) recorder: &'a mut Recorder,
+}
 
 /// What one queue adds to the totals. The default is that of a queue that does not exist.
 #[derive(Clone, Copy, Default)]
@@ -44,11 +52,13 @@ impl Queues {
     pub(in crate::queue) fn change<T>(
         &mut self,
         id: QueueId,
-        change: impl FnOnce(&mut StoredQueue, &mut Leases) -> T,
+        change: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> T,
     ) -> Option<T> {
         let queue = self.queues.get_mut(&id)?;
         let before = Tally::of(queue);
-        let changed = change(queue, &mut self.leases);
+        self.recorder.aim(self.sequence, id);
+        let (leases, bodies, recorder) = (&mut self.leases, &mut self.bodies, &mut self.recorder);
+        let changed = change(queue, &mut Shared { leases, bodies, recorder });
         let after = Tally::of(queue);
         self.settle(id, before, after);
         Some(changed)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::find::BlockedGroup;
 use crate::operation::work::{JobReply, QueueSummary};
 use crate::operation::{Name, QueueId};
 use crate::queue::items::record::{ItemState, short};
@@ -18,6 +19,7 @@ pub(crate) struct QueueFacts {
     /// See [`crate::queue::QueueLength::pushed_at`].
     pub waits_since: Option<u64>,
     pub hindrance: Option<Hindrance>,
+    pub blocked_group: Option<BlockedGroup>,
 }
 
 /// Why a queue would hand out none of its ready items.
@@ -36,6 +38,7 @@ pub(crate) enum Hindrance {
 pub(crate) struct Holding {
     pub queue: Name,
     pub id: u64,
+    pub lease: u64,
     /// Empty if it gave no name.
     pub worker: Arc<str>,
     /// For how long.
@@ -53,7 +56,12 @@ impl StoredQueue {
             _ if self.allowance() == 0 => Some(Hindrance::Rate),
             _ => self.first().is_none().then_some(Hindrance::Groups),
         };
-        QueueFacts { summary, waits_since: self.next_pushed_at(), hindrance }
+        QueueFacts {
+            summary,
+            waits_since: self.next_pushed_at(),
+            hindrance,
+            blocked_group: self.blocked_group(),
+        }
     }
 }
 
@@ -100,23 +108,35 @@ impl Queues {
         records.map(|record| record.worker().cloned().unwrap_or_default()).collect()
     }
 
-    /// The items that are held among the next `most` hand-outs after a lease, and the last of those if more may follow.
-    pub(crate) fn holdings_after(&self, lease: u64, most: usize) -> (Vec<Holding>, Option<u64>) {
-        let leases = || self.leases.after(lease);
-        let holding = |(_, (queue, id)): (u64, (QueueId, u64))| {
-            let queue = self.queues.get(&queue)?;
-            let record = queue.records()?.records.leased(id)?;
-            let ItemState::Leased { since, .. } = record.state else { return None };
-            Some(Holding {
+    /// Up to `most` leased items after an item of a queue, and the last of those if more may follow.
+    pub(crate) fn holdings_after(
+        &self,
+        (first, after): (QueueId, u64),
+        most: usize,
+    ) -> (Vec<Holding>, Option<(QueueId, u64)>) {
+        let queues =
+            self.rankings.leasing_from(first).filter_map(|id| self.queues.get_key_value(&id));
+        let leased = queues.flat_map(|(id, queue)| {
+            let after = if *id == first { after } else { 0 };
+            let records =
+                queue.records().into_iter().flat_map(move |it| it.records.leased_after(after));
+            records.map(move |(item, record)| (*id, queue, item, record))
+        });
+        let (mut holdings, mut last) = (Vec::new(), None);
+        for (queue_id, queue, id, record) in leased.take(most) {
+            let ItemState::Leased { since, .. } = record.state else { continue };
+            last = Some((queue_id, id));
+            holdings.push(Holding {
                 queue: queue.name.clone(),
                 id,
+                lease: record.lease,
                 worker: record.worker().cloned().unwrap_or_default(),
                 seconds: short(self.clock).wrapping_sub(since),
                 attempts: record.attempts,
-            })
-        };
-        let last = leases().nth(most - 1).map(|(lease, _)| lease);
-        (leases().take(most).filter_map(holding).collect(), last)
+            });
+        }
+        let next = last.filter(|_| holdings.len() == most);
+        (holdings, next)
     }
 
     /// The next dead items of a queue after an id, up to `most` and up to 1,000, with their last errors.
@@ -125,9 +145,5 @@ impl Queues {
         let ids = queue.records().map(|work| work.lists.dead.ids_from(id + 1)).unwrap_or_default();
         let error = |id| Some((id, queue.item(id, self.clock)?.last_error.unwrap_or_default()));
         ids.into_iter().take(most).filter_map(error).collect()
-    }
-
-    fn named(&self, name: &Name) -> Option<&StoredQueue> {
-        self.queues.get(&self.id_of(name)?)
     }
 }

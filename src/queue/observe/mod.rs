@@ -1,7 +1,9 @@
-//! What the monitor, the metrics and the access check read. Nothing here decides what an operation does.
+//! What the monitor, the journal, the metrics and the access check read. Nothing here decides what an operation does.
 //!
 //! ```text
 //! activity   what happened in which queue
+//! recorder   what happened to which item
+//! find       items that match a filter, and what they wait for
 //! facts      one queue at one moment
 //! stats      all queues, in steps
 //! held       the oldest lease of a queue
@@ -11,7 +13,9 @@
 
 pub(super) mod activity;
 pub(super) mod facts;
+pub(super) mod find;
 pub(super) mod held;
 pub(super) mod holders;
 pub(super) mod lookup;
+pub(super) mod recorder;
 pub(super) mod stats;

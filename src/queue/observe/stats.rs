@@ -9,7 +9,7 @@ use crate::operation::{Name, QueueId};
 use crate::queue::items::fresh::Value;
 use crate::queue::{Queues, StoredQueue};
 
-/// How many queues [`QueueStats`] has by name for each measure: items, dead items, waiting time and holding time.
+/// How many queues [`QueueStats`] has by name for each measure: items, dead items, waiting time, holding time and blocked time.
 pub const LONGEST: usize = 100;
 /// How many queues and leases one step looks at: calls wait for that.
 const STEP: usize = 500;
@@ -76,8 +76,10 @@ pub struct QueueStats {
     pub pushed_at: Option<u64>,
     /// See [`QueueLength::held`]: the longest of all queues.
     pub held: u32,
+    /// See [`QueueLength::blocked_since`]: the earliest of all queues.
+    pub blocked_since: Option<u64>,
     /// The leading queues by each measure. Of equal ones the oldest queues are kept.
-    leading: Box<[Leading; 4]>,
+    leading: Box<[Leading; 5]>,
 }
 
 /// Up to [`LONGEST`] queues, in the order of some measure.
@@ -96,6 +98,8 @@ pub struct QueueLength {
     /// The longest time for which a worker has held one of the leased items, in seconds. An item that was read from a
     /// snapshot counts from that snapshot on.
     pub held: u32,
+    /// Since when items wait behind a failed one of their group, in the unit of `pushed_at`. None if no group is blocked.
+    pub blocked_since: Option<u64>,
 }
 
 impl QueueStats {
@@ -118,12 +122,16 @@ impl QueueStats {
         self.items.iter_mut().zip(items).for_each(|(sum, count)| *sum += count);
         self.pushed_at = self.pushed_at.into_iter().chain(pushed_at).min();
         self.held = self.held.max(held);
+        let blocked_since =
+            queue.blocked_group().map(|it| it.waits_since).filter(|it| *it >= FIRST_TIME);
+        self.blocked_since = self.blocked_since.into_iter().chain(blocked_since).min();
         let [_, leased, _, dead] = items;
         let measures = [
             Some(items.iter().sum()),
             (dead > 0).then_some(dead),
             pushed_at.map(|time| u64::MAX - time),
             (leased > 0).then_some(held.into()),
+            blocked_since.map(|time| u64::MAX - time),
         ];
         for (leading, measure) in self.leading.iter_mut().zip(measures) {
             let Some(rank) = measure.map(|measure| (measure, Reverse(id))) else { continue };
@@ -133,7 +141,10 @@ impl QueueStats {
                 }
                 leading.pop_first();
             }
-            leading.insert(rank, QueueLength { name: queue.name.clone(), items, pushed_at, held });
+            leading.insert(
+                rank,
+                QueueLength { name: queue.name.clone(), items, pushed_at, held, blocked_since },
+            );
         }
     }
 }
@@ -141,10 +152,9 @@ impl QueueStats {
 impl StoredQueue {
     /// See [`QueueLength::pushed_at`].
     pub(in crate::queue) fn next_pushed_at(&self) -> Option<u64> {
-        // An item has waited for a worker only since it was due.
         let since = |value: Value| match value {
             Value::Integer(_) => 0,
-            Value::Content(it) => it.options().due(it.push_time()).unwrap_or(0).max(it.push_time()),
+            Value::Content(it) => it.waits_since(),
         };
         self.first().map(|(_, value)| since(value)).filter(|time| *time >= FIRST_TIME)
     }

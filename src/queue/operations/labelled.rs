@@ -1,6 +1,7 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
 use super::store::Load;
+use crate::operation::work::job_event::EventKind;
 use crate::operation::{Answer, IntegerOp, Name, QueueId, Rejection};
 use crate::queue::items::fresh::Value;
 use crate::queue::memory::size::Size;
@@ -50,7 +51,13 @@ impl Queues {
         };
         let item = integer(id, &value)?;
         let now = self.now();
-        self.serve(id, |queue, leases| queue.pop(first, now, leases));
+        self.serve(id, |queue, shared| {
+            // The seven calls leave events only for what `Push` made.
+            if let Value::Content(_) = value {
+                shared.recorder.leaving(EventKind::Done, queue, first);
+            }
+            queue.pop(first, now, shared.leases)
+        });
         self.note(id, |events| events.done += 1);
         Ok(Answer::Item(Some(item)))
     }

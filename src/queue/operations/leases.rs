@@ -1,14 +1,14 @@
 //! What happens to items after their push: they are handed out on leases, and done.
 
-use crate::operation::work::limits::{HOUR, MAX_ANSWER};
-use crate::operation::work::{
-    Item, JobReply, ReceiveExtras, Released, SettingChanges, State, Which,
-};
-use crate::operation::{Name, QueueId, Rejection};
+use crate::operation::work::job_event::EventKind;
+use crate::operation::work::limits::MAX_ANSWER;
+use crate::operation::work::{Item, JobReply, ReceiveExtras, Released, State};
+use crate::operation::{QueueId, Rejection};
 use crate::planted::planted;
 use crate::queue::Queues;
-use crate::queue::items::{Lease, StoredQueue};
+use crate::queue::items::Lease;
 use crate::queue::memory::size::{Measure, Size};
+use crate::queue::memory::totals::Shared;
 
 /// The answer to a receive, while it is filled.
 struct HandOut<'a> {
@@ -24,19 +24,45 @@ struct HandOut<'a> {
 impl Queues {
     /// Gives the leases that do not count, by bit. So do [`Self::renew`] and [`Self::release`].
     pub(in crate::queue) fn ack(&mut self, leases: &[u64]) -> u128 {
-        self.each_lease(leases, |state, lease, (queue, id)| {
-            if planted!(in state.planted, EndedLeaseIsLost)
-                && state.queues.get(&queue)?.item(id, state.clock)?.state != State::Leased
-            {
-                return None;
+        let (mut lost, mut rest) = (0, leases.iter().copied().enumerate().peekable());
+        let (clock, needs_running) = (self.clock, planted!(in self.planted, EndedLeaseIsLost));
+        while let Some((first, lease)) = rest.next() {
+            let (Some((id, item)), steps) = (self.leases.get(lease), self.steps) else {
+                lost |= 1 << first;
+                continue;
+            };
+            // The leases of one queue that follow each other share one update of the totals.
+            let counts = self.change(id, |queue, shared| {
+                let (mut next, mut looked, mut done) = (Some((first, lease, item)), 0, 0);
+                while let Some((place, lease, item)) = next {
+                    let is_refused =
+                        needs_running && !matches!(queue.state_of(item), Some((State::Leased, _)));
+                    match (!is_refused).then(|| queue.ack((item, lease), clock, shared.leases)) {
+                        Some(Some(record)) => {
+                            shared.bodies.leave(&record.value);
+                            shared.recorder.done(&queue.name, item, &record);
+                            done += 1;
+                        }
+                        _ => lost |= 1 << place,
+                    }
+                    looked += 1;
+                    let its = rest.peek().and_then(|(_, lease)| shared.leases.get(*lease));
+                    next = its.filter(|(of, _)| *of == id).and_then(|(_, item)| {
+                        rest.next().map(|(place, lease)| (place, lease, item))
+                    });
+                }
+                (looked, done)
+            });
+            let Some((looked, done)) = counts else {
+                lost |= 1 << first;
+                continue;
+            };
+            self.steps = steps + looked;
+            if done > 0 {
+                self.note(id, |events| events.done += done);
             }
-            let clock = state.clock;
-            let value =
-                state.change(queue, |queue, leases| queue.ack((id, lease), clock, leases))??;
-            state.bodies.leave(&value);
-            state.note(queue, |events| events.done += 1);
-            Some(())
-        })
+        }
+        lost
     }
 
     pub(in crate::queue) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> u128 {
@@ -89,7 +115,7 @@ impl Queues {
                 self.queues.get(&id).is_some_and(|it| it.allowance() > 0 && it.first().is_some());
             return;
         };
-        self.serve(id, |queue, leases| {
+        self.serve(id, |queue, Shared { leases, recorder, .. }| {
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
                 && let Some((mut first, mut value)) = queue.first()
@@ -114,6 +140,7 @@ impl Queues {
                 let Some(item) = queue.hand_out(first, &batch.lease, now, leases) else { break };
                 room = left.unwrap_or(room);
                 leases.insert(item.lease, (id, first));
+                recorder.of_item(EventKind::HandedOut, queue, first);
                 batch.items.push(item);
             }
         });
@@ -143,9 +170,16 @@ impl Queues {
     ) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (now, room) = (state.now(), state.memory_for_notes());
-            let released = state
-                .change(id, |queue, _| queue.release((item, lease), as_what, (error, room), now))?;
-            if released && !matches!(as_what, Released::Untried(_)) {
+            let has_failed = !matches!(as_what, Released::Untried(_));
+            let released = state.change(id, |queue, shared| {
+                let released = queue.release((item, lease), as_what, (error, room), now);
+                if released {
+                    let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
+                    shared.recorder.end_of_attempt(kind, queue, item);
+                }
+                released
+            })?;
+            if released && has_failed {
                 state.note(id, |events| events.failed += 1);
             }
             released.then_some(())
@@ -156,75 +190,4 @@ impl Queues {
     pub(in crate::queue) fn give_back(&mut self, leases: &[u64]) {
         self.release(leases, Released::Untried(0), "");
     }
-
-    pub(in crate::queue) fn set(
-        &mut self,
-        name: &str,
-        changes: &SettingChanges,
-    ) -> Result<JobReply, Rejection> {
-        let id = match self.find(name) {
-            Some(id) if self.queues.get(&id).is_some_and(StoredQueue::is_in_use) => id,
-            Some(id) => self.admit(Size::IN_USE, [id]).map(|()| id)?,
-            None => self.admit_queues(1, Size::IN_USE).map(|()| self.make(Name::from(name)))?,
-        };
-        let clock = self.clock;
-        let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
-        let changes = &SettingChanges { rate_period, ..*changes };
-        let report = self.change(id, |queue, _| {
-            queue.set(queue.settings().with(changes), clock);
-            queue.report(id)
-        });
-        report.map(Box::new).map(JobReply::Settings).ok_or(Rejection::NameNotFound)
-    }
-
-    pub(in crate::queue) fn remove(
-        &mut self,
-        name: &str,
-        which: &Which,
-    ) -> Result<JobReply, Rejection> {
-        let id = self.find(name).ok_or(Rejection::NameNotFound)?;
-        let ids = self.queues.get(&id).map(|queue| match which {
-            Which::Ids(ids) => ids.clone(),
-            Which::State(state) => queue.first_in(*state, self.level),
-            Which::Key(key) => queue.with_key(key),
-        });
-        if let (Which::Ids(ids), Some(queue)) = (which, self.queues.get(&id)) {
-            // A removal from the middle of integers begins a run, which takes far more memory than an integer frees.
-            let cuts = ids.iter().filter(|id| queue.line().fresh().is_between_integers(**id));
-            self.admit(cuts.map(|_| Size::CUT).sum(), [id])?;
-        }
-        changed(ids.map(|ids| self.remove_items(id, &ids)))
-    }
-
-    /// Gives how many of them the queue had.
-    pub(in crate::queue) fn remove_items(&mut self, id: QueueId, items: &[u64]) -> usize {
-        let saves_runs = self.is_lean();
-        let removed = self.change(id, |queue, leases| {
-            let removed: Vec<_> =
-                items.iter().filter_map(|item| queue.remove(*item, leases)).collect();
-            items.iter().filter(|_| saves_runs).for_each(|item| queue.dissolve_runs_beside(*item));
-            removed
-        });
-        removed.iter().flatten().for_each(|value| self.bodies.leave(value));
-        removed.map_or(0, |removed| removed.len())
-    }
-
-    pub(in crate::queue) fn retry(
-        &mut self,
-        name: &str,
-        ids: &[u64],
-    ) -> Result<JobReply, Rejection> {
-        let id = self.find(name).ok_or(Rejection::NameNotFound)?;
-        let level = self.level;
-        changed(self.change(id, |queue, _| {
-            let ids =
-                if ids.is_empty() { queue.first_in(State::Dead, level) } else { ids.to_vec() };
-            ids.into_iter().filter(|item| queue.retry(*item)).count()
-        }))
-    }
-}
-
-fn changed(count: Option<usize>) -> Result<JobReply, Rejection> {
-    let count = count.ok_or(Rejection::NameNotFound)?;
-    Ok(JobReply::Changed(u32::try_from(count).unwrap_or(u32::MAX)))
 }

@@ -2,7 +2,9 @@
 //!
 //! ```text
 //! store      a push or a commit
-//! leases     receives, acks, releases, removals and retries
+//! new_items  what their keys decide
+//! leases     receives, acks and releases
+//! manage     settings, retries, cancellations and removals
 //! labelled   the seven calls for integers
 //! listing    the calls that only look
 //! schedules  schedules, and their firing
@@ -14,6 +16,8 @@
 pub(super) mod labelled;
 pub(super) mod leases;
 pub(super) mod listing;
+pub(super) mod manage;
+mod new_items;
 pub(super) mod refills;
 pub(super) mod schedules;
 pub(super) mod store;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::operation::{QueueId, SlotBatch};
-use crate::queue::items::leases::Leases;
 use crate::queue::items::slots::{Slots, Taken, time_of_fraction};
+use crate::queue::memory::totals::Shared;
 use crate::queue::{Queues, StoredQueue};
 
 impl StoredQueue {
@@ -18,11 +18,11 @@ impl Queues {
     pub(in crate::queue) fn serve<T>(
         &mut self,
         id: QueueId,
-        change: impl FnOnce(&mut StoredQueue, &mut Leases) -> T,
+        change: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> T,
     ) {
-        let changed = self.change(id, |queue, leases| {
+        let changed = self.change(id, |queue, shared| {
             let before = queue.slots();
-            change(queue, leases);
+            change(queue, shared);
             (before, queue.slots(), time_of_fraction(queue.settings()))
         });
         let Some((before, after, of_fraction)) = changed else { return };

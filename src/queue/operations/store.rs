@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::new_items::NewBatch;
+use crate::operation::work::job_event::EventKind;
 use crate::operation::work::{Content, JobReply, NewIds};
 use crate::operation::{Name, QueueId, Rejection};
 use crate::queue::bodies::Bodies;
-use crate::queue::items::details::Details;
 use crate::queue::memory::size::Size;
 use crate::queue::{Queues, StoredQueue};
 
@@ -26,18 +27,10 @@ impl Load {
 
 /// What a batch will store.
 struct Planned<'a> {
-    name: &'a str,
-    queue: Option<QueueId>,
-    items: Vec<NewItem<'a>>,
+    new: NewBatch<'a>,
+    /// What the state keeps of each item that is not skipped.
+    kept: Vec<Content>,
     load: Load,
-}
-
-struct NewItem<'a> {
-    pushed: &'a Content,
-    /// What the state keeps of it.
-    kept: Content,
-    /// If it has options: those, and when it is due.
-    options: Option<(Box<Details>, Option<u64>)>,
 }
 
 impl Queues {
@@ -47,26 +40,46 @@ impl Queues {
         acks: &[u64],
         batches: impl Iterator<Item = (&'a str, &'a [Content])>,
     ) -> Result<JobReply, Rejection> {
-        let leaving = self.plan_acks(acks)?;
-        let (plan, skipped) = self.plan_batches(batches, !acks.is_empty());
+        let mut leaving = self.plan_acks(acks)?;
+        let batches = self.judge_keys(batches);
+        let replaced: Vec<_> = batches.iter().flat_map(NewBatch::replaced).collect();
+        leaving.extend(replaced.iter().filter_map(|(id, item)| {
+            let queue = self.queues.get(id)?;
+            Some((*id, Load { items: 1, size: queue.freed_by_removal(&*queue.record(*item)?) }))
+        }));
+        let plan = self.plan_batches(batches, !leaving.is_empty());
         self.check_queues(&plan, &leaving)?;
         self.check_cluster(&plan, &leaving)?;
 
         self.ack(acks);
+        for (queue, item) in replaced {
+            self.remove_items(queue, &[item], EventKind::Replaced);
+        }
         let (mut ids, batches) = (NewIds::default(), plan.len());
+        let mut skipped = Vec::new();
+        let items = plan.iter().flat_map(|it| it.new.items.iter().map(|item| (it.new.name, item)));
+        for (place, (name, item)) in items.enumerate().filter(|(_, (_, it))| it.is_skipped()) {
+            ids.skipped |= 1 << place;
+            skipped.push((name, item.pushed));
+        }
         for (first, batch) in ids.firsts.iter_mut().zip(plan) {
             *first = self.store_batch(batch);
         }
-        for (place, name) in skipped {
-            ids.skipped |= 1 << place;
-            // This call may have made the queue.
-            if let Some(queue) = self.find(name) {
-                self.note(queue, |events| events.skipped += 1);
-            }
-        }
+        skipped.into_iter().for_each(|(name, pushed)| self.note_skipped(name, pushed));
         let [first, ..] = ids.firsts;
         let is_simple = batches <= 1 && ids.skipped == 0;
         Ok(if is_simple { JobReply::Pushed { first } } else { JobReply::Stored(Box::new(ids)) })
+    }
+
+    fn note_skipped(&mut self, name: &str, pushed: &Content) {
+        // This call may have made the queue.
+        let Some((id, queue)) = self.find(name).and_then(|id| self.queues.get_key_value(&id))
+        else {
+            return;
+        };
+        self.recorder.aim(self.sequence, *id);
+        self.recorder.skipped(queue, pushed);
+        self.note(*id, |events| events.skipped += 1);
     }
 
     /// What leaves its queue with each ack.
@@ -83,60 +96,41 @@ impl Queues {
         (0..).zip(acks).map(plan).collect()
     }
 
-    /// What each batch will store; and the skipped items, by their places in the call.
-    ///
-    /// The acks before it change no key: an item that runs holds its key exactly if its ack would keep it.
-    fn plan_batches<'a>(
-        &self,
-        batches: impl Iterator<Item = (&'a str, &'a [Content])>,
-        has_acks: bool,
-    ) -> (Vec<Planned<'a>>, Vec<(usize, &'a str)>) {
-        let (mut plan, mut skipped, mut keys) = (Vec::new(), Vec::new(), BTreeSet::new());
-        let (mut last_body, mut places) = (self.bodies.last(), 0..);
-        for (name, contents) in batches {
-            let (queue, items) = (self.find(name), Vec::with_capacity(contents.len()));
-            let mut batch = Planned { name, queue, items, load: Load::default() };
-            for (pushed, place) in contents.iter().zip(&mut places) {
-                let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
-                let details = options.as_ref().map(|(details, _)| details);
-                if let Some(key) = details.and_then(|details| details.key.as_ref())
-                    && (self.is_taken(queue, key) || !keys.insert((name, Arc::clone(key))))
-                {
-                    skipped.push((place, name));
-                    continue;
-                }
+    /// What each batch will store. `some_leave` says whether the call also acks or replaces items.
+    fn plan_batches<'a>(&self, batches: Vec<NewBatch<'a>>, some_leave: bool) -> Vec<Planned<'a>> {
+        let mut last_body = self.bodies.last();
+        let plan = |new: NewBatch<'a>| {
+            let (mut all, mut load) = (Vec::with_capacity(new.items.len()), Load::default());
+            for item in new.items.iter().filter(|item| !item.is_skipped()) {
                 // Stubs begin with the first limit.
                 let kept = match self.memory {
-                    Some(_) => Bodies::reduce(pushed, last_body + 1),
-                    None => pushed.clone(),
+                    Some(_) => Bodies::reduce(item.pushed, last_body + 1),
+                    None => item.pushed.clone(),
                 };
                 last_body += u64::from(kept.stub().is_some());
-                let size =
-                    Size::of(&kept) + details.map(|it| it.options_size()).unwrap_or_default();
-                let group = details.and_then(|it| it.group.as_ref());
-                let size = size + self.size_of_new_group(queue, group, has_acks);
-                batch.load.add(Load { items: 1, size });
-                batch.items.push(NewItem { pushed, kept, options });
+                let mut size = Size::of(&kept);
+                if let Some((details, _)) = &item.options {
+                    size += details.options_size();
+                    size += self.size_of_new_group(new.queue, details.group.as_ref(), some_leave);
+                }
+                load.add(Load { items: 1, size });
+                all.push(kept);
             }
-            plan.push(batch);
-        }
-        (plan, skipped)
+            Planned { new, kept: all, load }
+        };
+        batches.into_iter().map(plan).collect()
     }
 
-    fn is_taken(&self, queue: Option<QueueId>, key: &Arc<str>) -> bool {
-        queue.and_then(|id| self.queues.get(&id)).is_some_and(|queue| queue.is_taken(key))
-    }
-
-    /// What a group adds that no item of the queue names yet. The ack of a group's only item counts as freeing the group.
+    /// What a group adds that no item of the queue names yet. If a group's only item leaves, that counts as freeing the group.
     fn size_of_new_group(
         &self,
         queue: Option<QueueId>,
         group: Option<&Arc<str>>,
-        has_acks: bool,
+        some_leave: bool,
     ) -> Size {
         let queue = queue.and_then(|id| self.queues.get(&id));
         let is_new = |name: &&Arc<str>| {
-            queue.is_none_or(|it| it.items_of_group(name) <= u32::from(has_acks))
+            queue.is_none_or(|it| it.items_of_group(name) <= u32::from(some_leave))
         };
         group.filter(is_new).map(|name| Size::of_group(name)).unwrap_or_default()
     }
@@ -147,11 +141,12 @@ impl Queues {
         leaving: &[(QueueId, Load)],
     ) -> Result<(), Rejection> {
         for (place, batch) in (0..).zip(plan) {
-            let Some((id, queue)) = batch.queue.and_then(|id| self.queues.get_key_value(&id))
+            let Some((id, queue)) = batch.new.queue.and_then(|id| self.queues.get_key_value(&id))
             else {
                 continue;
             };
-            let comes = sum(plan.iter().filter(|it| it.queue == batch.queue).map(|it| it.load));
+            let comes =
+                sum(plan.iter().filter(|it| it.new.queue == batch.new.queue).map(|it| it.load));
             let goes = sum(leaving.iter().filter(|(of, _)| of == id).map(|(_, load)| *load));
             if let Err(refusal) = queue.admit(comes, goes, place) {
                 self.note(*id, |events| events.refused += comes.items);
@@ -171,30 +166,33 @@ impl Queues {
         if grows_beyond(self.items, comes.items, goes.items, self.limits.items) {
             return Err(Rejection::ItemsFull { limit: self.limits.items });
         }
-        let targets = || plan.iter().filter_map(|batch| batch.queue);
+        let targets = || plan.iter().filter_map(|batch| batch.new.queue);
         // Otherwise commits could move the last tenth from small queues into a large one.
         let fills_large = targets().any(|queue| self.is_large(queue));
         let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
         self.admit(comes.size.beyond(freed.map(|(_, load)| load.size).sum()), targets())?;
         let new: BTreeSet<_> =
-            plan.iter().filter(|it| it.queue.is_none()).map(|it| it.name).collect();
+            plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.name).collect();
         self.admit_queues(new.len() as u64, Size::default())
     }
 
     /// Gives the id of the first item; 0 if there is none.
-    fn store_batch(&mut self, batch: Planned<'_>) -> u64 {
-        let id = batch.queue.or_else(|| self.find(batch.name));
-        let id = id.unwrap_or_else(|| self.make(Name::from(batch.name)));
-        for item in &batch.items {
-            if let Some(stub) = item.kept.stub() {
-                self.bodies.add(stub, item.pushed.clone());
-            }
-        }
-        self.note(id, |events| events.pushed += batch.load.items);
+    fn store_batch(&mut self, Planned { new, kept, load }: Planned<'_>) -> u64 {
+        let id = new.queue.or_else(|| self.find(new.name));
+        let id = id.unwrap_or_else(|| self.make(Name::from(new.name)));
+        self.note(id, |events| events.pushed += load.items);
         let how = (self.least_id, self.is_lean());
-        let first = self.change(id, |queue, _| {
-            let items = batch.items.into_iter();
-            items.map(|item| queue.push_content(item.kept, item.options, how)).min()
+        let first = self.change(id, |queue, shared| {
+            let items = new.items.into_iter().filter(|item| !item.is_skipped());
+            let ids = items.zip(kept).map(|(item, kept)| {
+                if let Some(stub) = kept.stub() {
+                    shared.bodies.add(stub, item.pushed.clone());
+                }
+                let id = queue.line().next_id().max(how.0);
+                shared.recorder.pushed(&queue.name, id, item.pushed, item.options.as_ref());
+                queue.push_content(kept, item.options, how)
+            });
+            ids.min()
         });
         first.flatten().unwrap_or(0)
     }

@@ -4,11 +4,12 @@
 //! and times to live. One operation ends at most [`MAX_TOUCHED`] things.
 
 use crate::operation::Name;
+use crate::operation::work::job_event::EventKind;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::planted::planted;
 use crate::queue::items::error::Error;
-use crate::queue::items::line::{NO_PLACE, ReadyList};
-use crate::queue::items::record::{ItemState, end_of};
+use crate::queue::items::line::ReadyList;
+use crate::queue::items::record::end_of;
 use crate::queue::items::records::{Records, Wait};
 use crate::queue::{Now, Queues};
 
@@ -60,10 +61,7 @@ impl Records {
                 self.change(line, id, |record| record.error = Error::LeaseEnded);
                 self.fail(line, id, Wait::Not { claimed: true }, now);
             }
-            End::Delay(id) if self.records.get(id).is_some_and(|it| it.place == NO_PLACE) => {
-                self.join(line, id, false);
-            }
-            End::Delay(id) => self.put(line, id, ItemState::Ready { claimed: false }),
+            End::Delay(id) => self.end_delay(line, id),
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
             End::KeptKey => drop(self.lists.forget_key()),
@@ -79,12 +77,12 @@ impl Records {
         due.into_iter().chain(expiry).min()
     }
 
-    /// That time has come. Says whether an item expired.
-    fn end_timer(&mut self, line: &mut ReadyList, now: Now) -> bool {
-        let Some((_, id, timer)) = self.next_timer() else { return false };
+    /// That time has come. Gives the id of the item, if it expired.
+    fn end_timer(&mut self, line: &mut ReadyList, now: Now) -> Option<u64> {
+        let (_, id, timer) = self.next_timer()?;
         if timer == Timer::Due {
             self.join(line, id, false);
-            return false;
+            return None;
         }
         self.change(line, id, |record| record.details.get_or_insert_default().has_expired = true);
         // A leased item can still finish.
@@ -92,7 +90,7 @@ impl Records {
         if dies {
             self.bury_expired(line, id, now);
         }
-        dies
+        dies.then_some(id)
     }
 }
 
@@ -123,10 +121,13 @@ impl Queues {
                 return;
             };
             if let (_, End::Dead(item)) = next {
-                self.remove_items(id, &[item]);
+                self.remove_items(id, &[item], EventKind::Removed);
             } else {
-                self.change(id, |queue, _| {
-                    queue.with_records(|work, line| work.end(line, next, now))
+                self.change(id, |queue, shared| {
+                    queue.with_records(|work, line| work.end(line, next, now));
+                    if let (_, End::Lease(item)) = next {
+                        shared.recorder.end_of_attempt(EventKind::Failed, queue, item);
+                    }
                 });
             }
             if let (_, End::Lease(_)) = next {
@@ -143,9 +144,12 @@ impl Queues {
             else {
                 return;
             };
-            let expired = self
-                .change(id, |queue, _| queue.with_records(|work, line| work.end_timer(line, now)));
-            if expired.flatten() == Some(true) {
+            let expired = self.change(id, |queue, shared| {
+                let item = queue.with_records(|work, line| work.end_timer(line, now))??;
+                shared.recorder.of_item(EventKind::Expired, queue, item);
+                Some(())
+            });
+            if expired.flatten().is_some() {
                 self.note(id, |events| events.expired += 1);
             }
         }

@@ -295,7 +295,8 @@ impl Queues {
         fill: impl FnOnce(QueueId, &mut StoredQueue, &mut Leases) -> Result<(), Malformed>,
     ) -> Result<(), Malformed> {
         let last = self.queues.last_key_value().map(|(id, _)| *id);
-        let filled = last.and_then(|id| self.change(id, |queue, leases| fill(id, queue, leases)));
+        let filled =
+            last.and_then(|id| self.change(id, |queue, shared| fill(id, queue, shared.leases)));
         filled.ok_or(Malformed("items are of no queue"))?
     }
 

@@ -21,6 +21,7 @@ use super::counters::Counters;
 use super::disk_thread::DiskThread;
 use super::handle::{Query, Submission};
 use super::incarnation::{NextIncarnation, Recipe};
+use super::journaling::Journaling;
 use super::links::Links;
 use super::peers::Peers;
 use super::scrubber::Scrubber;
@@ -55,6 +56,7 @@ pub(crate) struct EventLoop {
     pub(super) recipe: Recipe,
     pub(super) next_incarnation: NextIncarnation,
     pub(super) shared: Shared,
+    pub(super) journal: Journaling,
     /// The last space report that the replica was given.
     pub(super) space: Option<Space>,
     /// How many writes are known to be durable, and whether storage is known to be full.
@@ -98,7 +100,7 @@ impl EventLoop {
     /// # Errors
     /// See [`Failure`]. All of them are fatal.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
-        self.settle();
+        self.begin();
         while !self.done() {
             if let Some(unreadable) = self.replica.unreadable() {
                 self.disk.end().await.map_err(Failure::Storage)?;
@@ -114,17 +116,24 @@ impl EventLoop {
             }
             if let Some(exit_reason) = self.due_exit() {
                 self = Box::pin(self.meet(exit_reason)).await?;
-                self.settle();
+                self.begin();
             }
             if more || self.replica.has_work_left() {
                 // The callers' connections share this thread.
                 tokio::task::yield_now().await;
             }
         }
+        self.journal.end().await;
         let unanswered = self.calls.waiting.len();
         info!(unanswered, "replica stopped");
         debug!(counters = ?self.counters, ring = ?self.replica.counters(), "counted");
         self.disk.end().await.map_err(Failure::Storage)
+    }
+
+    /// The first turn of an incarnation. The journal is told first, so that it gets all that the turn executes.
+    fn begin(&mut self) {
+        self.journal.follow(&mut self.replica, true);
+        self.settle();
     }
 
     /// Whether the stop has ended. Once all calls are answered, or late, the replica is told to leave.
@@ -208,6 +217,9 @@ impl EventLoop {
         }
         self.replica.send(now, &mut self.effects);
         self.carry_out();
+        // What is published still says how this turn began.
+        let is_late = self.stopped_by.is_none() && !keeps_pace(&self.readiness.borrow());
+        self.journal.follow(&mut self.replica, is_late);
         self.publish_readiness();
     }
 

@@ -62,7 +62,7 @@ impl Service {
     }
 
     /// How much of the disk must stay free, in bytes: space for the next snapshot, and for the log until then.
-    pub(super) fn reserve(&self) -> u64 {
+    pub(in crate::service) fn reserve(&self) -> u64 {
         let Some(Space { size, .. }) = self.space_usage.space else { return 0 };
         let snapshot = self.state.queues.state_memory() + self.state.queues.bodies().loose_bytes();
         snapshot + self.log_reserve(size)

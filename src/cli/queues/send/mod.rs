@@ -16,6 +16,7 @@ use serde_json::json;
 use self::batches::{Batches, Counts};
 use self::source::{Batch, LineOptions, Source};
 use super::json::FailedRecord;
+use super::key::holders;
 use super::options::{DueArguments, ItemArguments};
 use super::{items, named, print, queue_name, tell};
 use crate::cli::call::{NameArguments, explain, line_to_paste, still_trying};
@@ -43,7 +44,7 @@ With --client and --number, you can run the same command with the same input aga
 twice. Each batch has a number of its own: N, N + 1 and so on, so use a new --client for each input. Lines then wait until their batch \
 is full or the input ends.
 
-An item that is skipped because of its --key has the id 0. That is no failure: the exit code is 0.
+An item that is skipped because of its --key has the id 0. That is no failure: the exit code is 0. With --replace, the new item is stored instead of the one that waits.
 
 Examples:
   ftqueue send mail 'to a@example.com' 'to b@example.com'
@@ -177,6 +178,7 @@ async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Resul
     let mut source = arguments.source();
     // The last line of the last batch that was sent.
     let mut done = 0;
+    let mut was_skipped = false;
     let (called, batch) = loop {
         let sent = batches.counts.sent();
         let batch = tokio::select! {
@@ -192,7 +194,12 @@ async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Resul
         let batch = match batch {
             Ok(Some(batch)) => batch,
             Ok(None) => match batches.end() {
-                Ok(()) => return Ok(Exit::Ok),
+                Ok(()) => {
+                    if was_skipped {
+                        tell_holder(arguments, &client).await;
+                    }
+                    return Ok(Exit::Ok);
+                }
                 Err(called) => break (called, Batch::default()),
             },
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
@@ -206,9 +213,11 @@ async fn send_all(arguments: &SendArguments, batches: &mut Batches) -> io::Resul
         let push = async |items: &[NewJob], name| {
             push(arguments, &client, items, name, stop.as_mut()).await
         };
-        if let Err(called) =
-            batches.send(&batch.items, push, |sent| print_ids(arguments, sent)).await
-        {
+        let note = |sent: &PushResponse| {
+            was_skipped |= sent.ids.contains(&0);
+            print_ids(arguments, sent);
+        };
+        if let Err(called) = batches.send(&batch.items, push, note).await {
             break (called, batch);
         }
         done = batch.last;
@@ -267,6 +276,16 @@ fn print_ids(arguments: &SendArguments, sent: &PushResponse) {
             "{} sent, but their ids could not be written: {error}",
             items(ids.len() as u64)
         ));
+    }
+}
+
+/// Says what holds the key of a skipped item, if the replicas can tell.
+async fn tell_holder(arguments: &SendArguments, client: &Client) {
+    if let Some(key) = arguments.item.key.as_ref().filter(|_| !arguments.output.json)
+        && let Ok(info) = client.get_key(&arguments.queue, key).await
+        && let Some(holders) = holders(&info.answer)
+    {
+        tell(&format!("  {holders}"));
     }
 }
 

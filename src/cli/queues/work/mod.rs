@@ -158,6 +158,7 @@ fn tell_trouble(trouble: Trouble<'_>, log: &Log) {
             "the lease of {} no longer counts: another worker got it, or it is dead or removed",
             which(item)
         ),
+        Trouble::Cancelled(item) => format!("{} was cancelled: stopping its job", which(item)),
         Trouble::Unrenewed(item) => format!(
             "cannot renew the lease of {} in time: another worker may run its job too (see --stop-unrenewed)",
             which(item)

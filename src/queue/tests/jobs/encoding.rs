@@ -18,10 +18,23 @@ fn random_work(random: &mut Random) -> JobOp {
         key: text(random),
         priority: Some(-3),
         ttl: Some(7),
+        replace: (random.below(2) == 0).then_some(true),
         ..Default::default()
     };
     let item = Content::with_options(9, &options, vec![("k", "v")], b"b");
-    match random.below(20) {
+    match random.below(23) {
+        20 => {
+            let action =
+                [ItemAction::Retry, ItemAction::RetryNow, ItemAction::Cancel, ItemAction::Remove];
+            let selection = Selection {
+                ids: ids(random),
+                states: [state].into_iter().collect(),
+                before_lease: after,
+            };
+            JobOp::Change { queue: name(random), action: action[random.index(4)], selection }
+        }
+        21 => JobOp::GetKey { queue: name(random), key: "1".into() },
+        22 => JobOp::FreeKey { queue: name(random), key: "1".into() },
         13 => {
             let batch = |random: &mut Random| Batch {
                 queue: name(random),

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ftqueue::testing::work::{Content, Item, QueueSummary, Released, Schedule, Settings, State};
+use ftqueue::testing::work::{
+    Content, Item, ItemAction, KeyStatus, QueueSummary, Released, Schedule, Selection, Settings,
+    State,
+};
 use ftqueue::testing::{Level, Name, QueueId, Rejection};
 
 use super::rate::Rate;
@@ -16,6 +19,8 @@ type Group = Option<Arc<str>>;
 #[derive(Clone)]
 pub(super) struct Known {
     content: Content,
+    /// Whether `QPush` made it.
+    is_integer: bool,
     pub(super) bytes: u64,
     group: Group,
     key: Option<Arc<str>>,
@@ -136,12 +141,42 @@ impl Line {
             || keeps && self.kept_keys.contains_key(key)
     }
 
+    pub(super) fn key_status(&self, key: &str, clock: u64) -> KeyStatus {
+        let seconds = u64::from(self.settings.keep_keys);
+        let newest = |runs: bool| {
+            let holds = |item: &Known| item.state != State::Dead && item.runs() == runs;
+            self.with_key(key).into_iter().rfind(|id| holds(&self.items[id]))
+        };
+        let kept = self.kept_keys.get(key).filter(|_| seconds > 0);
+        KeyStatus {
+            holder: newest(false).or_else(|| newest(true).filter(|_| seconds > 0)),
+            kept_for: kept
+                .map(|acked| Duration::from_secs((acked + seconds).saturating_sub(clock))),
+        }
+    }
+
+    pub(super) fn free_key(&mut self, key: &str) -> bool {
+        self.kept_keys.remove(key).is_some()
+    }
+
+    /// The item that a push with this key and `replace` removes.
+    pub(super) fn replaceable(&self, key: &str) -> Option<u64> {
+        let can_go = |item: &Known| !item.runs() && item.content.options().replace.is_some();
+        self.key_status(key, 0).holder.filter(|id| can_go(&self.items[id]))
+    }
+
+    pub(super) fn add_integer(&mut self, integer: i64) {
+        let id = self.add(Content::new(0, Vec::new(), integer.to_string().as_bytes()), 8);
+        self.item(id).is_integer = true;
+    }
+
     /// Gives the new item's id.
     pub(super) fn add(&mut self, content: Content, bytes: u64) -> u64 {
         let (options, pushed) = (content.options(), content.push_time());
         let due = options.due_time.or_else(|| options.delay.map(|delay| pushed + delay));
         let known = Known {
             content,
+            is_integer: false,
             bytes,
             group: options.group,
             key: options.key,
@@ -275,6 +310,31 @@ impl Line {
         };
         (item.attempts, item.place, item.expires, item.has_expired) = (0, 0, None, false);
         self.make_ready(id);
+        true
+    }
+
+    pub(super) fn change(
+        &mut self,
+        id: u64,
+        action: ItemAction,
+        of: &Selection,
+        clock: u64,
+    ) -> bool {
+        let is_chosen = |it: &&mut Known| {
+            of.states.allows(it.state) && (of.before_lease == 0 || it.lease < of.before_lease)
+        };
+        let Some(item) = self.items.get_mut(&id).filter(is_chosen) else { return false };
+        match (action, item.state) {
+            (ItemAction::Remove, _) => return self.remove(id),
+            (ItemAction::RetryNow, State::Delayed) => self.make_ready(id),
+            (ItemAction::Retry | ItemAction::RetryNow, _) => return self.retry(id),
+            (ItemAction::Cancel, State::Dead) => return false,
+            (ItemAction::Cancel, _) if item.is_integer && item.lease == 0 => return false,
+            (ItemAction::Cancel, _) => {
+                item.error = Some("cancelled".into());
+                self.bury(id, clock);
+            }
+        }
         true
     }
 

@@ -7,8 +7,8 @@ mod schedules;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ftqueue::testing::work::{
-    By, Content, JobOp, JobReply, NewIds, ReceiveExtras, Released, SettingChanges, Settings, State,
-    Which, limits,
+    By, Content, ItemOptions, JobOp, JobReply, NewIds, ReceiveExtras, Released, SettingChanges,
+    Settings, State, Which, limits,
 };
 use ftqueue::testing::{Answer, IntegerOp, InternalOp, Level, Name, QueueId, Rejection};
 
@@ -45,7 +45,7 @@ impl Model {
         Ok(match action {
             IntegerOp::Push { item, .. } => {
                 line.admit([1, 8], [0, 0], 0)?;
-                line.add(Content::new(0, Vec::new(), item.to_string().as_bytes()), 8);
+                line.add_integer(item);
                 Answer::Pushed
             }
             IntegerOp::Pop { .. } if !line.allows() => Answer::Item(None),
@@ -133,6 +133,16 @@ impl Model {
                 let ids = if ids.is_empty() { line.ids_in(State::Dead) } else { ids.clone() };
                 JobReply::Changed(ids.into_iter().map(|id| u32::from(line.retry(id))).sum())
             }
+            JobOp::Change { queue, action, selection } => {
+                let line = self.line(queue)?;
+                let changed =
+                    selection.ids.iter().filter(|id| line.change(**id, *action, selection, clock));
+                JobReply::Changed(changed.count() as u32)
+            }
+            JobOp::GetKey { queue, key } => JobReply::Key(self.line(queue)?.key_status(key, clock)),
+            JobOp::FreeKey { queue, key } => {
+                JobReply::Changed(self.line(queue)?.free_key(key).into())
+            }
             JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
             JobOp::DeleteSchedule { queue, name } => {
                 self.line(queue).into_iter().for_each(|line| drop(line.schedules.remove(&**name)));
@@ -198,38 +208,57 @@ impl Model {
             let holder = self.holder(*lease).filter(|holder| !holders.contains(holder));
             holders.push(holder.ok_or(Rejection::LeaseLost { place })?);
         }
-        // Each item that is stored, with its batch.
-        let (mut stored, mut ids, mut keys, mut place) =
-            (Vec::new(), NewIds::default(), BTreeSet::new(), 0);
-        for (batch, (name, items)) in batches.iter().enumerate() {
-            for item in *items {
-                let line = self.find(name).map(|id| &self.queues[&id]);
-                let key = item.options().key;
-                if key.is_some_and(|key| {
-                    line.is_some_and(|it| it.is_taken(&key)) || !keys.insert((name, key))
-                }) {
-                    ids.skipped |= 1 << place;
-                } else {
-                    stored.push((batch, item));
-                }
-                place += 1;
+        // Each item that is stored, with its batch and its place; and the items that these replace.
+        let (mut stored, mut replaced) = (Vec::<(usize, &Content, usize)>::new(), BTreeSet::new());
+        let all = batches
+            .iter()
+            .enumerate()
+            .flat_map(|(batch, (_, items))| items.iter().map(move |it| (batch, it)));
+        let mut ids = NewIds::default();
+        for (place, (batch, item)) in all.enumerate() {
+            let (name, ItemOptions { key, replace, .. }) = (batches[batch].0, item.options());
+            let Some(key) = key else {
+                stored.push((batch, item, place));
+                continue;
+            };
+            let line = self.find(name).map(|id| (id, &self.queues[&id]));
+            let waiting =
+                replace.and(line).and_then(|(id, line)| Some((id, line.replaceable(&key)?)));
+            let is_rival = |(of, it, _): &(usize, &Content, _)| {
+                batches[*of].0 == name && it.options().key.as_ref() == Some(&key)
+            };
+            let rival = stored.iter().position(is_rival);
+            if waiting.is_none() && line.is_some_and(|(_, line)| line.is_taken(&key))
+                || rival.is_some_and(|at| replace.and(stored[at].1.options().replace).is_none())
+            {
+                ids.skipped |= 1 << place;
+                continue;
             }
+            ids.skipped |= rival.map_or(0, |at| 1 << stored.remove(at).2);
+            replaced.extend(waiting);
+            stored.push((batch, item, place));
         }
+        holders.extend(&replaced);
         for (batch, (name, _)) in (0..).zip(batches) {
             let Some(id) = self.find(name) else { continue };
             let line = &self.queues[&id];
-            let comes =
-                stored.iter().filter(|(of, _)| batches[*of].0 == *name).map(|(_, it)| bytes_of(it));
+            let comes = stored
+                .iter()
+                .filter(|(of, ..)| batches[*of].0 == *name)
+                .map(|(_, it, _)| bytes_of(it));
             let goes =
                 holders.iter().filter(|(of, _)| *of == id).map(|(_, it)| line.items[it].bytes);
             let total = |[items, all]: [u64; 2], bytes| [items + 1, all + bytes];
             line.admit(comes.fold([0, 0], total), goes.fold([0, 0], total), batch)?;
         }
         self.ack(acks);
+        for (queue, id) in replaced {
+            self.queues.get_mut(&queue).unwrap().remove(id);
+        }
         for (name, _) in batches {
             self.make(name);
         }
-        for (batch, item) in stored {
+        for (batch, item, _) in stored {
             let id = self.line(batches[batch].0)?.add(item.clone(), bytes_of(item));
             if ids.firsts[batch] == 0 {
                 ids.firsts[batch] = id;

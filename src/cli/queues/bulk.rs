@@ -1,0 +1,154 @@
+//! Retries, cancels or removes the items of a filter: counts them first, asks if needed, and shows the progress.
+
+use std::io::{self, IsTerminal as _, Write as _};
+
+use clap::Args;
+use serde_json::json;
+
+use super::filter::FilterArguments;
+use super::{Caller, interruptible, items, named, names, tell};
+use crate::cli::exit::Exit;
+use crate::cli::output::progress::Progress;
+use crate::client::{CallError, Change, ItemState, Selection};
+
+/// Whether a command asks, and whether it acts.
+#[derive(Args, Clone, Copy, Debug)]
+pub(super) struct ConsentArguments {
+    /// Do not ask
+    #[arg(long)]
+    pub(super) yes: bool,
+
+    /// Only count the items that the filter finds
+    #[arg(long)]
+    pub(super) dry_run: bool,
+}
+
+/// One command's work on a queue.
+pub(super) struct Bulk<'a> {
+    pub(super) caller: Caller,
+    pub(super) queue: &'a str,
+    pub(super) change: Change,
+}
+
+impl Bulk<'_> {
+    /// The command, what it is doing, and what it did. The last is also its key in JSON.
+    pub(super) fn words(&self) -> [&'static str; 3] {
+        match self.change {
+            Change::Retry | Change::RetryNow => ["retry", "retrying", "retried"],
+            Change::Cancel => ["cancel", "cancelling", "cancelled"],
+            Change::Remove => ["purge", "removing", "removed"],
+        }
+    }
+
+    /// Changes the items of a filter. Without `--state` they are in one of `states`. `question` makes what a person is asked
+    /// from the words for those items.
+    pub(super) async fn by_filter(
+        &self,
+        (filter, states): (&FilterArguments, &[ItemState]),
+        consent: ConsentArguments,
+        question: Option<fn(&str) -> String>,
+    ) -> io::Result<Exit> {
+        if let Some(why) = filter.contradiction() {
+            tell(why);
+            return Ok(Exit::Usage);
+        }
+        // This changes nothing, so a signal may end the process.
+        let selected =
+            match self.caller.client.select_jobs(self.queue, &filter.for_items(states)).await {
+                Ok(selected) => selected,
+                Err(error) => return self.failed(0, &error).await,
+            };
+        let count = selected.ids().len() as u64;
+        let states = filter.state().map_or_else(|| states.to_vec(), |state| vec![state]);
+        let found = format!("{} of {}", items_in(count, &states), named(self.queue));
+        if consent.dry_run {
+            return self.caller.done(&format!("found {found}"), &json!({ "found": count }));
+        }
+        match question.filter(|_| count > 0 && !consent.yes) {
+            Some(question) => {
+                if let Some(exit) =
+                    refused(&question(&found), &format!("nothing was {}", self.words()[2]))?
+                {
+                    return Ok(exit);
+                }
+            }
+            None if self.caller.json => {}
+            None => tell(&format!("found {found}")),
+        }
+        self.run(&selected, "the others had changed since they were found").await
+    }
+
+    /// Changes these items. If some stay as they are, `why_not_all` is said.
+    pub(super) async fn run(&self, selected: &Selection, why_not_all: &str) -> io::Result<Exit> {
+        interruptible(async {
+            let (total, mut changed) = (selected.ids().len() as u64, 0);
+            let bar = self.bar(total);
+            let show = bar.setter();
+            let note = |(seen, so_far)| {
+                changed = so_far;
+                show(seen);
+            };
+            let result =
+                self.caller.client.change_jobs(self.queue, self.change, selected, note).await;
+            drop(bar);
+            let exit = self.end(changed, result.err()).await?;
+            if exit == Exit::Ok && changed < total && !self.caller.json {
+                tell(why_not_all);
+            }
+            Ok(exit)
+        })
+        .await
+    }
+
+    pub(super) fn bar(&self, total: u64) -> Progress {
+        Progress::of_items(self.words()[1], total, self.caller.json)
+    }
+
+    /// Says how many items were changed, and why the command ended early if it did.
+    pub(super) async fn end(&self, count: u64, error: Option<CallError>) -> io::Result<Exit> {
+        if let Some(error) = error {
+            return self.failed(count, &error).await;
+        }
+        let [.., done] = self.words();
+        self.caller.done(
+            &format!("{done} {} of {}", items(count), named(self.queue)),
+            &json!({ done: count }),
+        )
+    }
+
+    /// A call failed after others had changed so many items.
+    pub(super) async fn failed(&self, count: u64, error: &CallError) -> io::Result<Exit> {
+        let [command, _, done] = self.words();
+        let exit = names::failed(&self.caller, command, self.queue, error).await?;
+        if count > 0 {
+            tell(&format!("  before   {done} {}", items(count)));
+        }
+        Ok(exit)
+    }
+}
+
+/// Such as `2 dead or delayed items`.
+pub(super) fn items_in(count: u64, states: &[ItemState]) -> String {
+    let states: Vec<_> = states.iter().map(|state| state.name()).collect();
+    match states.is_empty() {
+        true => items(count),
+        false => items(count).replacen(' ', &format!(" {} ", states.join(" or ")), 1),
+    }
+}
+
+/// Asks a person; gives the exit code if the answer is no, or nobody is there. No call may be in flight: a signal ends the
+/// process.
+pub(super) fn refused(question: &str, nothing: &str) -> io::Result<Option<Exit>> {
+    if !io::stdin().is_terminal() {
+        tell(&format!("{question} Cannot ask without a terminal: pass --yes"));
+        return Ok(Some(Exit::Usage));
+    }
+    write!(io::stderr(), "{question} [y/N] ")?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    if ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()) {
+        return Ok(None);
+    }
+    tell(nothing);
+    Ok(Some(Exit::Refused))
+}

@@ -1,0 +1,133 @@
+//! An event as a line, for people or as JSON.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write as _};
+
+use serde::Serialize;
+
+use crate::cli::output::utc::utc;
+use crate::cli::queues::print;
+use crate::proto::JobEvent;
+use crate::text::{set_apart, shown, shown_apart};
+
+/// How many attempts are remembered that have begun and not ended.
+const RUNNING: usize = 100_000;
+
+/// Prints events in their order.
+pub(super) struct Printer {
+    json: bool,
+    /// When each lease was handed out.
+    begun: BTreeMap<u64, u64>,
+}
+
+/// A line of `--json`. Its time is since 1970.
+#[derive(Serialize)]
+struct Record<'a> {
+    time_ms: u64,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    late: bool,
+    sequence: u64,
+    position: &'a str,
+    queue: &'a str,
+    id: u64,
+    kind: &'a str,
+    #[serde(flatten)]
+    texts: BTreeMap<&'static str, &'a str>,
+    #[serde(flatten)]
+    numbers: BTreeMap<&'static str, u64>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    headers: BTreeMap<&'a String, &'a String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    body_start: Option<&'a str>,
+}
+
+impl Printer {
+    pub(super) fn new(json: bool) -> Self {
+        Self { json, begun: BTreeMap::new() }
+    }
+
+    pub(super) fn print(&mut self, event: &JobEvent) -> io::Result<()> {
+        let took = self.duration_of(event);
+        match self.json {
+            true => print(&record(event, took)),
+            false => writeln!(io::stdout(), "{}", line(event, took)),
+        }
+    }
+
+    /// How long the attempt took that an event ends, in milliseconds, if its hand-out was seen.
+    fn duration_of(&mut self, event: &JobEvent) -> Option<u64> {
+        if event.kind != "handed_out" {
+            let begun = self.begun.remove(&event.lease).filter(|_| !event.late)?;
+            return Some(event.time_ms.saturating_sub(begun));
+        }
+        if self.begun.len() == RUNNING {
+            self.begun.pop_first();
+        }
+        self.begun.extend((!event.late).then_some((event.lease, event.time_ms)));
+        None
+    }
+}
+
+fn record(event: &JobEvent, took: Option<u64>) -> Record<'_> {
+    let JobEvent { state, group, key, worker, error, .. } = event;
+    let texts =
+        [("state", state), ("group", group), ("key", key), ("worker", worker), ("error", error)];
+    let numbers = [("attempt", event.attempt.into()), ("lease", event.lease)];
+    let numbers = numbers.into_iter().filter(|(_, number)| *number > 0);
+    Record {
+        time_ms: event.time_ms,
+        late: event.late,
+        sequence: event.sequence,
+        position: &event.position,
+        queue: &event.queue,
+        id: event.id,
+        kind: &event.kind,
+        texts: texts
+            .into_iter()
+            .filter(|(_, it)| !it.is_empty())
+            .map(|(name, it)| (name, &**it))
+            .collect(),
+        numbers: numbers.chain(took.map(|took| ("duration_ms", took))).collect(),
+        headers: event.headers.iter().collect(),
+        body_start: event.body_start.as_deref(),
+    }
+}
+
+/// The error comes last, so that no text of a worker can pass for another detail.
+fn line(event: &JobEvent, took: Option<u64>) -> String {
+    let named = |name: &str, text: &str| {
+        (!text.is_empty()).then(|| format!("{name} {}", shown_apart(text)))
+    };
+    let headers: BTreeMap<_, _> = event.headers.iter().collect();
+    let headers =
+        headers.into_iter().map(|(name, value)| format!("header {}={}", shown(name), shown(value)));
+    let details = [
+        event.late.then(|| "happened earlier".to_owned()),
+        (event.kind == "pushed" && event.state == "delayed").then(|| "delayed".to_owned()),
+        named("group", &event.group),
+        named("key", &event.key),
+        (event.attempt > 0).then(|| format!("attempt {}", event.attempt)),
+        named("worker", &event.worker),
+        took.map(|took| format!("took {}", length(took))),
+    ];
+    let last = [
+        event.body_start.as_ref().map(|body| format!("body {}", set_apart(shown(body)))),
+        (!event.error.is_empty() && event.error != event.kind)
+            .then(|| format!("error: {}", shown(&event.error))),
+    ];
+    let details: Vec<_> =
+        details.into_iter().flatten().chain(headers).chain(last.into_iter().flatten()).collect();
+    let id = if event.id == 0 { "-".to_owned() } else { event.id.to_string() };
+    let kind = shown(&event.kind).replace('_', " ");
+    format!("{}  item {id:<6} {kind:<10}  {}", utc(event.time_ms), details.join(", "))
+        .trim_end()
+        .to_owned()
+}
+
+fn length(milliseconds: u64) -> String {
+    match milliseconds {
+        ..1_000 => format!("{milliseconds}ms"),
+        1_000..120_000 => format!("{:.1}s", milliseconds as f64 / 1e3),
+        _ => format!("{}m", milliseconds / 60_000),
+    }
+}

@@ -1,0 +1,135 @@
+//! The flags by which `peek`, `retry`, `cancel`, `purge` and `events` choose items.
+
+use std::time::SystemTime;
+
+use clap::Args;
+use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
+
+use super::json::since_1970;
+use super::options::{header, short_text, time};
+use crate::cli::flags::arguments::duration;
+use crate::client::{Filter, ItemState};
+use crate::proto::ListEventsRequest;
+
+/// The id of all these flags together, for clap's rules.
+pub(super) const FILTER: &str = "filter";
+
+/// A filter. An empty value is most likely a shell variable that is not set, so it is refused and does not mean "all".
+#[derive(Args, Debug)]
+#[group(id = FILTER, multiple = true)]
+#[command(next_help_heading = "Filter")]
+pub(super) struct FilterArguments {
+    /// Only items in this state
+    #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(ItemState::ALL.map(ItemState::name)))]
+    state: Option<String>,
+
+    /// Only items of this group
+    #[arg(long, value_name = "NAME", value_parser = short_text)]
+    group: Option<String>,
+
+    /// Only items with this key
+    #[arg(long, value_name = "KEY", value_parser = short_text)]
+    key: Option<String>,
+
+    /// Only items whose error contains this text, in the same case
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = NonEmptyStringValueParser::new())]
+    error: Option<String>,
+
+    /// Only items with this header; can be repeated
+    #[arg(long = "header", value_name = "NAME=VALUE", value_parser = header)]
+    headers: Vec<(String, String)>,
+
+    /// Only items that were sent since then: so long ago, such as 90m, or a date, such as '2027-03-01 08:00 UTC'
+    #[arg(long, value_name = "TIME", value_parser = past)]
+    since: Option<SystemTime>,
+
+    /// Only items that were sent before then
+    #[arg(long, value_name = "TIME", value_parser = past)]
+    before: Option<SystemTime>,
+}
+
+/// What a filter asks for, as far as the calls of earlier releases can do that. They also need fewer rights.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Simple<'a> {
+    All,
+    State(ItemState),
+    Key(&'a str),
+}
+
+impl FilterArguments {
+    pub(super) fn state(&self) -> Option<ItemState> {
+        ItemState::ALL.into_iter().find(|state| Some(state.name()) == self.state.as_deref())
+    }
+
+    pub(super) fn simple(&self) -> Option<Simple<'_>> {
+        let Self { state: _, group: None, key, error: None, headers, since: None, before: None } =
+            self
+        else {
+            return None;
+        };
+        match (self.state(), key) {
+            _ if !headers.is_empty() => None,
+            (None, None) => Some(Simple::All),
+            (Some(state), None) => Some(Simple::State(state)),
+            (None, Some(key)) => Some(Simple::Key(key)),
+            (Some(_), Some(_)) => None,
+        }
+    }
+
+    /// Why no item can match, if the flags contradict each other.
+    pub(super) fn contradiction(&self) -> Option<&'static str> {
+        let clashes = |(name, value): &(String, String)| {
+            self.headers.iter().any(|(other, its)| other == name && its != value)
+        };
+        match self.since.zip(self.before) {
+            Some((since, before)) if since >= before => {
+                Some("--since must be earlier than --before, as in --since 2h --before 1h")
+            }
+            _ => self
+                .headers
+                .iter()
+                .any(clashes)
+                .then_some("--header names one header with two values"),
+        }
+    }
+
+    /// For items. Without `--state`, they must be in one of `states`, if that names any.
+    pub(super) fn for_items(&self, states: &[ItemState]) -> Filter {
+        let text = |text: &Option<String>| text.clone().unwrap_or_default();
+        let filter = Filter::default()
+            .group(text(&self.group))
+            .key(text(&self.key))
+            .error(text(&self.error));
+        let states = self.state().map_or_else(|| states.to_vec(), |state| vec![state]);
+        let filter = states.into_iter().fold(filter, Filter::state);
+        let filter =
+            self.headers.iter().fold(filter, |filter, (name, value)| filter.header(name, value));
+        self.before
+            .into_iter()
+            .fold(self.since.into_iter().fold(filter, Filter::since), Filter::before)
+    }
+
+    /// For events, whose own times count.
+    pub(super) fn for_events(&self) -> ListEventsRequest {
+        let text = |text: &Option<String>| text.clone().unwrap_or_default();
+        ListEventsRequest {
+            state: text(&self.state),
+            group: text(&self.group),
+            key: text(&self.key),
+            error: text(&self.error),
+            headers: self.headers.iter().cloned().collect(),
+            since_time_ms: self.since.map_or(0, since_1970),
+            before_time_ms: self.before.map_or(0, |time| since_1970(time).max(1)),
+            ..ListEventsRequest::default()
+        }
+    }
+}
+
+fn past(text: &str) -> Result<SystemTime, String> {
+    let ago =
+        duration(text.strip_suffix(" ago").unwrap_or(text)).map(|ago| SystemTime::now() - ago);
+    ago.or_else(|_| time(text)).map_err(|_| {
+        "expected how long ago, such as 90m or 2d, or a date with its zone, such as '2027-03-01 08:00 UTC'"
+            .to_owned()
+    })
+}

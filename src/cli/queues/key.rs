@@ -1,0 +1,72 @@
+//! `ftqueue key`: what holds a key, and freeing one that is kept.
+
+use std::io;
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::json;
+
+use super::manage::QueueArguments;
+use super::options::{format_length, short_text};
+use super::{named, names};
+use crate::cli::exit::Exit;
+use crate::client::{CallError, KeyInfo};
+use crate::text::shown_apart;
+
+/// The arguments of `key`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+An item is skipped while its key is taken: by an item that waits, or with `ftqueue set --keep-keys` also by one that runs or was \
+done lately. --free frees a key that is kept after its item was done. `ftqueue purge --key` removes items that still hold it.
+
+Examples:
+  ftqueue key invoices order-7
+  ftqueue key invoices order-7 --free")]
+pub(crate) struct KeyArguments {
+    #[command(flatten)]
+    queue: QueueArguments,
+
+    /// The key
+    #[arg(value_name = "KEY", value_parser = short_text)]
+    key: String,
+
+    /// Free the key if it is kept, so that its job can be sent again
+    #[arg(long)]
+    free: bool,
+}
+
+/// Runs `key`.
+pub(super) async fn run(KeyArguments { queue, key, free }: KeyArguments) -> io::Result<Exit> {
+    let (caller, name) = (queue.caller(), &queue.name);
+    let calls = async {
+        let freed = free && caller.client.free_key(name, &key).await?.answer;
+        Ok::<_, CallError>((freed, caller.client.get_key(name, &key).await?.answer))
+    };
+    let (freed, info) = match calls.await {
+        Ok(answers) => answers,
+        Err(error) => return names::failed(&caller, "key", name, &error).await,
+    };
+    let text = match (freed, holders(&info)) {
+        (true, None) => "is free now".to_owned(),
+        (false, None) => "is free".to_owned(),
+        (_, Some(holders)) => format!("is taken: {holders}"),
+    };
+    let kept_for_ms = info.kept_for.as_ref().map(Duration::as_millis);
+    let record = json!({ "taken": info.is_taken, "holder": info.holder, "kept_for_ms": kept_for_ms, "freed": freed });
+    caller.done(&format!("the key {} of {} {text}", shown_apart(&key), named(name)), &record)
+}
+
+/// What holds a key, in words. None if it is free.
+pub(super) fn holders(info: &KeyInfo) -> Option<String> {
+    let holder = info.holder.map(|id| format!("item {id} holds it"));
+    let kept = info
+        .kept_for
+        .map(|time| format!("its item was done, and it is kept for {} more", rounded(time)));
+    holder.into_iter().chain(kept).reduce(|one, other| format!("{one}; {other}"))
+}
+
+/// Up to whole minutes or hours, if it is long.
+fn rounded(time: Duration) -> String {
+    let unit = [3_600, 60].into_iter().find(|unit| time.as_secs() >= 2 * unit).unwrap_or(1);
+    format_length(Duration::from_secs(time.as_secs().next_multiple_of(unit)))
+}

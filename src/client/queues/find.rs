@@ -1,0 +1,203 @@
+//! Finds jobs by a filter, and retries, cancels or removes them. Replicas before 0.4.0 refuse all of this with `METHOD_UNKNOWN`.
+
+use std::time::SystemTime;
+
+use super::{ItemState, Job, Page, number, page};
+use crate::client::{Answered, CallError, Client};
+use crate::operation::work::limits::MAX_TOUCHED;
+use crate::proto::change_items_request::Action;
+use crate::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter};
+
+/// Which jobs are meant. A job must match all that is given, so the default matches all jobs.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub struct Filter(pub(crate) ItemFilter);
+
+impl Filter {
+    /// It is in this state, or in another one that is given in this way.
+    #[must_use]
+    pub fn state(mut self, state: ItemState) -> Self {
+        self.0.states.push(number(Some(state)));
+        self
+    }
+
+    /// It has this group: up to 100 bytes; empty for any.
+    #[must_use]
+    pub fn group(mut self, group: impl Into<String>) -> Self {
+        self.0.group = group.into();
+        self
+    }
+
+    /// It has this key: up to 100 bytes; empty for any.
+    #[must_use]
+    pub fn key(mut self, key: impl Into<String>) -> Self {
+        self.0.key = key.into();
+        self
+    }
+
+    /// Its last error contains this text, in the same case.
+    #[must_use]
+    pub fn error(mut self, part: impl Into<String>) -> Self {
+        self.0.error = part.into();
+        self
+    }
+
+    /// It has this header. A filter can have up to 16.
+    #[must_use]
+    pub fn header(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
+        self.0.headers.insert(key.into(), value.into());
+        self
+    }
+
+    /// It was sent at this time or later.
+    #[must_use]
+    pub fn since(mut self, time: SystemTime) -> Self {
+        self.0.since_time = Some(time.into());
+        self
+    }
+
+    /// It was sent before this time.
+    #[must_use]
+    pub fn before(mut self, time: SystemTime) -> Self {
+        self.0.before_time = Some(time.into());
+        self
+    }
+}
+
+/// Jobs of one queue, for [`Client::change_jobs`]. [`Client::select_jobs`] gives one, and ids can be collected into one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Selection {
+    ids: Vec<u64>,
+    /// Those of the filter, which are checked again.
+    states: Vec<i32>,
+    /// The first lease after the search began; 0 without a search.
+    next_lease: u64,
+}
+
+impl Selection {
+    /// The jobs' ids, rising.
+    pub fn ids(&self) -> &[u64] {
+        &self.ids
+    }
+}
+
+impl FromIterator<u64> for Selection {
+    fn from_iter<I: IntoIterator<Item = u64>>(ids: I) -> Self {
+        let mut ids = Vec::from_iter(ids);
+        ids.sort_unstable();
+        ids.dedup();
+        Self { ids, states: Vec::new(), next_lease: 0 }
+    }
+}
+
+/// What [`Client::change_jobs`] does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Change {
+    /// Dead jobs become ready. Their attempts count from 0.
+    Retry,
+    /// The same, and delayed jobs become ready at once.
+    RetryNow,
+    /// Jobs become dead, with the error `cancelled`. A [`Worker`](crate::Worker) stops such a job within about 2 s.
+    Cancel,
+    /// Jobs are removed, leased ones too.
+    Remove,
+}
+
+/// Filters.
+///
+/// ```no_run
+/// # async fn run(client: ftqueue::Client) -> Result<(), ftqueue::CallError> {
+/// use ftqueue::{Change, Filter, ItemState};
+///
+/// let outage = Filter::default().state(ItemState::Dead).error("HTTP 503");
+/// let selected = client.select_jobs("hooks", &outage).await?;
+/// println!("retrying {} jobs", selected.ids().len());
+/// client.change_jobs("hooks", Change::Retry, &selected, |_| {}).await?;
+///
+/// client.change_jobs("hooks", Change::Cancel, &[17].into_iter().collect(), |_| {}).await?;
+/// # Ok(())
+/// # }
+/// ```
+impl Client {
+    /// A page of the jobs that match a filter, by id: up to `size`, which is 1,000 at most, beginning where the page before
+    /// ended (its `next`). A page can be short or empty though more follow. Changes nothing.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
+    pub async fn find_jobs(
+        &self,
+        queue: &str,
+        filter: &Filter,
+        size: u32,
+        after: Option<&str>,
+    ) -> Result<Answered<Page<Job>>, CallError> {
+        let (page_size, page_token) = page(size, after);
+        let request = FindItemsRequest { page_size, page_token, ..request(queue, filter) };
+        self.call(request)
+            .await
+            .typed(|answer| Some(Page::new(answer.items, answer.next_page_token)))
+    }
+
+    /// All jobs that match a filter. They take 8 bytes of memory each. Changes nothing.
+    ///
+    /// # Errors
+    /// As [`Self::find_jobs`].
+    pub async fn select_jobs(&self, queue: &str, filter: &Filter) -> Result<Selection, CallError> {
+        let mut request = FindItemsRequest { ids_only: true, ..request(queue, filter) };
+        let (mut ids, mut next_lease) = (Vec::new(), u64::MAX);
+        loop {
+            let page = self.call(request.clone()).await.typed(Some)?.answer;
+            ids.extend(page.ids);
+            (request.page_token, next_lease) =
+                (page.next_page_token, page.next_lease.min(next_lease));
+            if request.page_token.is_empty() {
+                return Ok(Selection { ids, states: filter.0.states.clone(), next_lease });
+            }
+        }
+    }
+
+    /// Changes the selected jobs, 1,000 at a time, and gives how many it changed. After each step, `progress` gets how many
+    /// it has gone through, and how many of those it changed.
+    ///
+    /// A job is left alone if it has left the states of its filter. So is a job for a retry that has run since it was
+    /// selected. So each job is changed once, also if an answer is lost. The count then lacks the jobs of that step.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue. What earlier steps did stays.
+    pub async fn change_jobs(
+        &self,
+        queue: &str,
+        change: Change,
+        selected: &Selection,
+        mut progress: impl FnMut((u64, u64)),
+    ) -> Result<u64, CallError> {
+        let (action, before_lease) = match change {
+            Change::Retry => (Action::Retry, selected.next_lease),
+            Change::RetryNow => (Action::RetryNow, selected.next_lease),
+            Change::Cancel => (Action::Cancel, 0),
+            Change::Remove => (Action::Remove, 0),
+        };
+        let (mut seen, mut changed) = (0, 0);
+        for ids in selected.ids.chunks(MAX_TOUCHED) {
+            let request = ChangeItemsRequest {
+                queue: queue.to_owned(),
+                action: action.into(),
+                ids: ids.to_vec(),
+                states: selected.states.clone(),
+                before_lease,
+            };
+            changed += u64::from(self.call(request).await.typed(Some)?.answer.changed);
+            seen += ids.len() as u64;
+            progress((seen, changed));
+        }
+        Ok(changed)
+    }
+}
+
+fn request(queue: &str, filter: &Filter) -> FindItemsRequest {
+    FindItemsRequest {
+        queue: queue.to_owned(),
+        filter: Some(filter.0.clone()),
+        ..Default::default()
+    }
+}

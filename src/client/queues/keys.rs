@@ -1,0 +1,48 @@
+//! What holds a key, and freeing one. Replicas before 0.4.0 refuse both with `METHOD_UNKNOWN`.
+
+use std::time::Duration;
+
+use crate::client::{Answered, CallError, Client};
+use crate::proto::{self, FreeKeyRequest, GetKeyRequest};
+
+/// The answer of [`Client::get_key`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct KeyInfo {
+    /// Whether a job with this key is skipped, unless it replaces the holder.
+    pub is_taken: bool,
+    /// The id of the job that holds the key, if one does.
+    pub holder: Option<u64>,
+    /// For how much longer the key is kept after an ack, at least.
+    pub kept_for: Option<Duration>,
+}
+
+/// Keys.
+impl Client {
+    /// Whether a key is taken, and by what. Any right on the queue is enough, so a sender whose job was skipped can ask.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
+    pub async fn get_key(&self, queue: &str, key: &str) -> Result<Answered<KeyInfo>, CallError> {
+        let request = GetKeyRequest { queue: queue.to_owned(), key: key.to_owned() };
+        self.call(request).await.typed(|answer| {
+            let (holder, kept_for) =
+                ((answer.holder > 0).then_some(answer.holder), answer.kept_for);
+            Some(KeyInfo {
+                is_taken: answer.taken,
+                holder,
+                kept_for: kept_for.and_then(proto::length),
+            })
+        })
+    }
+
+    /// Frees a key that is kept after its job's ack, and says whether it was kept. A job that still has the key goes on holding
+    /// it. Not tried again if it may have been executed: another job can have used the key since.
+    ///
+    /// # Errors
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
+    pub async fn free_key(&self, queue: &str, key: &str) -> Result<Answered<bool>, CallError> {
+        let request = FreeKeyRequest { queue: queue.to_owned(), key: key.to_owned() };
+        self.call(request).await.typed(|answer| Some(answer.freed))
+    }
+}

@@ -1,0 +1,80 @@
+//! Tells running jobs that they were cancelled. A renewal would only find that out after a third of the lease.
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+use crate::client::{CallError, Client};
+use crate::operation::work::limits::MAX_IDS;
+use crate::proto::CheckLeasesRequest;
+
+/// A job is watched once it has run this long. So quick jobs cost no call.
+const AFTER: Duration = Duration::from_millis(500);
+/// How often the cluster is asked, for all jobs of a worker together; and how often one that is too old for that.
+const EVERY: Duration = Duration::from_secs(1);
+const IF_TOO_OLD: Duration = Duration::from_secs(60);
+
+/// The jobs of a worker that are watched, by lease. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct Cancellations {
+    client: Client,
+    watched: Arc<Mutex<BTreeMap<u64, oneshot::Sender<()>>>>,
+}
+
+impl Cancellations {
+    pub(super) fn new(client: &Client) -> Self {
+        // Renewals already report a cluster that cannot be reached.
+        Self { client: Client { unreached: None, ..client.clone() }, watched: Arc::default() }
+    }
+
+    /// Ends if the job of this lease is cancelled, while [`Self::watch`] runs.
+    pub(super) async fn of(&self, lease: u64) {
+        sleep(AFTER).await;
+        let (tell, told) = oneshot::channel();
+        self.watched().insert(lease, tell);
+        if told.await.is_err() {
+            pending().await
+        }
+    }
+
+    /// Asks the cluster, for ever.
+    pub(super) async fn watch(self) {
+        loop {
+            sleep(EVERY).await;
+            self.watched().retain(|_, job| !job.is_closed());
+            let leases: Vec<u64> = self.watched().keys().copied().collect();
+            for leases in leases.chunks(MAX_IDS) {
+                match self.ask(leases).await {
+                    Ok(cancelled) => {
+                        let jobs =
+                            cancelled.iter().filter_map(|lease| self.watched().remove(lease));
+                        jobs.for_each(|job| job.send(()).unwrap_or_default());
+                    }
+                    Err(error) if error.failure().is_unknown_method() => {
+                        sleep(IF_TOO_OLD).await;
+                        break;
+                    }
+                    Err(_) => break,
+                }
+            }
+        }
+    }
+
+    /// Whether a lease that no longer counts is that of a cancelled job, as far as the cluster says so at once.
+    pub(super) async fn explains(&self, lease: u64) -> bool {
+        timeout(EVERY, self.ask(&[lease])).await.is_ok_and(|it| it.is_ok_and(|it| !it.is_empty()))
+    }
+
+    async fn ask(&self, leases: &[u64]) -> Result<Vec<u64>, CallError> {
+        let called = self.client.call(CheckLeasesRequest { leases: leases.to_vec() }).await;
+        Ok(called.typed(Some)?.answer.cancelled)
+    }
+
+    fn watched(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<()>>> {
+        self.watched.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

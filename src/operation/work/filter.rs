@@ -1,0 +1,115 @@
+//! The one filter for items and for events, and the patterns by which errors are grouped.
+
+use super::answers::Item;
+use super::content::Content;
+use super::state::StateSet;
+
+/// A number of up to three digits after one of these words says what went wrong, not to whom.
+const BEFORE_STATUS: [&str; 3] = ["http", "status", "code"];
+
+/// What an item or an event must match. The default matches all.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Filter {
+    pub states: StateSet,
+    pub group: Option<Box<str>>,
+    pub key: Option<Box<str>>,
+    /// A part of the error.
+    pub error: Option<Box<str>>,
+    /// See [`error_pattern`].
+    pub error_pattern: Option<Box<str>>,
+    pub headers: Vec<(String, String)>,
+    /// In milliseconds since 1970. The first is included, the second is not.
+    pub since: Option<u64>,
+    pub before: Option<u64>,
+}
+
+impl Filter {
+    /// Whether an item matches in all but its headers, which can be on disk. Its time is that of its push.
+    pub(crate) fn allows_item(&self, item: &Item) -> bool {
+        let has_names = || {
+            let options = item.content.options();
+            let [group, key] = [&options.group, &options.key].map(|it| it.as_deref().unwrap_or(""));
+            self.allows_names(group.as_bytes(), key.as_bytes())
+        };
+        self.states.allows(item.state)
+            && self.allows_time(item.content.push_time())
+            && self.allows_error(item.last_error.as_deref().unwrap_or_default())
+            && (self.group.is_none() && self.key.is_none() || has_names())
+    }
+
+    /// A time of 0 is unknown, and in no span.
+    pub(crate) fn allows_time(&self, time: u64) -> bool {
+        self.since.is_none_or(|since| time > 0 && time >= since)
+            && self.before.is_none_or(|before| time > 0 && time < before)
+    }
+
+    pub(crate) fn allows_names(&self, group: &[u8], key: &[u8]) -> bool {
+        self.group.as_ref().is_none_or(|wanted| wanted.as_bytes() == group)
+            && self.key.as_ref().is_none_or(|wanted| wanted.as_bytes() == key)
+    }
+
+    pub(crate) fn allows_error(&self, error: &str) -> bool {
+        self.error.as_ref().is_none_or(|part| error.contains(&**part))
+            && self.error_pattern.as_ref().is_none_or(|wanted| error_pattern(error) == **wanted)
+    }
+
+    pub(crate) fn allows_headers(&self, content: &Content) -> bool {
+        self.headers.is_empty() || {
+            let has = content.headers();
+            self.headers.iter().all(|(name, value)| has.contains(&(name, value)))
+        }
+    }
+}
+
+/// An error with `#` for each word that has a digit or an `@`. So errors that differ only in numbers and ids have one pattern.
+pub(crate) fn error_pattern(error: &str) -> String {
+    let is_of_word = |char: char| char.is_alphanumeric() || "-_.@".contains(char);
+    let (mut pattern, mut rest, mut before) = (String::with_capacity(error.len()), error, "");
+    while let Some(start) = rest.find(char::is_alphanumeric) {
+        let (gap, from) = rest.split_at(start);
+        let (word, _) = from.split_at(from.find(|char| !is_of_word(char)).unwrap_or(from.len()));
+        let word = word.trim_end_matches('.');
+        let is_status = word.len() <= 3
+            && word.bytes().all(|byte| byte.is_ascii_digit())
+            && BEFORE_STATUS.iter().any(|it| it.eq_ignore_ascii_case(before));
+        let is_id = word.bytes().any(|byte| byte.is_ascii_digit() || byte == b'@') && !is_status;
+        pattern.extend([gap, if is_id { "#" } else { word }]);
+        (rest, before) = (from.split_at(word.len()).1, word);
+    }
+    pattern + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_tools::Random;
+
+    #[test]
+    fn numbers_and_ids_leave_a_pattern_but_a_status_stays() {
+        for (error, pattern) in [
+            ("", ""),
+            ("lease ended", "lease ended"),
+            ("HTTP 503 for order 48213.", "HTTP 503 for order #."),
+            ("exit status: 1: no user bob@example.com", "exit status: 1: no user #"),
+            ("promo code 12345 is used", "promo code # is used"),
+            ("GET /orders/ord_7Fa/items took 1.5s", "GET /orders/#/items took #"),
+            ("job abcdefab-abcd-4bcd-abcd-abcdefabcdef (10.0.0.7:80)", "job # (#:#)"),
+            ("Größe 7 fehlt: 日本", "Größe # fehlt: 日本"),
+        ] {
+            assert_eq!(error_pattern(error), pattern);
+        }
+    }
+
+    #[test]
+    fn any_text_has_a_pattern_that_is_no_longer_and_ignores_its_numbers() {
+        let mut random = Random::new(1);
+        let parts = ["7", "a", "é", " ", ".", "-", "@", "#", ":", "日", "\n"];
+        for _ in 0..20_000 {
+            let text: String =
+                (0..random.below(12)).map(|_| parts[random.index(parts.len())]).collect();
+            let pattern = error_pattern(&text);
+            assert!(pattern.len() <= text.len() && !pattern.contains('7'), "{text:?}");
+            assert_eq!(error_pattern(&text.replace('7', "4711")), pattern, "{text:?}");
+        }
+    }
+}
