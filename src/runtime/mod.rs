@@ -69,9 +69,10 @@ pub(crate) use crate::replica::{
 pub(crate) use crate::service::Usage;
 
 use crate::config::Config;
+use crate::journal::Settings as JournalSettings;
+use crate::storage;
 use crate::types::{Incarnation, ReplicaId};
 use crate::wire::ClusterKey;
-use crate::{journal, storage};
 
 /// What a replica needs to start.
 pub(crate) struct Start {
@@ -86,7 +87,7 @@ pub(crate) struct Start {
     /// How many bytes that directory may take, if that is less than the file system says.
     pub disk_quota: Option<u64>,
     /// What is kept of the items' events.
-    pub journal: journal::Settings,
+    pub journal: JournalSettings,
     /// Why the directory's contents cannot be trusted, if they cannot.
     pub distrusted: Option<storage::Error>,
     /// A hash of the log's owner: cluster and replica.

@@ -100,6 +100,11 @@ impl Group {
     }
 }
 
+/// Where the groups begin that follow those with this rank, and with or without retries.
+fn after_class((rank, has_retries): (Rank, bool)) -> Order {
+    if has_retries { (rank + 1, false, 0, 0) } else { (rank, true, 0, 0) }
+}
+
 fn has_capacity(has_retries: bool, leases: u32, limit: u32) -> bool {
     limit == 0 || leases < limit && !(limit == 1 && has_retries)
 }
@@ -152,8 +157,22 @@ impl Groups {
 
     /// The item of the group with room that has the best claim.
     pub(in crate::queue) fn next(&self, limit: u32) -> Option<(Claim, u64)> {
-        let firsts = self.with_capacity(limit).filter_map(|mut class| class.next());
-        firsts.map(|((rank, _, leases, turn), (_, id, _))| ((rank, leases.into(), turn), id)).min()
+        let mut best: Option<(Claim, u64)> = None;
+        let mut first = self.order.first();
+        // Only the first group of a class can be the best, and no later rank can.
+        while let Some(((rank, has_retries, leases, turn), (_, id, _))) = first
+            && best.is_none_or(|((its, ..), _)| its == rank)
+        {
+            if has_capacity(has_retries, leases, limit) {
+                best = best.into_iter().chain([((rank, leases.into(), turn), id)]).min();
+                // At a limit of 1, a group with a retry has no room.
+                if limit == 1 {
+                    break;
+                }
+            }
+            first = self.order.iter_from(&after_class((rank, has_retries))).next();
+        }
+        best
     }
 
     /// How many items can be handed out, counted up to `most`.
@@ -197,13 +216,12 @@ impl Groups {
         &self,
         limit: u32,
     ) -> impl Iterator<Item = impl Iterator<Item = (Order, Head)>> {
-        let class_from = |(rank, has_retries): (Rank, bool)| {
-            let (first, _) = self.order.iter_from(&(rank, has_retries, 0, 0)).next()?;
+        let class_from = |from: Order| {
+            let (first, _) = self.order.iter_from(&from).next()?;
             Some((first.0, first.1))
         };
-        let classes = std::iter::successors(class_from((Rank::MIN, false)), move |&class| {
-            class_from(if class.1 { (class.0 + 1, false) } else { (class.0, true) })
-        });
+        let first = class_from((Rank::MIN, false, 0, 0));
+        let classes = std::iter::successors(first, move |class| class_from(after_class(*class)));
         classes.map(move |class @ (rank, has_retries)| {
             let rest = self.order.iter_from(&(rank, has_retries, 0, 0));
             rest.take_while(move |(it, _)| {

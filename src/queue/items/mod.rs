@@ -216,7 +216,6 @@ impl StoredQueue {
         leases: &mut Leases,
     ) -> Option<Item> {
         let (work, clock) = (self.work.get_or_insert_default(), now.clock);
-        work.serve(id, now);
         let seconds = lease.seconds.unwrap_or(work.settings.lease);
         let state = ItemState::Leased { until: end_of(clock, seconds), since: short(clock) };
         let Some((place, value)) = self.line.take_fresh(id) else {
@@ -226,8 +225,11 @@ impl StoredQueue {
                 record.attempts = record.attempts.saturating_add(1);
                 record.set_worker(lease.worker.cloned());
             });
+            // Afterwards, because the leased record has its group's name at hand.
+            work.serve(id, now);
             return self.item(id, clock);
         };
+        work.serve(id, now);
         self.size -= value.size();
         let (error, details) = (Error::None, None);
         let mut record = Record {

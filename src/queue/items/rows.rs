@@ -72,6 +72,9 @@ impl Rows {
 
     /// An item's group.
     pub(in crate::queue) fn group_of(&self, id: u64) -> Option<Arc<str>> {
+        if let Some(record) = self.leased(id) {
+            return record.group().cloned();
+        }
         let Value::Content(content) = self.value(id)? else { return None };
         content.options().group
     }
