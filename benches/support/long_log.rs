@@ -45,7 +45,7 @@ pub(crate) fn payload(actions: impl Iterator<Item = IntegerOp>) -> Vec<u8> {
 pub(crate) struct LongLog {
     storage: Storage<Folder>,
     view: ViewNumber,
-    /// Of a life of its own: nothing of the last one's is numbered twice.
+    /// It has its own incarnation, so no message of the last one is numbered twice.
     member: Member,
     last: Seq,
     /// How many entries were written, and about how many bytes.

@@ -84,7 +84,7 @@ impl Executor {
             (Err(Stopped::Blocked(held)), Some((pass, deadline))) => {
                 Box::pin(self.go_on(*held, pass, deadline, wait)).await
             }
-            (Err(stopped), _) => Err(Failure::Refused(stopped.unscreened())),
+            (Err(stopped), _) => Err(Failure::Refused(stopped.unchecked())),
         };
         if let (Some((pass, command)), Ok(executed)) = (audited, &answer) {
             audit::executed(
@@ -172,7 +172,7 @@ impl Executor {
                 }
                 Blocked::Behind => {
                     sequence = self.catch_up(left()).await?;
-                    let caller = pass.caller.clone().expect("only callers are screened");
+                    let caller = pass.caller.clone().expect("only callers have access checks");
                     Some(AccessCheck { caller, caught_up: true })
                 }
                 Blocked::Replaced(command, foreign) => {

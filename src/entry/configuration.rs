@@ -109,7 +109,7 @@ impl Configuration {
             let number = u16::try_from(reader.varint()?).ok();
             *generation = number
                 .filter(|number| *number <= Incarnation::MAX_GENERATION)
-                .ok_or(Malformed("a tenure is too great"))?;
+                .ok_or(Malformed("a slot generation is too great"))?;
         }
         let has_empty = [read.wanted, read.voters, read.first].contains(&ReplicaSet::EMPTY);
         if !(2..=Self::MAX_NUMBER).contains(&read.number) || has_empty || read.is_too_long() {

@@ -231,7 +231,7 @@ impl Replica {
     /// # Panics
     /// When the records contradict each other, which storage has checked.
     pub fn replay(&mut self, record: Record) {
-        assert_eq!(self.writes.last(), 0, "a life begins with what storage holds");
+        assert_eq!(self.writes.last(), 0, "an incarnation begins with what storage holds");
         self.own_disk.replay(&record);
         match record {
             Record::Append(entry) => {

@@ -41,10 +41,10 @@ pub(crate) enum Stopped {
 
 impl Stopped {
     /// The refusal of a submission without an access check.
-    pub(crate) fn unscreened(self) -> Refusal {
+    pub(crate) fn unchecked(self) -> Refusal {
         match self {
             Self::Refused(refusal) => refusal,
-            Self::Blocked(_) => unreachable!("only a screen holds an operation back"),
+            Self::Blocked(_) => unreachable!("only an access check holds an operation back"),
         }
     }
 }
@@ -270,7 +270,7 @@ impl Handle {
         operation: Operation,
         timeout: Duration,
     ) -> Result<Executed, Refusal> {
-        self.submit_with(operation, timeout, None, None).await.map_err(Stopped::unscreened)
+        self.submit_with(operation, timeout, None, None).await.map_err(Stopped::unchecked)
     }
 
     /// The same for a receive that can wait for items, or an operation that must pass an access check.

@@ -80,7 +80,7 @@ fn a_member_that_lies_breaks_nothing() {
         "fragment_nacks_dropped",
         "malformed_body",
         "bodies_stored",
-        "bodies lent",
+        "bodies served",
         "bodies_fetched",
         "bodies_denied",
         "a limit of the liar",

@@ -57,7 +57,7 @@ impl LongAnswers {
         let share = share.0.get_or_init(|| Arc::new(Semaphore::new(self.share)));
         let of_share = Arc::clone(share).acquire_many_owned(bytes).await;
         let of_all = Arc::clone(&self.free).acquire_many_owned(bytes).await;
-        let taken = [of_share, of_all].map(|taken| taken.expect("a room is never closed"));
+        let taken = [of_share, of_all].map(|taken| taken.expect("a semaphore is never closed"));
         Budget { _taken: Arc::new(taken), unread: Arc::clone(unread) }
     }
 }

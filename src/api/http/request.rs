@@ -53,7 +53,7 @@ impl Budget {
             return Err(too_large);
         }
         let mut read = Vec::new();
-        let mut taken = self.free.try_acquire_many(0).expect("a room is never closed");
+        let mut taken = self.free.try_acquire_many(0).expect("a semaphore is never closed");
         while let Some(frame) = body.frame().await {
             let Ok(bytes) = frame.map_err(|error| malformed(&error))?.into_data() else { continue };
             let length = read.len() + bytes.len();

@@ -64,7 +64,7 @@ impl Uploads {
         (bytes.len() as u64 == length && fits).then_some(bytes)
     }
 
-    /// Only these replicas go on: what others began in an earlier life, or before they were left out, never becomes whole.
+    /// Only these replicas go on: what others began in an earlier incarnation, or before they left the view, never becomes whole.
     pub(in crate::queue) fn keep_only(&mut self, members: &[Member]) {
         self.0.retain(|(id, incarnation, _), _| {
             members.contains(&Member { id: *id, incarnation: *incarnation })

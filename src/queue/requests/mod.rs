@@ -70,9 +70,9 @@ struct Client {
     answers_digest: u64,
 }
 
-/// What is to be done about a named request.
+/// What to do about a named request.
 pub(super) enum Judgement {
-    /// It is to be executed, and its answer kept.
+    /// Execute it, and keep its answer.
     Execute,
     /// It was executed before; this is the answer.
     Repeat(Executed),
@@ -144,7 +144,7 @@ impl Requests {
         self.planted = bug;
     }
 
-    /// What is to be done about a request that is next in the order, at `sequence`.
+    /// What to do about a request that is next in the order, at `sequence`.
     pub(super) fn judge(
         &mut self,
         name: &RequestName,

@@ -278,7 +278,7 @@ mod tests {
             replica.log.incarnations().fences() == [asker]
         };
         assert!(answers(None, DiskState::Sound, 1));
-        assert!(!answers(Some(8), DiskState::Sound, 1), "an earlier life is a member");
+        assert!(!answers(Some(8), DiskState::Sound, 1), "an earlier incarnation is a member");
         assert!(!answers(None, DiskState::Sound, 0), "the view's beginning is not delivered");
         assert!(!answers(None, DiskState::Lost, 1), "its own disk is lost");
     }

@@ -144,7 +144,7 @@ mod tests {
                 .choose(Instant(2), number, &proposal)
                 .map(|new_view| new_view.view.members.len())
         };
-        assert_eq!(chosen_with(5), Some(2), "the fence is that life's own");
+        assert_eq!(chosen_with(5), Some(2), "the fence is that incarnation's own");
         assert_eq!(chosen_with(6), None, "one promise is no majority");
     }
 

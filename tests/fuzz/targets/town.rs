@@ -329,7 +329,7 @@ fn carry_out(
                 synced = Some(Event::Synced { writes: node.writes });
             }
             Effect::ServeCopy { to, request } => {
-                reached.insert("pieces lent");
+                reached.insert("pieces served");
                 let (at, _) = request.span();
                 let at = CopyPosition { offset: at.offset.min(MAX_NUMBER - 7), ..at };
                 let pieces = request.answer(at, (at.offset + 7, 1), Bytes::from_static(b"a piece"));
@@ -346,7 +346,7 @@ fn carry_out(
                 node.inbox.push(Event::BodiesStored(true));
             }
             Effect::ServeBody { to, stub, nack } => {
-                reached.insert("bodies lent");
+                reached.insert("bodies served");
                 let body = node.bodies.lock().expect("one thread").get(&stub).cloned();
                 node.inbox.push(Event::BodyRead { to, nack, body });
             }

@@ -325,7 +325,7 @@ impl Disk for SimDisk {
             return Err(io::Error::from(io::ErrorKind::StorageFull));
         }
         let known = state.files.insert(self.path_of(name).into(), File::default());
-        assert!(known.is_none(), "{name} is made anew");
+        assert!(known.is_none(), "{name} is created again");
         Ok(())
     }
 

@@ -11,6 +11,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::cluster::Cluster;
 use crate::load::Load;
+use crate::support::files::copy_folder;
 use crate::tool::{Ran, call, run, until_status, wait_for};
 
 const SIZE: usize = 3;
@@ -31,12 +32,14 @@ fn inspected(directory: &Path) -> Value {
     ran.object()
 }
 
-/// All files of a directory: their bytes and when they were changed.
+/// All files of a directory and its folders: their bytes and when they were changed.
 fn snapshot(directory: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
     let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let state =
         |file: &Path| (fs::read(file).unwrap(), file.metadata().unwrap().modified().unwrap());
-    let mut all: BTreeMap<_, _> = files.map(|file| (file.clone(), state(&file))).collect();
+    let (folders, files): (Vec<_>, Vec<_>) = files.partition(|path| path.is_dir());
+    let mut all: BTreeMap<_, _> = files.iter().map(|file| (file.clone(), state(file))).collect();
+    all.extend(folders.iter().flat_map(|folder| snapshot(folder)));
     all.insert(
         directory.to_owned(),
         (Vec::new(), directory.metadata().unwrap().modified().unwrap()),
@@ -47,10 +50,7 @@ fn snapshot(directory: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
 /// A copy of a replica's files, whose log was changed.
 fn changed(data: &Path, change: impl FnOnce(&mut Vec<u8>)) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(data).unwrap() {
-        let file = entry.unwrap();
-        fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
-    }
+    copy_folder(data, copy.path());
     let log = log_of(copy.path());
     let mut bytes = fs::read(&log).unwrap();
     change(&mut bytes);
@@ -192,7 +192,7 @@ async fn a_torn_tail_is_told_and_the_next_start_cuts_it_off() {
     assert_eq!(inspected(&data)["torn_bytes"], 0);
 }
 
-/// A disk that lost what it said it had synced, at its end: nothing shows that, and the others have let go of what all
+/// A disk that lost what it said it had synced, at its end: nothing shows that, and the others have trimmed what all
 /// had acked. Such a replica copies what one of them holds.
 #[tokio::test]
 async fn one_that_lost_what_it_acked_copies_it() {

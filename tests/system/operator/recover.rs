@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{AckRequest, NewItem, PushRequest, ReceiveRequest};
@@ -10,6 +10,7 @@ use serde_json::json;
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::cluster::Cluster;
+use crate::support::files::{copy_folder, files_in};
 use crate::tool::{Ran, call, endpoints, run, serving, until_status};
 
 const REFUSED: i32 = 1;
@@ -60,7 +61,7 @@ async fn two_of_three_disks_are_gone() {
 /// All logs are damaged, each at another place. An operator sees who can be read furthest before anything is decided, and
 /// what is accepted of those is what there is.
 #[tokio::test]
-async fn who_reaches_furthest_is_seen_before_a_loss_is_accepted() {
+async fn the_longest_log_is_shown_before_a_loss_is_accepted() {
     let mut cluster = Cluster::start(3).await;
     assert_eq!(call(&cluster, 0, &["create", "7"]).0, 0);
     for item in 0..40 {
@@ -118,9 +119,9 @@ fn damage(cluster: &Cluster, id: usize, tenths: usize) {
 }
 
 /// A loss is accepted while the only one is away that has all. It does not bring back what is lost, nor is it taken in with
-/// that; it says what is to be done.
+/// that; it says what to do.
 #[tokio::test]
-async fn who_was_away_when_a_loss_was_accepted_cannot_take_part_with_what_is_lost() {
+async fn a_replica_that_missed_an_accepted_loss_cannot_bring_the_lost_entries_back() {
     let mut cluster = Cluster::start(3).await;
     assert_eq!(call(&cluster, 0, &["create", "7"]).0, 0);
     for item in 0..40 {
@@ -159,13 +160,10 @@ async fn who_was_away_when_a_loss_was_accepted_cannot_take_part_with_what_is_los
     assert_eq!(call(&cluster, 2, &["size", "1"]).1["result"], left);
 }
 
-/// All files of a directory.
-fn contents(data: &str) -> BTreeMap<String, Vec<u8>> {
-    let files = fs::read_dir(data).unwrap().map(|file| file.unwrap());
-    let content = |file: fs::DirEntry| {
-        (file.file_name().into_string().unwrap(), fs::read(file.path()).unwrap())
-    };
-    files.map(content).collect()
+/// All files of a directory and its folders.
+fn contents(data: &str) -> BTreeMap<PathBuf, Vec<u8>> {
+    let content = |file: PathBuf| (file.clone(), fs::read(file).unwrap());
+    files_in(Path::new(data)).into_iter().map(content).collect()
 }
 
 /// One that is alone goes on with what can be read before the damage.
@@ -333,9 +331,7 @@ async fn what_was_set_aside_in_part_is_read_as_one_log() {
     fs::write(&last, bytes).unwrap();
 
     let in_part = tempfile::tempdir().unwrap();
-    for file in fs::read_dir(&data).unwrap().map(|file| file.unwrap()) {
-        fs::copy(file.path(), in_part.path().join(file.file_name())).unwrap();
-    }
+    copy_folder(&data, in_part.path());
     for marker in ["not-to-be-trusted", "setting-aside"] {
         fs::write(in_part.path().join(marker), "").unwrap();
     }

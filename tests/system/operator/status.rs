@@ -81,7 +81,7 @@ async fn all_replicas_are_shown() {
     // The disk of this machine may be nearly full.
     let paragraphs = ran.out.split("\n\n").filter(|it| !it.starts_with("The disks of replicas"));
     let lines: Vec<_> = paragraphs.map(|paragraph| paragraph.lines().count()).collect();
-    assert_eq!(lines, [1, 1 + SIZE], "nothing is to be remarked: {}", ran.out);
+    assert_eq!(lines, [1, 1 + SIZE], "there must be no remark: {}", ran.out);
 
     // And all the rest when asked for.
     let ran = run(&["status", "--verbose", "--endpoints", &endpoints(&cluster)]);

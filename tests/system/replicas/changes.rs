@@ -121,7 +121,7 @@ async fn a_backup_of_a_changed_cluster_starts_a_cluster_with_a_list_of_its_own()
     assert!(next.run(&[2], &["peek", "mail"]).await.out.contains("kept"));
 }
 
-/// The last replica is one that joined, so its incarnations have a tenure. Only the file that names them is lost.
+/// The last replica is one that joined, so its incarnations have a slot generation. Only the file that names them is lost.
 #[tokio::test]
 async fn recover_mends_the_directory_of_a_replica_that_joined() {
     let mut pool = Pool::of(2).begin(1).await;

@@ -71,7 +71,7 @@ fn fill(cluster: &Cluster, id: usize, queue: i64) {
 /// A replica is killed during its copy, and copies again. Then it is the source of another replica's copy, and there is no
 /// majority without that replica.
 #[tokio::test]
-async fn who_copies_is_killed_and_then_who_is_copied_of() {
+async fn a_copy_survives_the_kill_of_its_receiver_and_then_of_its_source() {
     let mut cluster = Cluster::start_with(SIZE, &SETTINGS).await;
     let label = QCreateRequest { label: 1, request: None };
     let queue_id = cluster.client(0).await.q_create(label).await.unwrap().into_inner().queue_id;

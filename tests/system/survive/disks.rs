@@ -10,6 +10,7 @@ use super::{others, rounds};
 use crate::cluster::{Cluster, LIMIT, Replica, STORAGE_FAILED};
 use crate::load::{Load, now};
 use crate::random::Random;
+use crate::support::files::copy_folder;
 use crate::tool::until;
 
 const SIZE: usize = 3;
@@ -208,9 +209,7 @@ async fn an_old_copy_is_put_back() {
             let copy = tempfile::tempdir().unwrap();
             // In order, so that the copy is as of one moment.
             cluster.replicas[old].kill().await;
-            for file in files(&data) {
-                fs::copy(&file, copy.path().join(file.file_name().unwrap())).unwrap();
-            }
+            copy_folder(&data, copy.path());
             cluster.replicas[old].start_with(&SETTINGS);
             load.goes_on(&cluster.all()).await;
             if views_between {
