@@ -26,7 +26,7 @@ struct Options {
     /// The steps, with commas; each of them by default. Operate and fail include fill
     #[arg(long, value_delimiter = ',')]
     steps: Vec<Step>,
-    /// Push so many jobs instead of filling until the first refusal. Also the jobs in a round of quick
+    /// Push so many jobs instead of filling until the first refusal. Also the jobs in a round of quick or journal, and those of search
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     jobs: Option<u32>,
     /// How often each job fails until it is dead

@@ -10,6 +10,7 @@ pub(crate) mod plan;
 mod queues;
 mod quick;
 pub(crate) mod report;
+mod search;
 mod small_queues;
 mod snapshots;
 mod upgrade;
@@ -38,6 +39,12 @@ pub(crate) async fn run(plan: &Plan) -> Report {
     }
     if has(Step::Quick) {
         quick::run(plan, &mut report).await;
+    }
+    if has(Step::Journal) {
+        quick::journal(plan, &mut report).await;
+    }
+    if has(Step::Search) {
+        search::run(plan, &mut report).await;
     }
     if has(Step::Upgrade) {
         match &plan.old {

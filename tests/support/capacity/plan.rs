@@ -19,6 +19,8 @@ pub(crate) enum Step {
     Fail,
     Queues,
     Quick,
+    Journal,
+    Search,
     Upgrade,
 }
 
@@ -46,9 +48,19 @@ impl Plan {
 
     /// Three replicas of a program that serve, each under this cap.
     pub(super) async fn start(&self, program: &Path, cap: u64) -> Site {
+        self.start_with(program, cap, &[]).await
+    }
+
+    /// The same with more variables.
+    pub(super) async fn start_with(
+        &self,
+        program: &Path,
+        cap: u64,
+        settings: &[(&'static str, &'static str)],
+    ) -> Site {
         let mut site = Site::new(&[cap; 3]);
         site.program = program.to_owned();
-        site.settings.clone_from(&self.settings);
+        site.settings = [&self.settings, settings].concat();
         site.start_all().await;
         site
     }
