@@ -51,11 +51,28 @@ tests:
     input_series:
       - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
       - {series: 'ftqueue_serving{instance="q0"}', values: 0+0x10}
+      - {series: 'ftqueue_serving{instance="q1"}', values: 1+0x10}
     promql_expr_test:
       - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="FTQueueReplicaAway"}', value: 1}
+
+  - name: the last replica has no majority, and then goes down too
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x5 0+0x4}
+      - {series: 'up{job="ftqueue", instance="q1"}', values: 0+0x10}
+      - {series: 'ftqueue_serving{instance="q0"}', values: 0+0x5 stale}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: &unavailable
+          - {labels: '{alertname="FTQueueUnavailable", severity="critical"}', value: 1}
+          - {labels: '{alertname="FTQueueReplicaAway", severity="warning"}', value: 2}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: *unavailable
 
   - name: a replica vanishes from service discovery
     interval: 1m
@@ -134,8 +151,34 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_annotations: {summary: 3 items of further queues have failed for good}
+            exp_labels: {severity: warning}
           - exp_annotations: {summary: 2 items of queue mail have failed for good}
-            exp_labels: {queue: mail}
+            exp_labels: {queue: mail, severity: warning}
+
+  - name: a group is blocked, its failing item is attempted from minute 12 to 14, and it succeeds in minute 17
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x30}
+      - {series: 'ftqueue_queue_blocked_group_age_seconds{instance="q0", queue="hooks"}', values: 0+60x11 0 0 0 900 960 0+0x13}
+      - {series: 'ftqueue_queue_blocked_group_age_seconds{instance="q1", queue="hooks"}', values: 0+60x11 0 0 0 900 960 0+0x13}
+      - {series: 'ftqueue_queue_blocked_group_age_seconds{instance="q0", queue="mail"}', values: 0+60x10 0+0x19}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{alertname="FTQueueGroupBlocked", queue="hooks"}', value: 1}
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 27m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: FTQueueGroupBlocked
+        eval_time: 16m
+        exp_alerts:
+          - exp_annotations: {summary: items of queue hooks have waited for 16m 0s behind a failing item of their group}
+            exp_labels: {queue: hooks, severity: warning}
 
   - name: the cluster is overloaded
     interval: 1m
@@ -225,7 +268,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_annotations: {summary: the disk of q1 is 81% full}
-            exp_labels: {instance: q1}
+            exp_labels: {instance: q1, severity: warning}
 
   - name: missing bodies arrive at one replica, and not at another
     interval: 1m
