@@ -1,0 +1,160 @@
+# shellcheck shell=bash
+# Runs steps, and adds up what they counted. .ci/run says which steps there are, and .ci/test-steps tests this file.
+#
+# The caller defines `chosen NAME`, which says whether a step runs.
+
+logs=target/ci
+passed=0
+failed=0
+skipped=0
+summary=()
+failed_logs=()
+# The background steps that are not collected yet, in their order: "PID NAME MINUTES COUNTS COMMAND".
+lane=()
+
+begin_steps() {
+    mkdir -p "$logs"
+    trap 'exit 129' HUP
+    trap 'exit 130' INT
+    trap 'exit 143' TERM
+    trap stop_steps EXIT
+}
+
+# step NAME MINUTES COUNTS COMMAND: runs a step, bounded in time, with no standard input, and adds up what it counted.
+# COUNTS is `yes` for one that says how many of its tests passed: it fails when it ran none. Others count as one.
+step() {
+    local name=$1 minutes=$2 counts=$3 command=$4 log=$logs/$1.log started=$SECONDS pid follower code
+    chosen "$name" || return 0
+    printf '\n=== %s: %s\n' "$name" "$command"
+
+    : >"$log"
+    timeout --kill-after=10 "${minutes}m" bash -euo pipefail -c "$command" </dev/null >"$log" 2>&1 &
+    pid=$!
+    # Shows the log as it grows, to its end. Bash would not handle a signal while this ran in the foreground.
+    tail --lines=+1 --follow --sleep-interval=0.2 --pid="$pid" "$log" &
+    follower=$!
+    wait "$pid"
+    code=$?
+    wait "$follower"
+    record "$name" "$minutes" "$counts" "$code" "$((SECONDS - started))"
+}
+
+# background NAME MINUTES COUNTS COMMAND: queues a step that only computes. Such steps run one after the other, at the lowest
+# priority, on the cores that other steps leave idle. They can starve meanwhile, so MINUTES count from when `collect` waits.
+background() {
+    local name=$1 command=$4 previous=
+    chosen "$name" || return 0
+    printf '\n=== %s, in the background: %s\n' "$name" "$command"
+
+    if [ "${#lane[@]}" != 0 ] && is_running "${lane[-1]%% *}"; then previous=${lane[-1]%% *}; fi
+    rm -f "$logs/$name.result"
+    # setpriv ends the step even if this script is killed. timeout sets no limit here: it passes a signal on to all that the
+    # step started. A new session would not do for that, because Linux can share the cores among sessions whatever their priority.
+    setpriv --pdeathsig TERM timeout --kill-after=10 0 nice -n 19 \
+        bash -c 'run_in_turn "$@"' "$name" "$previous" "$logs/$name.result" "$command" </dev/null >"$logs/$name.log" 2>&1 &
+    lane+=("$! $*")
+}
+
+# run_in_turn PREVIOUS_PID FILE COMMAND: writes the command's exit code and seconds to the file.
+run_in_turn() {
+    if [ -n "$1" ]; then tail --follow --sleep-interval=0.2 --pid="$1" /dev/null; fi
+    # With a trap, bash outlives the command, so that timeout can kill one that ignores the signal.
+    trap : TERM
+    local started=$SECONDS
+    bash -euo pipefail -c "$3"
+    echo "$? $((SECONDS - started))" >"$2"
+}
+export -f run_in_turn
+
+# collect [NAME]: waits for the background steps, or for those up to this one. Shows their logs, and adds them up.
+collect() {
+    local last=${1:-} pid name minutes counts command limit started code seconds is_late
+    if [ -n "$last" ] && ! chosen "$last"; then return 0; fi
+    while [ "${#lane[@]}" != 0 ]; do
+        read -r pid name minutes counts command <<<"${lane[0]}"
+        lane=("${lane[@]:1}")
+        printf '\n=== %s, from the background: %s\n' "$name" "$command"
+
+        started=$SECONDS is_late=
+        limit=$(awk -v minutes="$minutes" 'BEGIN { print int(minutes * 60) }')
+        while is_running "$pid"; do
+            if [ -z "$is_late" ] && ((SECONDS - started > limit)); then
+                is_late=1
+                kill "$pid"
+            fi
+            sleep 0.2
+        done
+        cat "$logs/$name.log"
+
+        # A step that was killed leaves no result.
+        code=1 seconds=$((SECONDS - started))
+        if [ -s "$logs/$name.result" ]; then read -r code seconds <"$logs/$name.result"; fi
+        if [ -n "$is_late" ]; then code=124; fi
+        record "$name" "$minutes" "$counts" "$code" "$seconds" "  in the background, waited for $((SECONDS - started)) s"
+        if [ "$name" = "$last" ]; then break; fi
+    done
+}
+
+# Asks bash, not the system: the id of a step that ended long ago can belong to another process by now.
+is_running() {
+    [[ $'\n'$(jobs -pr)$'\n' == *$'\n'$1$'\n'* ]]
+}
+
+# record NAME MINUTES COUNTS CODE SECONDS [REMARK]: judges a step that has ended.
+record() {
+    local name=$1 minutes=$2 counts=$3 code=$4 seconds=$5 remark=${6:-} log=$logs/$1.log ok bad word
+    read -r ok bad < <(count "$log")
+    if [ "$code" = 0 ] && grep -q '^SKIPPED: ' "$log"; then
+        word=SKIPPED
+        skipped=$((skipped + 1))
+    else
+        [ "$counts" = yes ] || ok=$((code == 0))
+        if [ "$code" = 124 ]; then echo "$name took longer than $minutes minutes"; fi
+        if [ "$code" != 0 ] && [ "$bad" = 0 ]; then bad=1; fi
+        if [ "$ok" = 0 ] && [ "$bad" = 0 ]; then
+            echo "$name ran no test"
+            bad=1
+        fi
+        word=ok
+        if [ "$bad" != 0 ]; then
+            word=FAILED
+            failed_logs+=("$log")
+        fi
+        passed=$((passed + ok))
+        failed=$((failed + bad))
+    fi
+    summary+=("$(printf '%-8s %-8s %5d s %6d passed %4d failed%s' "$word" "$name" "$seconds" "$ok" "$bad" "$remark")")
+}
+
+# How many tests a log says passed and failed: the lines of cargo's runner, and our own.
+count() {
+    sed -nE -e 's/^test result: .* ([0-9]+) passed; ([0-9]+) failed;.*/\1 \2/p' \
+        -e 's/^([0-9]+) passed, ([0-9]+) failed$/\1 \2/p' "$1" |
+        awk '{ ok += $1; bad += $2 } END { print ok + 0, bad + 0 }'
+}
+
+# Collects what is left, and prints the summary. Succeeds only if something passed and nothing failed.
+end_steps() {
+    local log
+    collect ''
+    for log in "${failed_logs[@]}"; do repeat_failures "$log"; done
+    printf '\n'
+    printf '%s\n' "${summary[@]}"
+    echo "$SECONDS s in all"
+    if [ "$skipped" != 0 ]; then echo "$skipped skipped: see above"; fi
+    echo "$passed passed, $failed failed"
+    [ "$failed" = 0 ] && [ "$passed" != 0 ]
+}
+
+# What failed checks said, or else the end of the log. Later steps print thousands of lines, and often only the last are kept.
+repeat_failures() {
+    printf '\n--- from %s\n' "$1"
+    { grep -E -A 2 --no-group-separator 'panicked at|^E  |^error|^ +FAIL' "$1" || tail -n 15 "$1"; } |
+        cut -c 1-400 | head -n 20
+}
+
+stop_steps() {
+    local pid
+    for pid in $(jobs -pr); do kill "$pid" 2>/dev/null; done
+    wait
+}
