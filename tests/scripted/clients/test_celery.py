@@ -9,6 +9,7 @@ import time
 import uuid
 from datetime import UTC, datetime, timedelta
 
+import ftqueue
 import psutil
 import pytest
 from celery import chain
@@ -97,6 +98,43 @@ def test_a_task_is_acked_late_and_keeps_its_lease(site):
     assert site.counts() == {"leased": 1}
     site.wait_until()
     assert worker.said("started") == worker.said("finished") == ["slow"]
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent", "threads"])
+def test_a_cancelled_task_is_stopped_if_the_pool_can_and_runs_again_after_a_retry(site, pool):
+    # No renewal comes during the test, so only the check for cancellations can notice.
+    site.configure(broker_transport_options={"lease": 3_600})
+    worker = site.worker("--pool", pool, LOG_FTQUEUE="1")
+    site.send("note", "slow", 10 if pool == "threads" else 600)
+    wait_for("the start", lambda: worker.said("started"))
+    with ftqueue.Client(site.replicas.endpoints) as client:
+        assert client.change_items(site.queue, "cancel", [1]) == 1
+        wait_for("the log", lambda: f"item 1 of queue '{site.queue}' was cancelled" in worker.said("logged"), 4)
+        site.send("note", "next")
+        wait_for("the next task", lambda: "next" in worker.said("finished"))
+        assert worker.said("finished") == (["slow", "next"] if pool == "threads" else ["next"])
+        site.wait_until(dead=1)
+        client.change_items(site.queue, "retry", [1])
+    wait_for("the second start", lambda: worker.said("started") == ["slow", "next", "slow"])
+
+
+def test_a_prefetched_task_that_is_cancelled_does_not_start_until_it_is_retried(site):
+    worker = site.worker(LOG_FTQUEUE="1")
+    site.send("note", "slow", 600)
+    site.send("note", "prefetched")
+    site.send("note", "last")
+    wait_for("the start", lambda: worker.said("started"))
+    site.wait_until(leased=3)
+    with ftqueue.Client(site.replicas.endpoints) as client:
+        client.change_items(site.queue, "cancel", [2])
+        wait_for("the log", lambda: worker.said("logged"))
+        client.change_items(site.queue, "cancel", [1])
+        site.wait_until(dead=2)
+        client.change_items(site.queue, "retry", [2])
+    site.wait_until(dead=1)
+    wait_for("the retried task", lambda: "prefetched" in worker.said("finished"))
+    assert worker.said("started") == ["slow", "last", "prefetched"]
+    assert worker.said("logged") == [f"item {id} of queue '{site.queue}' was cancelled" for id in (2, 1)]
 
 
 def test_a_task_is_acked_early_by_default(site):

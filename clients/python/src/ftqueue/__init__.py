@@ -25,17 +25,34 @@ from .errors import (
     Unsupported,
 )
 from .leases import LeaseKeeper
-from .values import Item, ItemOptions, NewItem, Page, Policy, Queue, QueueSettings, Rate, Received, Schedule, State
+from .values import (
+    Change,
+    Filter,
+    Item,
+    ItemOptions,
+    Key,
+    NewItem,
+    Page,
+    Policy,
+    Queue,
+    QueueSettings,
+    Rate,
+    Received,
+    Schedule,
+    State,
+)
 
 sys.meta_path.append(_generated.Finder())
 
 __all__ = [
     "App",
     "AsyncClient",
+    "Change",
     "Client",
     "ClientOptions",
     "Denied",
     "Error",
+    "Filter",
     "ForkError",
     "Full",
     "InvalidRequest",
@@ -43,6 +60,7 @@ __all__ = [
     "ItemOptions",
     "Job",
     "JobStopped",
+    "Key",
     "LeaseKeeper",
     "LeaseLost",
     "NewItem",

@@ -5,7 +5,7 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
-from ._plain import convert, integers, items, queues
+from ._plain import convert, find, integers, items, queues
 from ._plain.session import Session, Shared
 from ._plain.settings import ClientOptions, Endpoints, Settings
 from ._plain.steps import Steps, run, run_async
@@ -83,6 +83,7 @@ class Client(BaseClient):
     receive = _blocking(items.receive)
     ack = _blocking(items.ack)
     renew = _blocking(items.renew)
+    check_leases = _blocking(items.check_leases)
     release = _blocking(items.release)
 
     set_queue = _blocking(queues.set_queue)
@@ -97,6 +98,11 @@ class Client(BaseClient):
     delete_schedule = _blocking(queues.delete_schedule)
     list_schedules = _blocking(queues.list_schedules)
     status = _blocking(queues.status)
+
+    find_items = _blocking(find.find_items)
+    change_items = _blocking(find.change_items)
+    get_key = _blocking(find.get_key)
+    free_key = _blocking(find.free_key)
 
     qcreate = _blocking(integers.qcreate)
     qdestroy = _blocking(integers.qdestroy)
@@ -122,6 +128,7 @@ class AsyncClient(BaseClient):
     receive = _awaited(items.receive)
     ack = _awaited(items.ack)
     renew = _awaited(items.renew)
+    check_leases = _awaited(items.check_leases)
     release = _awaited(items.release)
 
     set_queue = _awaited(queues.set_queue)
@@ -136,6 +143,11 @@ class AsyncClient(BaseClient):
     delete_schedule = _awaited(queues.delete_schedule)
     list_schedules = _awaited(queues.list_schedules)
     status = _awaited(queues.status)
+
+    find_items = _awaited(find.find_items)
+    change_items = _awaited(find.change_items)
+    get_key = _awaited(find.get_key)
+    free_key = _awaited(find.free_key)
 
     qcreate = _awaited(integers.qcreate)
     qdestroy = _awaited(integers.qdestroy)

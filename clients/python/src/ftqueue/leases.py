@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Self
+from typing import NamedTuple, Self
 
 from ._plain.convert import seconds
 from .client import BaseClient
@@ -28,23 +28,39 @@ main()
 """
 
 
+class _Held(NamedTuple):
+    queue: str
+    id: int
+    # The lease's length, when it began, and when renewing ends. Both processes read the same monotonic clock.
+    times: tuple[float, float, float | None]
+
+
 class LeaseKeeper:
     """Renews leases from a child process, so that a job that holds the GIL or blocks the event loop cannot stop it.
 
-    The child ends with this process, and is started again if it dies. Threads can share a keeper.
+    The child ends with this process, and is started again if it dies. Threads can share a keeper. It notices a
+    cancelled item within about 2 s, and logs that.
 
     Args:
         client: Supplies the endpoints and credentials.
         on_lost: Gets each held lease that no longer counts, on a thread of the keeper.
+        on_cancelled: Likewise gets those whose items were cancelled. Without it, `on_lost` gets them.
     """
 
-    def __init__(self, client: BaseClient, on_lost: Callable[[int], object] | None = None) -> None:
+    def __init__(
+        self,
+        client: BaseClient,
+        on_lost: Callable[[int], object] | None = None,
+        *,
+        on_cancelled: Callable[[int], object] | None = None,
+    ) -> None:
         self._settings = client._session.shared.settings
         self._on_lost = on_lost
+        self._on_cancelled = on_cancelled or on_lost
         self._lock = threading.Lock()
         self._child: subprocess.Popen[bytes] | None = None
-        # By lease: its length, when it began, and when renewing ends. Both processes read the same monotonic clock.
-        self._held: dict[int, tuple[float, float, float | None]] = {}
+        # By lease.
+        self._held: dict[int, _Held] = {}
 
     def start(self) -> None:
         """Starts the child, and waits until it runs. Raises `RuntimeError` or `OSError` if it cannot."""
@@ -62,10 +78,11 @@ class LeaseKeeper:
             held = {}
             for item in items:
                 # A lease that is held again keeps the time of its next renewal.
-                length, began, _ = self._held.get(item.lease, (max(item.time_left, 1), now, None))
-                held[item.lease] = (length, began, until)
+                known = self._held.get(item.lease)
+                length, began = known.times[:2] if known else (max(item.time_left, 1), now)
+                held[item.lease] = _Held(item.queue, item.id, (length, began, until))
             self._held |= held
-            self._write({"hold": list(held.items())})
+            self._write_held(held)
 
     def drop(self, leases: Iterable[Item | int]) -> None:
         """Stops renewing these leases."""
@@ -98,13 +115,16 @@ class LeaseKeeper:
         before, self._child = self._child, child
         # The token goes through the pipe, because anyone may list a process's arguments.
         self._write({"settings": dataclasses.asdict(self._settings), "parent": os.getpid()})
-        self._write({"hold": list(self._held.items())})
+        self._write_held(self._held.copy())
         # Start-up code of the installation may print before the ready message.
         if not any(line.endswith(b'{"ready": true}\n') for line in child.stdout):
             self._child = before
             child.communicate()
             raise RuntimeError(f"the process that renews leases ended at its start, with code {child.returncode}")
         threading.Thread(target=self._listen, args=(child,), name="ftqueue-leases", daemon=True).start()
+
+    def _write_held(self, held: dict[int, _Held]) -> None:
+        self._write({"hold": [(lease, one.times) for lease, one in held.items()]})
 
     def _write(self, message: object) -> None:
         if self._child and self._child.stdin:
@@ -124,6 +144,11 @@ class LeaseKeeper:
                     # Without the lock: its holder may wait for the child, which may wait for this thread.
                     if self._held.pop(lease, None) and self._on_lost:
                         self._on_lost(lease)
+                for lease in message.get("cancelled", ()):
+                    if held := self._held.pop(lease, None):
+                        log.warning("item %d of queue %r was cancelled", held.id, held.queue)
+                        if self._on_cancelled:
+                            self._on_cancelled(lease)
         with self._lock, contextlib.suppress(OSError):
             child.stdin.close()
         child.wait()

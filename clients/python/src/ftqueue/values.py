@@ -1,12 +1,13 @@
 """What calls take and return. Times that are returned are seconds, or datetimes in UTC."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta
 from typing import Literal, NamedTuple, TypedDict, TypeVar
 
 Seconds = float | timedelta
 State = Literal["ready", "leased", "delayed", "dead"]
+Change = Literal["retry", "retry_now", "cancel", "remove"]
 T = TypeVar("T")
 
 
@@ -16,6 +17,7 @@ class ItemOptions(TypedDict, total=False):
     headers: Mapping[str, str]
     group: str
     key: str
+    replace: bool
     priority: int
     delay: Seconds | None
     due_time: datetime | None
@@ -31,6 +33,7 @@ class NewItem:
         headers: At most 16, with 4,096 bytes in all.
         group: Up to 100 bytes. Groups take turns. By default a group runs one item at a time, in order.
         key: Up to 100 bytes. The item is skipped if another one with this key waits in the queue.
+        replace: If the item that waits with this key has `replace` too, that one is removed, and this one is stored.
         priority: -9 to 9. Higher priorities are handed out first.
         delay: It is handed out no sooner than this after the push: up to 366 days.
         due_time: The same as a time, which must have a time zone. Not together with `delay`.
@@ -42,6 +45,7 @@ class NewItem:
     headers: Mapping[str, str] = field(default_factory=dict)
     group: str = ""
     key: str = ""
+    replace: bool = False
     priority: int = 0
     delay: Seconds | None = None
     due_time: datetime | None = None
@@ -59,6 +63,7 @@ class Item:
         time_left: How many seconds its lease or delay lasted at least, when the replica answered.
         worker: The name of the worker that got it last.
         body_lost: Body and headers are empty, because they are damaged at all replicas.
+        waits_for: For a listed item that is ready while its group has no capacity: the id of the item that it waits for.
     """
 
     id: int
@@ -78,6 +83,43 @@ class Item:
     expire_time: datetime | None
     worker: str
     body_lost: bool
+    waits_for: int | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Filter:
+    """Which items are meant. An item must match all that is given, so `Filter()` matches all items.
+
+    Attributes:
+        state: It is in this state, or in one of these.
+        error: Its last error contains this text, in the same case.
+        headers: It has these headers, and perhaps others.
+        since: It was pushed at this time or later. It must have a time zone, like `before`.
+        before: It was pushed before this time.
+    """
+
+    state: State | Sequence[State] | None = None
+    group: str | None = None
+    key: str | None = None
+    error: str | None = None
+    headers: Mapping[str, str] | None = None
+    since: datetime | None = None
+    before: datetime | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Key:
+    """The state of a key in a queue.
+
+    Attributes:
+        taken: A push with this key is skipped, unless it replaces the holder.
+        holder: The id of the item that holds it, if any.
+        kept_for: For how many more seconds it is kept after an ack, if it is.
+    """
+
+    taken: bool
+    holder: int | None
+    kept_for: float | None
 
 
 class Rate(NamedTuple):

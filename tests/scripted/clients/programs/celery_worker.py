@@ -1,6 +1,7 @@
 """What the command `celery` loads. It imports nothing of FTQueue."""
 
 import json
+import logging
 import os
 
 from celery import signals
@@ -8,6 +9,15 @@ from celery import signals
 from .celery_tasks import make_app, say
 
 app = make_app(os.environ["BROKER"], **json.loads(os.environ["SETTINGS"]))
+
+
+class Say(logging.Handler):
+    def emit(self, record):
+        say("logged", record.getMessage())
+
+
+if os.environ.get("LOG_FTQUEUE"):
+    logging.getLogger("ftqueue").addHandler(Say())
 
 
 @signals.worker_ready.connect

@@ -6,7 +6,7 @@ from typing import Any, get_args
 
 from google.protobuf.duration_pb2 import Duration
 
-from ..values import Item, NewItem, Policy, Queue, QueueSettings, Rate, Schedule, Seconds, State
+from ..values import Filter, Item, Key, NewItem, Policy, Queue, QueueSettings, Rate, Schedule, Seconds, State
 from . import pb
 
 MAX_ITEMS = 100
@@ -29,11 +29,11 @@ def duration(time: Seconds | None) -> dict[str, int] | None:
     return {"seconds": whole, "nanos": micros * 1_000}
 
 
-def _timestamp(time: datetime | None) -> dict[str, int] | None:
+def _timestamp(time: datetime | None, name: str) -> dict[str, int] | None:
     if time is None:
         return None
     if time.utcoffset() is None:
-        raise ValueError(f"due_time needs a time zone, as in datetime.now(UTC): {time!r}")
+        raise ValueError(f"{name} needs a time zone, as in datetime.now(UTC): {time!r}")
     return duration(max(time - _EPOCH, timedelta()))
 
 
@@ -67,9 +67,10 @@ def new_item(item: NewItem | bytes | str) -> pb.NewItem:
         headers=item.headers,
         group=item.group,
         key=item.key,
+        replace=item.replace,
         priority=item.priority,
         delay=duration(item.delay),
-        due_time=_timestamp(item.due_time),
+        due_time=_timestamp(item.due_time, "due_time"),
         ttl=duration(item.ttl),
     )
 
@@ -134,7 +135,30 @@ def item(message: pb.Item) -> Item:
         expire_time=_time(message, "expire_time"),
         worker=message.worker,
         body_lost=message.body_lost,
+        waits_for=message.waits_for or None,
     )
+
+
+def item_filter(filter: Filter) -> pb.ItemFilter:
+    # To a replica, an empty field means any. A variable that is empty by mistake must not select every item.
+    for name in ("state", "group", "key", "error", "headers"):
+        if (value := getattr(filter, name)) is not None and not value:
+            raise ValueError(f"the {name} of a filter cannot be empty: leave it out to match any")
+    states = [filter.state] if isinstance(filter.state, str) else filter.state or ()
+    return pb.ItemFilter(
+        states=[name for name in map(state, states) if name],
+        group=filter.group,
+        key=filter.key,
+        error=filter.error,
+        headers=filter.headers,
+        since_time=_timestamp(filter.since, "since"),
+        before_time=_timestamp(filter.before, "before"),
+    )
+
+
+def key(message: pb.GetKeyResponse) -> Key:
+    kept_for = _length(message.kept_for) if message.HasField("kept_for") else None
+    return Key(taken=message.taken, holder=message.holder or None, kept_for=kept_for)
 
 
 def queue(message: pb.Queue) -> Queue:
@@ -165,7 +189,15 @@ def schedule(message: pb.Schedule) -> Schedule:
         name=message.name,
         cron=message.cron,
         time_zone=message.time_zone,
-        item=NewItem(new.body, headers=dict(new.headers), group=new.group, key=new.key, priority=new.priority, ttl=ttl),
+        item=NewItem(
+            new.body,
+            headers=dict(new.headers),
+            group=new.group,
+            key=new.key,
+            replace=new.replace,
+            priority=new.priority,
+            ttl=ttl,
+        ),
         next_time=_time(message, "next_time"),
         last_time=_time(message, "last_time"),
         skipped=message.skipped,

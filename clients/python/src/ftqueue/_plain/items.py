@@ -141,6 +141,14 @@ def renew(session: Session, leases: Leases, *, lease: Seconds | None = None) -> 
     return lost
 
 
+def check_leases(session: Session, leases: Leases) -> Steps[list[int]]:
+    """Returns those of any number of leases whose items were cancelled. It writes nothing."""
+    cancelled: list[int] = []
+    for some in hundreds(_numbers(leases)):
+        cancelled += (yield from session.call("CheckLeases", pb.CheckLeasesRequest(leases=some))).cancelled
+    return cancelled
+
+
 def release(
     session: Session,
     leases: Leases,

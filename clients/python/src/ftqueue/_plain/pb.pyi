@@ -387,7 +387,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 
 class NewItem(_message.Message):
-    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl")
+    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl", "replace")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -404,6 +404,7 @@ class NewItem(_message.Message):
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     TTL_FIELD_NUMBER: _ClassVar[int]
+    REPLACE_FIELD_NUMBER: _ClassVar[int]
     body: bytes
     text: str
     headers: _containers.ScalarMap[str, str]
@@ -413,10 +414,11 @@ class NewItem(_message.Message):
     priority: int
     key: str
     ttl: _duration_pb2.Duration
-    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    replace: bool
+    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "expire_time", "worker")
+    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "expire_time", "worker", "waits_for")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[Item.State]
@@ -454,6 +456,7 @@ class Item(_message.Message):
     KEY_FIELD_NUMBER: _ClassVar[int]
     EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FOR_FIELD_NUMBER: _ClassVar[int]
     id: int
     lease: int
     queue: str
@@ -472,7 +475,8 @@ class Item(_message.Message):
     key: str
     expire_time: _timestamp_pb2.Timestamp
     worker: str
-    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ...) -> None: ...
+    waits_for: int
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ...) -> None: ...
 
 class PushRequest(_message.Message):
     __slots__ = ("queue", "items", "request")
@@ -587,6 +591,18 @@ class RenewResponse(_message.Message):
     lost: _containers.RepeatedScalarFieldContainer[int]
     sequence: int
     def __init__(self, lost: _Optional[_Iterable[int]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class CheckLeasesRequest(_message.Message):
+    __slots__ = ("leases",)
+    LEASES_FIELD_NUMBER: _ClassVar[int]
+    leases: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, leases: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class CheckLeasesResponse(_message.Message):
+    __slots__ = ("cancelled",)
+    CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    cancelled: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, cancelled: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ReleaseRequest(_message.Message):
     __slots__ = ("leases", "error", "delay", "untried", "dead")
@@ -767,6 +783,133 @@ class GetItemResponse(_message.Message):
     item: Item
     sequence: int
     def __init__(self, item: _Optional[_Union[Item, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class ItemFilter(_message.Message):
+    __slots__ = ("states", "group", "key", "error", "error_pattern", "headers", "since_time", "before_time")
+    class HeadersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    STATES_FIELD_NUMBER: _ClassVar[int]
+    GROUP_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    ERROR_PATTERN_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
+    SINCE_TIME_FIELD_NUMBER: _ClassVar[int]
+    BEFORE_TIME_FIELD_NUMBER: _ClassVar[int]
+    states: _containers.RepeatedScalarFieldContainer[Item.State]
+    group: str
+    key: str
+    error: str
+    error_pattern: str
+    headers: _containers.ScalarMap[str, str]
+    since_time: _timestamp_pb2.Timestamp
+    before_time: _timestamp_pb2.Timestamp
+    def __init__(self, states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., group: _Optional[str] = ..., key: _Optional[str] = ..., error: _Optional[str] = ..., error_pattern: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., before_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class FindItemsRequest(_message.Message):
+    __slots__ = ("queue", "filter", "page_size", "page_token", "as_text", "ids_only")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    AS_TEXT_FIELD_NUMBER: _ClassVar[int]
+    IDS_ONLY_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    filter: ItemFilter
+    page_size: int
+    page_token: str
+    as_text: bool
+    ids_only: bool
+    def __init__(self, queue: _Optional[str] = ..., filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., as_text: _Optional[bool] = ..., ids_only: _Optional[bool] = ...) -> None: ...
+
+class FindItemsResponse(_message.Message):
+    __slots__ = ("items", "next_page_token", "sequence", "ids", "next_lease")
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_LEASE_FIELD_NUMBER: _ClassVar[int]
+    items: _containers.RepeatedCompositeFieldContainer[Item]
+    next_page_token: str
+    sequence: int
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    next_lease: int
+    def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., ids: _Optional[_Iterable[int]] = ..., next_lease: _Optional[int] = ...) -> None: ...
+
+class ChangeItemsRequest(_message.Message):
+    __slots__ = ("queue", "action", "ids", "states", "before_lease")
+    class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        ACTION_UNSPECIFIED: _ClassVar[ChangeItemsRequest.Action]
+        ACTION_RETRY: _ClassVar[ChangeItemsRequest.Action]
+        ACTION_RETRY_NOW: _ClassVar[ChangeItemsRequest.Action]
+        ACTION_CANCEL: _ClassVar[ChangeItemsRequest.Action]
+        ACTION_REMOVE: _ClassVar[ChangeItemsRequest.Action]
+    ACTION_UNSPECIFIED: ChangeItemsRequest.Action
+    ACTION_RETRY: ChangeItemsRequest.Action
+    ACTION_RETRY_NOW: ChangeItemsRequest.Action
+    ACTION_CANCEL: ChangeItemsRequest.Action
+    ACTION_REMOVE: ChangeItemsRequest.Action
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    STATES_FIELD_NUMBER: _ClassVar[int]
+    BEFORE_LEASE_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    action: ChangeItemsRequest.Action
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    states: _containers.RepeatedScalarFieldContainer[Item.State]
+    before_lease: int
+    def __init__(self, queue: _Optional[str] = ..., action: _Optional[_Union[ChangeItemsRequest.Action, str]] = ..., ids: _Optional[_Iterable[int]] = ..., states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., before_lease: _Optional[int] = ...) -> None: ...
+
+class ChangeItemsResponse(_message.Message):
+    __slots__ = ("changed", "sequence")
+    CHANGED_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    changed: int
+    sequence: int
+    def __init__(self, changed: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class GetKeyRequest(_message.Message):
+    __slots__ = ("queue", "key")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    key: str
+    def __init__(self, queue: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+
+class GetKeyResponse(_message.Message):
+    __slots__ = ("taken", "sequence", "holder", "kept_for")
+    TAKEN_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    KEPT_FOR_FIELD_NUMBER: _ClassVar[int]
+    taken: bool
+    sequence: int
+    holder: int
+    kept_for: _duration_pb2.Duration
+    def __init__(self, taken: _Optional[bool] = ..., sequence: _Optional[int] = ..., holder: _Optional[int] = ..., kept_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class FreeKeyRequest(_message.Message):
+    __slots__ = ("queue", "key")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    key: str
+    def __init__(self, queue: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+
+class FreeKeyResponse(_message.Message):
+    __slots__ = ("freed", "sequence")
+    FREED_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    freed: bool
+    sequence: int
+    def __init__(self, freed: _Optional[bool] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class RemoveItemsRequest(_message.Message):
     __slots__ = ("queue", "ids", "state", "key")

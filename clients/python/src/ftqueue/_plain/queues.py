@@ -15,7 +15,7 @@ from .steps import Steps
 
 T = TypeVar("T")
 # The most that one request lists, removes or retries.
-_MAX_TOUCHED = 1_000
+MAX_TOUCHED = 1_000
 
 
 def set_queue(session: Session, queue: str, **settings: Unpack[QueueSettings]) -> Steps[Queue]:
@@ -54,7 +54,7 @@ def list_queues(
 ) -> Steps[Page[Queue]]:
     """Lists the queues whose names begin with `prefix`: all, or the first `limit`."""
     request = pb.ListQueuesRequest(prefix=prefix, page_token=page_token)
-    return _list(session, "ListQueues", request, limit, lambda answer: map(convert.queue, answer.queues))
+    return list_pages(session, "ListQueues", request, limit, lambda answer: map(convert.queue, answer.queues))
 
 
 def list_items(
@@ -62,7 +62,7 @@ def list_items(
 ) -> Steps[Page[Item]]:
     """Lists the first `limit` items by id, with their bodies; all if it is None."""
     request = pb.ListItemsRequest(queue=queue, state=convert.state(state), page_token=page_token)
-    return _list(session, "ListItems", request, limit, lambda answer: map(convert.item, answer.items))
+    return list_pages(session, "ListItems", request, limit, lambda answer: map(convert.item, answer.items))
 
 
 def get_item(session: Session, queue: str, *, id: int | None = None, key: str | None = None) -> Steps[Item]:
@@ -106,17 +106,17 @@ def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = Non
     with contextlib.suppress(NotFound):
         dead = (yield from get_queue(session, queue)).dead
     # A call without ids retries the lowest ids. A second call would repeat those that have died again meanwhile.
-    if dead > _MAX_TOUCHED and (listed := (yield from _retry_listed(session, queue))) is not None:
+    if dead > MAX_TOUCHED and (listed := (yield from _retry_listed(session, queue))) is not None:
         return listed
     total = 0
-    for _ in range(0, max(dead, 1), _MAX_TOUCHED):
+    for _ in range(0, max(dead, 1), MAX_TOUCHED):
         total += (yield from session.call("RetryItems", request, repeatable=False)).retried
     return total
 
 
 def _retry_listed(session: Session, queue: str) -> Steps[int | None]:
     """Retries the dead items in the order of their ids. Returns None if the caller lacks the right to list them."""
-    request = pb.ListItemsRequest(queue=queue, state=convert.state("dead"), page_size=_MAX_TOUCHED)
+    request = pb.ListItemsRequest(queue=queue, state=convert.state("dead"), page_size=MAX_TOUCHED)
     total = 0
     while True:
         try:
@@ -155,7 +155,7 @@ def list_schedules(
 ) -> Steps[Page[Schedule]]:
     """Lists the schedules of a queue by name: all, or the first `limit`."""
     request = pb.ListSchedulesRequest(queue=queue, page_token=page_token)
-    return _list(session, "ListSchedules", request, limit, lambda answer: map(convert.schedule, answer.schedules))
+    return list_pages(session, "ListSchedules", request, limit, lambda answer: map(convert.schedule, answer.schedules))
 
 
 def status(session: Session) -> Steps[dict[str, Any]]:
@@ -163,14 +163,14 @@ def status(session: Session) -> Steps[dict[str, Any]]:
     return MessageToDict((yield from session.call("Status", pb.StatusRequest())), preserving_proto_field_name=True)
 
 
-def _list(
+def list_pages(
     session: Session, method: str, request: Any, limit: int | None, values: Callable[[Any], Iterable[T]]
 ) -> Steps[Page[T]]:
     if limit is not None and limit < 1:
         raise ValueError("limit must be positive, or None for all")
     page: Page[T] = Page()
     while True:
-        request.page_size = min(_MAX_TOUCHED, limit - len(page)) if limit else _MAX_TOUCHED
+        request.page_size = min(MAX_TOUCHED, limit - len(page)) if limit else MAX_TOUCHED
         answer = yield from session.call(method, request)
         page.extend(values(answer))
         request.page_token = page.next_page_token = answer.next_page_token
@@ -190,5 +190,5 @@ def _change(
     while True:
         changed = count((yield from session.call(method, request, repeatable=False)))
         total += changed
-        if changed < _MAX_TOUCHED:
+        if changed < MAX_TOUCHED:
             return total

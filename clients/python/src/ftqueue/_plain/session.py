@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..errors import Error, Unavailable, Unsupported
-from . import failure, fork, pb
+from . import failure, fork, older, pb
 from .names import Name, Names
 from .replicas import Replicas
 from .settings import Settings
@@ -97,6 +97,7 @@ class Session:
         fork.check()
         replicas = self.shared.connections().replicas
         path, answer_class = pb.METHODS[method]
+        replaces = older.replaces(request)
         wait_ends = time.monotonic() + wait
         deadline = deadline or wait_ends + self.timeout
         error, maybe_executed = failure.not_sent(), False
@@ -105,14 +106,16 @@ class Session:
 
         while time.monotonic() < deadline:
             link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
-            if not isinstance(link, Error):
+            if not isinstance(link, Error) and replaces:
+                left = deadline - time.monotonic()
+                result = (yield from older.check_replace(link, min(_share(left, replicas), left))) or link
+            if not isinstance(link, Error) and not isinstance(result, Error):
                 now = time.monotonic()
                 # After a failure a Receive does not wait for items, because only the client's timeout is left.
                 rest = 0 if failures else max(wait_ends - now, 0)
                 if wait:
                     request.wait.FromNanoseconds(int(rest * 1e9))
-                # Split the time among the replicas, with one share spare, so that a stalled one cannot use it all.
-                share = max((deadline - now - rest) / (min(len(replicas), 3) + 1), _SHORTEST_TRY)
+                share = _share(deadline - now - rest, replicas)
                 try_timeout = min(rest + share, deadline - now) if repeatable else deadline - now
                 result = yield Try(link, path, request.SerializeToString(), try_timeout)
                 if isinstance(result, bytes):
@@ -154,3 +157,8 @@ class Session:
         if "outcome" in error.metadata:
             error.metadata["outcome"] = error.outcome
         raise error
+
+
+def _share(seconds: float, replicas: Replicas) -> float:
+    """Splits the time among the replicas, with one share spare, so that a stalled one cannot use it all."""
+    return max(seconds / (min(len(replicas), 3) + 1), _SHORTEST_TRY)

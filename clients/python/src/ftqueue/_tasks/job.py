@@ -28,7 +28,7 @@ class Reject(Exception):
 
 
 class JobStopped(BaseException):
-    """Raised in a job's thread at its time limit, if its lease is lost, or if the worker must end at once."""
+    """Raised in a job's thread at its time limit, if it is cancelled or loses its lease, or if the worker must end."""
 
 
 class Sendable(Protocol[P]):
@@ -45,11 +45,13 @@ class Job:
     Attributes:
         item: The item, with its headers, group, key, times and lease.
         follow_ups: What `then` has noted, by queue.
+        cancelled: Becomes true when the worker learns that the item was cancelled, just before it stops the job.
     """
 
     def __init__(self, item: Item) -> None:
         self.item = item
         self.follow_ups: dict[str, list[NewItem]] = {}
+        self.cancelled = False
 
     @property
     def id(self) -> int:

@@ -37,6 +37,7 @@ class Runner:
         self._threads = Threads()
         # By lease: a future that is set to the reason when that job must stop.
         self._stops: dict[int, asyncio.Future[str]] = {}
+        self._jobs: dict[int, Job] = {}
         # The functions that still run, although their items were released.
         self._stuck: set[asyncio.Task[BaseException | None]] = set()
         self.running: set[asyncio.Task[None]] = set()
@@ -48,11 +49,17 @@ class Runner:
     def start(self, item: Item) -> None:
         self._pace.started()
         self._stops[item.lease] = asyncio.get_running_loop().create_future()
-        self._count(asyncio.create_task(self._run(Job(item))), self.running)
+        job = self._jobs[item.lease] = Job(item)
+        self._count(asyncio.create_task(self._run(job)), self.running)
 
     def stop(self, lease: int, why: str) -> None:
         if (stop := self._stops.get(lease)) and not stop.done():
             stop.set_result(why)
+
+    def cancel(self, lease: int) -> None:
+        if job := self._jobs.get(lease):
+            job.cancelled = True
+            self.stop(lease, "cancelled")
 
     def stop_all(self, why: str) -> None:
         for lease in self._stops:
@@ -71,6 +78,9 @@ class Runner:
     async def _run(self, job: Job) -> None:
         try:
             error = await self._attempt(job)
+            if job.cancelled:
+                # Its item is dead already, and a cancellation says nothing about this worker's health.
+                return
             if error is None:
                 self._pace.succeeded()
                 await self._settler.succeeded(job)
@@ -82,7 +92,7 @@ class Runner:
                 log.error("%r failed: %r", job, error, exc_info=error if error.__traceback__ else None)
             await self._settler.failed(job, error)
         finally:
-            del self._stops[job.item.lease]
+            del self._stops[job.item.lease], self._jobs[job.item.lease]
             self._keeper.drop([job.item])
 
     async def _attempt(self, job: Job) -> BaseException | None:
@@ -101,7 +111,7 @@ class Runner:
             self._keeper.hold([job.item], limit=task.time_limit + GRACE)
         call = asyncio.create_task(self._call(task.function, job, arguments))
         error = await self._watch(job, call, task.time_limit)
-        if task.time_limit:
+        if task.time_limit and not job.cancelled:
             self._keeper.hold([job.item])
         return error
 

@@ -65,7 +65,7 @@ class Worker:
         self._loop = asyncio.get_running_loop()
         self._draining, self._aborting = asyncio.Event(), asyncio.Event()
         self._pace = Pace(seconds(options.get("max_backoff", 0 if options.get("until_empty") else 10)))
-        self._keeper = LeaseKeeper(client, self._lost)
+        self._keeper = LeaseKeeper(client, self._lost, on_cancelled=self._cancelled)
         self._settler = Settler(client, self._draining)
         self._runner = Runner(tasks, self._keeper, self._settler, self._pace)
         # When the Receive in flight began.
@@ -181,6 +181,10 @@ class Worker:
     def _lost(self, lease: int) -> None:
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._runner.stop, lease, "stopped, because its lease was lost")
+
+    def _cancelled(self, lease: int) -> None:
+        with contextlib.suppress(RuntimeError):
+            self._loop.call_soon_threadsafe(self._runner.cancel, lease)
 
 
 async def _first(task: asyncio.Task[Any], *events: asyncio.Event) -> None:

@@ -25,7 +25,7 @@ from typing import Any
 from kombu.exceptions import OperationalError
 
 from ._broker import Broker, Unreachable
-from ._leases import Delivery, Leases
+from ._leases import Cancelled, Delivery, Leases
 from ._options import Options
 
 log = logging.getLogger("ftqueue")
@@ -74,10 +74,10 @@ class Agent:
         except OSError as error:
             raise Unreachable("the process that receives tasks has ended") from error
 
-    def next(self) -> Delivery | None:
+    def next(self) -> Delivery | Cancelled | None:
         """Reads one message. A warning is logged."""
         try:
-            message: Delivery | str = _read(self.stream)
+            message: Delivery | Cancelled | str = _read(self.stream)
         except (OSError, EOFError) as error:
             raise Unreachable("the process that receives tasks has ended") from error
         if isinstance(message, str):
@@ -137,13 +137,13 @@ def main(stream_fd: int, calls_fd: int) -> None:
     threading.Thread(target=_answer_calls, args=(broker, calls), daemon=True).start()
     writing = threading.Lock()
 
-    def write(messages: Iterable[Delivery | str]) -> None:
+    def write(messages: Iterable[Delivery | Cancelled | str]) -> None:
         with writing, contextlib.suppress(OSError):
             stream.sendall(b"".join(map(_frame, messages)))
 
     # A consumer that is busy reads nothing, and renewals must not wait for it.
     warnings = ThreadPoolExecutor(1)
-    leases = Leases(broker, worker, write, lambda text: warnings.submit(write, [text]))
+    leases = Leases(broker, worker, write, lambda message: warnings.submit(write, [message]))
     try:
         while (command := _read(stream))[0] != "close":
             getattr(leases, command[0])(*command[1])

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from kombu.exceptions import OperationalError
 
+from .._cancellations import Cancellations
 from .._renewer import is_stopped
 from ..errors import Error
 from ..values import Item
@@ -35,19 +36,31 @@ class Delivery(NamedTuple):
     body: bytes
 
 
+class Cancelled(NamedTuple):
+    """The item of an earlier delivery was cancelled."""
+
+    lease: int
+    queue: str
+    id: int
+
+
 class Leases:
     """Keeps a consumer supplied up to its prefetch count. No method but `close` waits for the replicas.
 
     Args:
         worker: The name that operators see.
         deliver: Passes items to the consumer. It can block.
-        warn: Must not block.
+        tell: Passes a warning or a cancellation to the consumer. It must not block.
     """
 
     def __init__(
-        self, broker: Broker, worker: str, deliver: Callable[[list[Delivery]], None], warn: Callable[[str], object]
+        self,
+        broker: Broker,
+        worker: str,
+        deliver: Callable[[list[Delivery]], None],
+        tell: Callable[[str | Cancelled], object],
     ) -> None:
-        self._broker, self._worker, self._deliver, self._warn = broker, worker, deliver, warn
+        self._broker, self._worker, self._deliver, self._tell = broker, worker, deliver, tell
         self._lock = threading.RLock()
         self._has_capacity = threading.Condition(self._lock)
         self._is_half_free = threading.Condition(self._lock)
@@ -57,15 +70,19 @@ class Leases:
         self._subscriptions: dict[str, int] = {}
         self._with_receiver: set[str] = set()
         self._temporary: set[str] = set()
-        # By lease: the items that the consumer has, and those of them whose lease is lost.
+        # By lease: the items that the consumer has, and those of them whose lease is lost or cancelled.
         self._held: dict[int, Item] = {}
         self._lost: set[int] = set()
+        self._cancelled: set[int] = set()
+        # When each held item was received.
+        self._received: dict[int, float] = {}
         # Leases whose ack or release the replicas have not confirmed yet.
         self._ended: dict[int, tuple[Fate, str]] = {}
         self._sending: set[int] = set()
         # The calls of Receive in flight that carry acks. They do not wait, and another Receive follows each.
         self._receives_with_acks = 0
         self._warned = -math.inf
+        self._cancellations = Cancellations(broker.client, self._watched, self._were_cancelled, self._were_lost)
         for loop in (self._renew_forever, self._report_forever):
             threading.Thread(target=loop, daemon=True).start()
 
@@ -96,7 +113,11 @@ class Leases:
             for lease in leases:
                 self._held.pop(lease, None)
                 self._lost.discard(lease)
-                self._ended[lease] = (fate, why)
+                self._received.pop(lease, None)
+                if lease in self._cancelled:
+                    self._cancelled.remove(lease)
+                else:
+                    self._ended[lease] = (fate, why)
             self._has_capacity.notify_all()
             if 2 * self._capacity() >= self._prefetch:
                 self._is_half_free.notify_all()
@@ -113,7 +134,7 @@ class Leases:
             for queue in self._temporary:
                 self._broker.delete(queue)
         except _FAILURES as error:
-            self._warn(f"cannot report the last tasks, so they can run again: {error}")
+            self._tell(f"cannot report the last tasks, so they can run again: {error}")
 
     def _receive_from(self, queues: list[str]) -> None:
         while True:
@@ -158,6 +179,7 @@ class Leases:
             for item in items:
                 if item.queue in self._subscriptions:
                     self._held[item.lease] = item
+                    self._received[item.lease] = time.monotonic()
                     deliveries.append(Delivery(self._subscriptions[item.queue], item.lease, item.attempts, item.body))
                 else:
                     self.settle([item.lease], "untried", "")
@@ -180,9 +202,27 @@ class Leases:
                 due = 0
                 continue
             with self._lock:
-                for item in (self._held[lease] for lease in lost if lease in self._held):
-                    self._lost.add(item.lease)
-                    self._warn(f"the lease of item {item.id} of {item.queue} is lost: its task can run twice")
+                lost = [lease for lease in lost if lease in self._held and lease not in self._lost]
+                self._lost.update(lost)
+            self._cancellations.explain(lost)
+
+    def _watched(self) -> dict[int, float]:
+        with self._lock:
+            return {lease: since for lease, since in self._received.items() if lease not in self._lost}
+
+    def _were_cancelled(self, leases: list[int]) -> None:
+        with self._lock:
+            for lease in leases:
+                if (item := self._held.get(lease)) and lease not in self._cancelled:
+                    self._lost.add(lease)
+                    self._cancelled.add(lease)
+                    self._tell(Cancelled(lease, item.queue, item.id))
+
+    def _were_lost(self, leases: list[int]) -> None:
+        with self._lock:
+            for lease in leases:
+                if (item := self._held.get(lease)) and lease not in self._cancelled:
+                    self._tell(f"the lease of item {item.id} of {item.queue} is lost: its task can run twice")
 
     def _report_forever(self) -> None:
         while True:
@@ -228,6 +268,6 @@ class Leases:
     def _failed(self, what: str, error: Exception) -> None:
         if time.monotonic() > self._warned + _WARN_EVERY:
             self._warned = time.monotonic()
-            self._warn(f"{what}, trying again: {error}")
+            self._tell(f"{what}, trying again: {error}")
         # A refusal is immediate, so retrying without a pause would spin.
         time.sleep(0.5)

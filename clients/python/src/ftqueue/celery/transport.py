@@ -16,9 +16,10 @@ from kombu.exceptions import OperationalError
 from kombu.transport import virtual
 from kombu.utils.uuid import uuid
 
-from . import _envelope
+from . import _envelope, _terminate
 from ._agent import Agent
 from ._broker import Broker, Fate, Unreachable
+from ._leases import Cancelled
 from ._options import Options
 
 log = logging.getLogger("ftqueue")
@@ -138,6 +139,9 @@ class Channel(virtual.Channel):
         """Takes one message from the agent, so that the event loop can do other work between two tasks."""
         assert self.agent
         delivery = self.agent.next()
+        if isinstance(delivery, Cancelled):
+            _terminate.cancelled(self, delivery)
+            return False
         # The agent has given back the items of a cancelled subscription.
         if not delivery or not (subscription := self._subscriptions.get(delivery.subscription)):
             return False

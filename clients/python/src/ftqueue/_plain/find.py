@@ -1,0 +1,75 @@
+"""The calls that find and change items, and those for keys. Each becomes a method of `Client` and of `AsyncClient`."""
+
+from collections.abc import Iterable
+from typing import get_args
+
+from ..values import Change, Filter, Item, Key, Page
+from . import convert, pb
+from .queues import MAX_TOUCHED, list_pages
+from .session import Session
+from .steps import Steps
+
+
+def find_items(
+    session: Session, queue: str, filter: Filter, *, limit: int | None = 100, page_token: str = ""
+) -> Steps[Page[Item]]:
+    """Lists the first `limit` items that match, by id, with their bodies; all if it is None."""
+    request = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(filter), page_token=page_token)
+    return list_pages(session, "FindItems", request, limit, lambda answer: map(convert.item, answer.items))
+
+
+def change_items(session: Session, queue: str, change: Change, which: Filter | Iterable[int]) -> Steps[int]:
+    """Retries, cancels or removes the items that match a filter, or those with these ids. Returns how many.
+
+    It first finds all matches, which needs the right `read`, and then changes 1,000 at a time. It leaves out an item
+    that has left the filter's states meanwhile, and does not retry one that has run since. So each is changed once.
+    After a failover the count can be too low. A retry by ids is not repeated after a try of unknown outcome.
+
+    Args:
+        change: `retry` makes dead items ready. `retry_now` makes delayed ones ready too. `cancel` makes items dead,
+            and their workers stop them. `remove` removes them.
+    """
+    if change not in get_args(Change):
+        raise ValueError(f"change must be one of {', '.join(get_args(Change))}, not {change!r}")
+    is_retry = change in ("retry", "retry_now")
+    request = pb.ChangeItemsRequest(queue=queue, action=f"ACTION_{change.upper()}")
+    if isinstance(which, Filter):
+        search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
+        ids, next_lease = yield from _select(session, search)
+        request.states.extend(search.filter.states)
+        request.before_lease = next_lease if is_retry else 0
+    else:
+        ids = sorted(set(which))
+    # Without before_lease, a second try could retry an item that has run and died again.
+    repeatable = not is_retry or request.before_lease > 0
+    total = 0
+    for at in range(0, len(ids), MAX_TOUCHED):
+        request.ids[:] = ids[at : at + MAX_TOUCHED]
+        total += (yield from session.call("ChangeItems", request, repeatable=repeatable)).changed
+    return total
+
+
+def _select(session: Session, search: pb.FindItemsRequest) -> Steps[tuple[list[int], int]]:
+    """The ids of all matches, and the first lease after the search began."""
+    ids: list[int] = []
+    next_leases: list[int] = []
+    while True:
+        page = yield from session.call("FindItems", search)
+        ids += page.ids
+        next_leases.append(page.next_lease)
+        if not page.next_page_token:
+            return ids, min(next_leases)
+        search.page_token = page.next_page_token
+
+
+def get_key(session: Session, queue: str, key: str) -> Steps[Key]:
+    """Tells whether a key is taken, and by what: the reason why a push was skipped."""
+    return convert.key((yield from session.call("GetKey", pb.GetKeyRequest(queue=queue, key=key))))
+
+
+def free_key(session: Session, queue: str, key: str) -> Steps[bool]:
+    """Frees a key that is kept after its item's ack. Returns whether it was kept.
+
+    An item that still has the key goes on holding it. A try of unknown outcome is not repeated.
+    """
+    return bool((yield from session.call("FreeKey", pb.FreeKeyRequest(queue=queue, key=key), repeatable=False)).freed)

@@ -1,0 +1,183 @@
+"""Filters, changes, keys, and items that replace others."""
+
+import asyncio
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from support import Fake, Refusal, counts, forward, refuse
+
+import ftqueue
+from ftqueue import Filter, Key, NewItem
+from ftqueue._plain import pb
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+
+
+def bodies(items):
+    return [item.body.decode() for item in items]
+
+
+def kill_ready(client, error):
+    while items := client.receive("q", max_items=100, wait=0):
+        client.release(items, error=error, dead=True)
+
+
+def test_each_part_of_a_filter_narrows_the_search(client):
+    client.send("q", "dead", group="a")
+    kill_ready(client, "HTTP 503 for order 7")
+    client.push("q", [NewItem("late", delay=600, key="k"), NewItem("ready", group="b", headers={"h": "1", "i": "2"})])
+    hour_ago = datetime.now(UTC) - timedelta(hours=1)
+    for filter, expected in [
+        (Filter(), ["dead", "late", "ready"]),
+        (Filter(state="dead"), ["dead"]),
+        (Filter(state=["delayed", "ready"]), ["late", "ready"]),
+        (Filter(group="b"), ["ready"]),
+        (Filter(key="k"), ["late"]),
+        (Filter(error="503"), ["dead"]),
+        (Filter(error="503", group="b"), []),
+        (Filter(headers={"h": "1"}), ["ready"]),
+        (Filter(since=hour_ago), ["dead", "late", "ready"]),
+        (Filter(since=hour_ago + timedelta(hours=2)), []),
+        (Filter(before=hour_ago), []),
+        (Filter(before=datetime.min.replace(tzinfo=UTC)), []),
+    ]:
+        assert bodies(client.find_items("q", filter)) == expected, filter
+    first = client.find_items("q", Filter(), limit=2)
+    assert bodies(first + client.find_items("q", Filter(), page_token=first.next_page_token)) == [
+        "dead",
+        "late",
+        "ready",
+    ]
+
+
+def test_a_mistake_changes_nothing(client):
+    client.send("q", "x")
+    for filter in (Filter(group=""), Filter(key=""), Filter(error=""), Filter(state=[]), Filter(headers={})):
+        with pytest.raises(ValueError, match="cannot be empty"):
+            client.change_items("q", "remove", filter)
+    with pytest.raises(ValueError, match="since needs a time zone"):
+        client.change_items("q", "remove", Filter(since=datetime.fromisoformat("2020-01-01")))
+    with pytest.raises(ValueError, match="change must be"):
+        client.change_items("q", "purge", [1])
+    with pytest.raises(ftqueue.NotFound):
+        client.change_items("other", "remove", Filter())
+    assert client.change_items("q", "remove", []) == 0
+    assert counts(client, "q") == (1, 0, 0, 0)
+
+
+def test_only_the_items_of_an_outage_are_retried(client):
+    client.push("q", ["x"] * 1_200)
+    kill_ready(client, "HTTP 503")
+    client.push("q", ["y"] * 3)
+    kill_ready(client, "HTTP 400")
+    assert client.change_items("q", "retry", Filter(state="dead", error="503")) == 1_200
+    assert counts(client, "q") == (1_200, 0, 0, 3)
+
+
+def test_a_search_of_several_pages_selects_every_item(client):
+    client.push("q", [""] * 10_050)
+    assert client.change_items("q", "remove", Filter(state="ready")) == 10_050
+
+
+def test_changes_by_id_with_asyncio(cluster, client):
+    async def main(other):
+        late = await other.send("q", "x", delay=600)
+        assert await other.change_items("q", "retry", [late]) == 0
+        assert await other.change_items("q", "retry_now", [late, late, 99]) == 1
+        items = await other.receive("q")
+        assert await other.check_leases(items) == []
+        assert await other.change_items("q", "cancel", [late]) == 1
+        assert await other.check_leases([*range(1_000, 1_150), *items]) == [items[0].lease]
+        assert [item.last_error for item in await other.find_items("q", Filter(state="dead"))] == ["cancelled"]
+        assert await other.change_items("q", "remove", [late]) == 1
+
+    asyncio.run(main(cluster.async_client(timeout=30)))
+    assert counts(client, "q") == (0, 0, 0, 0)
+
+
+def test_a_lost_answer_does_not_retry_an_item_twice(cluster, client):
+    client.send("q", "x")
+    kill_ready(client, "first")
+
+    def change(request):
+        answer = forward(cluster.endpoints[0], "ChangeItems", request)
+        if answer.changed:
+            kill_ready(client, "again")
+            raise Refusal("UNAVAILABLE", "NO_VIEW")
+        return answer
+
+    with Fake(ChangeItems=change, FindItems=lambda it: forward(cluster.endpoints[0], "FindItems", it)) as fake:
+        unlucky = ftqueue.Client(fake.endpoint, timeout=30)
+        assert unlucky.change_items("q", "retry", Filter(state="dead")) == 0
+        assert len(fake.requests) == 3
+        with pytest.raises(ftqueue.Unavailable, match="outcome unknown"):
+            unlucky.change_items("q", "retry", [1])
+        assert len(fake.requests) == 4
+
+
+def test_an_item_that_leaves_the_state_of_the_filter_is_spared(cluster, client):
+    client.send("q", "x")
+
+    def change(request):
+        client.receive("q")
+        return forward(cluster.endpoints[0], "ChangeItems", request)
+
+    with Fake(ChangeItems=change, FindItems=lambda it: forward(cluster.endpoints[0], "FindItems", it)) as fake:
+        assert ftqueue.Client(fake.endpoint, timeout=30).change_items("q", "remove", Filter(state="ready")) == 0
+    assert counts(client, "q") == (0, 1, 0, 0)
+
+
+def test_an_item_says_what_it_waits_for(client):
+    first, _ = client.push("q", [NewItem("x", group="g")] * 2)
+    client.receive("q")
+    assert [item.waits_for for item in client.list_items("q")] == [None, first]
+
+
+def test_a_key_is_held_then_kept_then_freed(client):
+    client.set_queue("q", keep_keys=600)
+    assert client.get_key("q", "k") == Key(taken=False, holder=None, kept_for=None)
+    holder = client.send("q", "x", key="k")
+    assert client.get_key("q", "k") == Key(taken=True, holder=holder, kept_for=None)
+    client.ack(client.receive("q"))
+    kept = client.get_key("q", "k")
+    assert (kept.taken, kept.holder) == (True, None) and kept.kept_for > 500
+    assert client.send("q", "x", key="k") is None
+    assert [client.free_key("q", "k"), client.free_key("q", "k")] == [True, False]
+    assert client.send("q", "x", key="k")
+
+
+def test_sends_tasks_follow_ups_and_schedules_can_replace(client):
+    assert [client.send("q", body, key="k", replace=True) for body in ("old", "new")] == [1, 2]
+    assert bodies(client.list_items("q")) == ["new"]
+    with pytest.raises(ftqueue.InvalidRequest):
+        client.send("q", "x", replace=True)
+
+    app = ftqueue.App()
+    index = app.task(lambda job, n=0: None, name="index", queue="index", key="k", replace=True, cron="@yearly")
+    app.task(lambda job: job.then(index, 3), name="edit").send()
+    assert [index.send(1), index.send(2), index.using(replace=False).send(9)] == [1, 2, None]
+    app.run(queues=["default"], until_empty=True)
+    assert bodies(client.list_items("index")) == ['{"n":3}']
+    assert client.list_schedules("index")[0].item.replace
+
+
+def test_a_replica_that_would_ignore_replace_never_gets_it(cluster):
+    item = NewItem("x", key="k", replace=True)
+    with Fake(Commit=lambda _: pb.CommitResponse(ids=[99]), SetSchedule=lambda _: pb.SetScheduleResponse()) as old:
+        client = ftqueue.Client(old.endpoint)
+        for call in (
+            lambda: client.push("q", ["plain", item]),
+            lambda: client.commit([5], {"other": ["plain"], "q": [item]}),
+            lambda: client.set_schedule("q", "s", "@daily", item),
+        ):
+            with pytest.raises(ftqueue.Unsupported, match="the option replace.*outcome not_executed"):
+                call()
+        assert ftqueue.Client([old.endpoint, cluster.endpoints[0]], timeout=30).push("q", [item]) == [1]
+        assert old.requests == []
+        assert client.send("q", "x", key="k") == 99
+
+
+def test_a_push_that_fails_at_the_check_for_replace_was_not_executed():
+    with Fake(CheckLeases=refuse("UNAVAILABLE", "NO_VIEW")) as fake, pytest.raises(ftqueue.Unavailable) as raised:
+        ftqueue.Client(fake.endpoint, timeout=1).send("q", "x", key="k", replace=True)
+    assert raised.value.outcome == "not_executed"
