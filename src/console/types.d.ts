@@ -70,6 +70,7 @@ interface QueueRow extends Counts {
   hindrance: string;
   at_limit: boolean;
   trend: number[];
+  blocked_group?: { group: string; item_id: number; oldest_ms: number } | null;
   may: { push: boolean; read: boolean; manage: boolean };
 }
 
@@ -102,9 +103,37 @@ interface QueueFacts {
 
 interface ErrorGroup {
   error: string;
+  pattern: string;
   count: number;
   /** Exact: the replicas give no id above 2^53. */
   ids: number[];
+}
+
+/** events.json */
+interface JournalPage {
+  events: JobEvent[];
+  next_page_token: string;
+  start_time_ms: number;
+  gaps: { start_time_ms: number; end_time_ms: number }[];
+  enabled: boolean;
+  time_ms: number;
+}
+
+interface JobEvent {
+  position: string;
+  time_ms: number;
+  late: boolean;
+  kind: string;
+  id: number;
+  state: string;
+  group: string;
+  key: string;
+  attempt: number;
+  lease: number;
+  worker: string;
+  error: string;
+  headers: Record<string, string>;
+  body_start?: string;
 }
 
 /** workers.json */
@@ -140,6 +169,7 @@ interface Item {
   priority?: number;
   key?: string;
   worker?: string;
+  waitsFor?: string;
 }
 
 interface Settings {
@@ -177,7 +207,10 @@ interface Answers {
   Push: { ids: string[] };
   SetQueue: { queue: Settings };
   ListQueues: { queues?: Settings[] };
-  ListItems: { items?: Item[]; nextPageToken?: string };
+  FindItems: { items?: Item[]; ids?: string[]; nextPageToken?: string; nextLease?: string };
+  ChangeItems: { changed?: number };
+  GetKey: { holder?: string; keptFor?: string };
+  FreeKey: { freed?: boolean };
   GetItem: { item: Item };
   RemoveItems: { removed?: number };
   RetryItems: { retried?: number };
@@ -188,5 +221,6 @@ interface Answers {
 interface Files {
   "status.json": Status;
   "queue.json": QueueFacts;
+  "events.json": JournalPage;
   "workers.json": WorkerFacts;
 }

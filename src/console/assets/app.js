@@ -2,8 +2,9 @@
 
 import { Failure, read, setToken, token } from "./api.js";
 import { part, patch } from "./dom.js";
+import { ALL_FIELDS } from "./filter.js";
 import { clusterName, footer, header, problemNote, restoreTheme, tokenForm } from "./frame.js";
-import { itemOf, openItem } from "./item.js";
+import { itemOf, openJob } from "./job-page.js";
 import { openOverview } from "./overview.js";
 import { verdict } from "./parts.js";
 import { openQueue } from "./queue.js";
@@ -42,7 +43,7 @@ let leafed = false;
 function chooseView() {
   const redraw = () => asked || draw(false);
   if (route.view === "workers") return openWorkers(route);
-  if (route.view === "queues" && route.name) return itemOf(route) ? openItem(route, redraw) : openQueue(route, redraw);
+  if (route.view === "queues" && route.name) return itemOf(route) ? openJob(route, redraw) : openQueue(route, redraw);
   if (route.view === "" || route.view === "queues") return openOverview(route);
   const unknown = verdict({ level: "note", headline: "There is no such page", advice: "Check the link, or go to the overview." });
   return { limit: "1", poll: async () => () => unknown };
@@ -52,7 +53,7 @@ function open() {
   const before = route;
   route = currentRoute();
   moved ||= route.view !== before.view || route.name !== before.name || itemOf(route) !== itemOf(before);
-  leafed = ["state", "page"].some((name) => route.query.get(name) !== before.query.get(name));
+  leafed = ["state", "page", "pattern", ...ALL_FIELDS].some((name) => route.query.get(name) !== before.query.get(name));
   asked = true;
   view = chooseView();
   void poll();
@@ -102,13 +103,14 @@ function draw(gently) {
 function settle() {
   const main = part("main");
   for (const form of main.querySelectorAll("form")) {
-    if (!form.contains(document.activeElement)) form.reset();
+    // The fields of a filter must not differ from the one in force, such as after the back button.
+    if (!form.contains(document.activeElement) || (leafed && form.matches(".filter"))) form.reset();
   }
   if (needsToken()) main.querySelector("input")?.focus();
   else if (moved) {
     main.focus({ preventScroll: true });
     scrollTo(0, 0);
-  } else if (leafed) document.getElementById("items")?.scrollIntoView({ block: "nearest" });
+  } else if (leafed) document.querySelector("#items, #finished")?.scrollIntoView({ block: "nearest" });
   asked = false;
   moved = false;
 }

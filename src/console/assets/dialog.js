@@ -6,11 +6,12 @@ import { line } from "./text.js";
 /** @typedef {import("./dom.js").Content} Content */
 
 /**
- * @typedef {object} Task
- * @property {FormData} form what the user entered
- * @property {(progress: string) => void} report shows how far it is
+ * @typedef {object} Progress
+ * @property {(progress: Content) => void} report shows how far it is
  * @property {() => boolean} stopped whether the user has closed the dialog
  */
+
+/** With what the user entered. @typedef {Progress & { form: FormData }} Task */
 
 const NOTICE_MS = 10_000;
 let noticeTimer = 0;
@@ -28,13 +29,45 @@ export function failure(error) {
   return h("span.error", {}, line(error instanceof Error ? error.message : String(error), 1000));
 }
 
+function newDialog() {
+  const dialog = document.body.appendChild(document.createElement("dialog"));
+  dialog.setAttribute("aria-labelledby", "question");
+  dialog.addEventListener("close", () => dialog.remove());
+  return dialog;
+}
+
+/**
+ * Shows the progress of work that changes nothing. Gives nothing if it fails, or if the user stops it.
+ * @template Result
+ * @param {string} title
+ * @param {(progress: Progress) => Promise<Result>} work
+ */
+export async function meanwhile(title, work) {
+  const dialog = newDialog();
+  const stop = h("div.buttons", {}, h("button", { onclick: () => dialog.close() }, "Stop"));
+  /** @param {Content} state */
+  const report = (state) => patch(dialog, [h("h2", { id: "question" }, title), h("p.state", { role: "status" }, state), stop]);
+  report("");
+  dialog.showModal();
+  try {
+    const result = await work({ report, stopped: () => !dialog.open });
+    return dialog.open ? result : undefined;
+  } catch (error) {
+    announce(failure(error));
+    return undefined;
+  } finally {
+    dialog.close();
+    dialog.remove();
+  }
+}
+
 /**
  * Asks, and acts if the user agrees. After a failure the dialog stays open, with what was entered.
- * @param {{ title: Content, content: Content, verb: string, destroys?: boolean }} question
+ * @param {{ title: Content, content: Content, verb: string, decline?: string, destroys?: boolean }} question
  * @param {(task: Task) => Promise<Content>} act
  */
-export function ask({ title, content, verb, destroys = false }, act) {
-  const dialog = document.body.appendChild(document.createElement("dialog"));
+export function ask({ title, content, verb, decline = "Cancel", destroys = false }, act) {
+  const dialog = newDialog();
   let busy = false;
 
   /** @param {Event} event */
@@ -58,7 +91,7 @@ export function ask({ title, content, verb, destroys = false }, act) {
   /** @param {Content} state */
   function show(state) {
     // Enter alone never destroys anything: the focus starts on Cancel.
-    const cancel = h("button", { type: "button", autofocus: destroys, onclick: () => dialog.close() }, busy ? "Stop" : "Cancel");
+    const cancel = h("button", { type: "button", autofocus: destroys, onclick: () => dialog.close() }, busy ? "Stop" : decline);
     const agree = h("button", { class: destroys ? "destroys" : "primary", "aria-disabled": String(busy) }, verb);
     patch(
       dialog,
@@ -73,8 +106,6 @@ export function ask({ title, content, verb, destroys = false }, act) {
     );
   }
 
-  dialog.setAttribute("aria-labelledby", "question");
-  dialog.addEventListener("close", () => dialog.remove());
   show("");
   dialog.showModal();
 }

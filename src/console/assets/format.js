@@ -45,6 +45,12 @@ export function span(seconds) {
   return `${count(Math.floor(seconds / 86400))} days`;
 }
 
+/** How long an attempt took. @param {number} ms */
+export function duration(ms) {
+  if (ms < 1000) return `${Math.max(ms, 0)} ms`;
+  return ms < 10_000 ? `${(ms / 1000).toFixed(1)} s` : span(ms / 1000);
+}
+
 /** A setting's length of time, in the largest unit that keeps it exact. @param {number} seconds */
 export function exactSpan(seconds) {
   if (seconds % 86400 === 0 && seconds > 0) return counted(seconds / 86400, "day");

@@ -1,39 +1,51 @@
 // The items of a queue, a page at a time. The page stays as it was loaded, so rows do not run away from the pointer.
 
-import { call, STATES, stateName, stateOf } from "./api.js";
+import { cancelItem, runNow } from "./actions.js";
+import { call, STATES, stateOf } from "./api.js";
 import { preview } from "./body.js";
+import { changeButtons } from "./bulk.js";
 import { h } from "./dom.js";
+import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn } from "./filter.js";
 import { count, relative, seconds, span } from "./format.js";
-import { empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
+import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
+/** @typedef {import("./filter.js").Filter} Filter */
+/** @typedef {{ items: Item[], next: string, filter: Filter }} ItemPage */
+
 const PAGE = 20;
-/** A page can be empty though more follow. So many are tried. */
-const TRIES = 20;
+/** An answer can be short or empty though more follow. After so many, a page that has any items is shown. */
+const TRIES = 4;
 
 /**
  * @param {string} queue
- * @param {State | undefined} state
+ * @param {Filter} filter
  * @param {string} pageToken
+ * @returns {Promise<ItemPage>}
  */
-export async function loadItems(queue, state, pageToken) {
-  const request = { queue, state: state && stateName(state), pageSize: PAGE };
-  let page = await call("ListItems", { ...request, pageToken });
-  for (let tries = 1; !page.items && page.nextPageToken && tries < TRIES; tries++) {
-    page = await call("ListItems", { ...request, pageToken: page.nextPageToken });
-  }
-  return page;
+export async function loadItems(queue, filter, pageToken) {
+  const view = location.hash;
+  /** @type {Item[]} */
+  const items = [];
+  let next = pageToken;
+  let tries = 0;
+  do {
+    const page = await call("FindItems", { queue, filter: itemFilter(filter), pageSize: PAGE - items.length, pageToken: next });
+    items.push(...(page.items ?? []));
+    next = page.nextPageToken ?? "";
+  } while (next && items.length < (++tries < TRIES ? PAGE : 1) && location.hash === view);
+  return { items, next, filter };
 }
 
-/** A field that finds an item by its id or its key. @param {string} queue */
+/** A field that finds jobs, finished ones too. @param {string} queue */
 export function itemSearch(queue) {
   /** @param {Event} event */
   function find(event) {
     event.preventDefault();
     location.hash = link("queues", queue, { find: entered(new FormData(/** @type {HTMLFormElement} */ (event.target)), "item") });
   }
-  const label = "Id or key";
+  const label = "Id, key or group";
   const field = h("input", {
     type: "search",
     name: "item",
@@ -47,29 +59,49 @@ export function itemSearch(queue) {
 
 /**
  * @param {QueueRow} queue
- * @param {State | undefined} state
  * @param {import("./route.js").Route} route
- * @param {import("./loaded.js").Loaded<Answers["ListItems"]>} items
+ * @param {import("./loaded.js").Loaded<ItemPage>} items
  */
-export function itemSection(queue, state, route, items) {
+export function itemSection(queue, route, items) {
+  const state = stateIn(route);
+  const filtered = isFiltered(route);
   const all = STATES.reduce((sum, one) => sum + queue[one], 0);
   const tabs = [undefined, ...STATES].map((one) =>
     h(
       "a",
-      { href: link("queues", queue.name, { state: one }), "aria-current": one === state && "true" },
+      { href: changed(route, { state: one }), "aria-current": one === state && "true" },
       one ?? "Items",
-      " ",
-      h("b", {}, count(one ? queue[one] : all)),
+      // These counts know nothing of a filter.
+      !filtered && [" ", h("b", {}, count(one ? queue[one] : all))],
     ),
   );
-  /** @type {(page: Answers["ListItems"], time: number) => import("./dom.js").Content} */
-  const draw = ({ items: rows, nextPageToken: page }, time) => [
-    rows ? itemTable(queue.name, rows, time) : empty(`No ${state ?? ""} items${page ? " on this page" : ""}.`),
+  /** The states of the items that match, as far as a page tells. @type {(rows: Item[], next: string) => State[]} */
+  const present = (rows, next) => {
+    if (state) return [state];
+    const isAll = !next && !route.query.has("page");
+    return STATES.filter((one) => (isAll ? rows.some((item) => stateOf(item) === one) : queue[one] > 0));
+  };
+  /** @type {(page: ItemPage, time: number) => import("./dom.js").Content} */
+  const draw = ({ items: rows, next: page, filter }, time) => [
+    (filtered || (state && queue.may.manage && rows.length > 0)) &&
+      h(
+        "div.bar.matches",
+        { key: "matches" },
+        h(
+          "span.soft",
+          {},
+          filtered ? `The ${state ?? ""} items that match the filter` : `All ${state} items`,
+          filter.pattern && [", with the error ", patternText(filter.pattern)],
+          filtered && [". ", h("a", { href: link("queues", queue.name, { state }) }, "Clear the filter")],
+        ),
+        queue.may.manage && rows.length > 0 && h("div.buttons", {}, changeButtons(queue.name, filter, present(rows, page))),
+      ),
+    rows.length > 0 ? itemTable(queue, rows, time) : empty(`No ${state ?? ""} items${filtered ? " match" : ""}.`),
     h(
       "p.pages",
       { key: "pages" },
-      route.query.has("page") && h("a", { key: "first", href: link("queues", queue.name, { state }) }, "First page"),
-      page && h("a", { key: "next", href: link("queues", queue.name, { state, page }) }, "Next page"),
+      route.query.has("page") && h("a", { key: "first", href: changed(route, {}) }, "First page"),
+      page && h("a", { key: "next", href: changed(route, { page }) }, "Next page"),
       reload(time),
     ),
   ];
@@ -78,22 +110,29 @@ export function itemSection(queue, state, route, items) {
     "section",
     { key: "items", id: "items" },
     h("div.bar", {}, h("nav.tabs", { "aria-label": "Items by state" }, tabs), itemSearch(queue.name)),
+    (all > 0 || filtered) && filterForm(route, ALL_FIELDS),
     items.show(draw),
   );
 }
 
 /**
- * @param {string} queue
+ * @param {QueueRow} queue
  * @param {Item[]} items
  * @param {number} now
  */
-function itemTable(queue, items, now) {
+export function itemTable({ name: queue, may }, items, now) {
+  /** @param {Item} item */
+  const action = (item) =>
+    stateOf(item) === "delayed"
+      ? button("Run now", () => runNow(queue, item.id))
+      : stateOf(item) === "leased" && button("Cancel…", () => cancelItem(queue, item));
   /** @param {Item} item */
   const state = (item) => {
     const left = stateOf(item) === "delayed" && item.timeLeft;
     return [
       h("span", { class: stateOf(item) === "dead" && "critical" }, stateOf(item)),
       left && h("span.soft", {}, ` for ${span(seconds(left))}`),
+      item.waitsFor && [h("span.soft", {}, ", waits for "), itemLink(queue, item.waitsFor)],
     ];
   };
   /**
@@ -124,5 +163,7 @@ function itemTable(queue, items, now) {
       style: "number medium",
       cell: (item) => (item.pushTime ? relative(Math.min(Date.parse(item.pushTime), now), now) : none()),
     },
+    may.manage &&
+      items.some(action) && { title: "action", style: "number medium", cell: (item) => h("div.buttons", {}, action(item)) },
   ]);
 }

@@ -1,85 +1,131 @@
-// One item, found by its id or its key.
+// One job: the item if it is still in its queue, and its story.
 
-import { removeItem, retryItem } from "./actions.js";
+import { cancelItem, removeItem, retryItem, runNow } from "./actions.js";
 import { call, hasReason, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
 import { count, counted, moment, relative, seconds, span } from "./format.js";
 import { itemSearch } from "./item-table.js";
-import { Loaded } from "./loaded.js";
-import { button, empty, facts, itemLink, queueLink, reload, section, verdict } from "./parts.js";
-import { readQueue } from "./queue.js";
+import { reach } from "./journal.js";
+import { button, empty, facts, itemLink, note, reload, section, verdict } from "./parts.js";
 import { link } from "./route.js";
+import { eventTime, loadStory, storySection } from "./story.js";
 import { block, line } from "./text.js";
 
+/** @typedef {import("./dom.js").Content} Content */
 /** @typedef {import("./parts.js").Finding} Finding */
+/** @typedef {import("./journal.js").Search} Search */
+/** @typedef {{ id: string, item: Item | undefined, story: Search }} Job */
+
+/** How a job has left its queue, by the kind of its last event. */
+const ENDS = new Map([
+  ["done", "is done"],
+  ["removed", "was removed"],
+  ["replaced", "was replaced by a later push"],
+]);
+
+/** @param {string} text */
+export function isId(text) {
+  return /^[1-9]\d*$/.test(text) && BigInt(text) < 2n ** 64n;
+}
 
 /**
  * @param {string} queue
  * @param {{ id: string } | { key: string }} by
  */
-function getItem(queue, by) {
+export function getItem(queue, by) {
   return call("GetItem", { queue, ...by }).then(
-    ({ item }) => [item],
+    ({ item }) => item,
     (error) => {
-      if (hasReason(error, "ITEM_NOT_FOUND")) return [];
+      if (hasReason(error, "ITEM_NOT_FOUND")) return undefined;
       throw error;
     },
   );
 }
 
 /**
- * The item with this id, and then the one with this key: a number can be either.
  * @param {string} queue
- * @param {string} text
- * @param {boolean} orKey false for a link to an item, which must never lead to another one
+ * @param {string} id
+ * @returns {Promise<Job>}
  */
-async function find(queue, text, orKey) {
-  const id = text.trim();
-  const isId = /^[1-9]\d*$/.test(id) && BigInt(id) < 2n ** 64n;
-  const found = await Promise.all([isId ? getItem(queue, { id }) : [], orKey ? getItem(queue, { key: text }) : []]);
-  return found.flat();
-}
-
-/** The id or key in a route; empty if it has none. @param {import("./route.js").Route} route */
-export function itemOf({ query }) {
-  return query.get("id") || query.get("find") || "";
+export async function loadJob(queue, id) {
+  // In this order, the story has the end of an item that is gone.
+  const item = await getItem(queue, { id });
+  return { id, item, story: await loadStory(queue, id) };
 }
 
 /**
- * @param {import("./route.js").Route} route
- * @param {() => void} redraw
- * @returns {import("./app.js").View}
+ * @param {QueueRow} queue
+ * @param {string} text
+ * @param {Search | undefined} search of the journal
  */
-export function openItem(route, redraw) {
-  const text = itemOf(route);
-  /** @type {Loaded<Item[]>} */
-  const found = new Loaded(redraw);
-  return {
-    limit: "1",
-    async poll(status) {
-      const known = await readQueue(route.name);
-      if (typeof known === "function") return known;
-      const { queue } = known;
-      await found.ensure(status, () => find(queue.name, text, !route.query.get("id")));
-      const missing = verdict(
-        {
-          level: "note",
-          headline: [line(queue.name), " has no item ", line(text, 100)],
-          advice: "An item is gone once it is acked or removed.",
-        },
-        itemSearch(queue.name),
-      );
-      return () => [
-        h("p.crumbs", {}, h("a", { href: link("") }, "Queues"), " / ", queueLink(queue.name), " / ", line(text, 100)),
-        found.show(([item, namesake], time) => (item ? itemView(queue, item, namesake, time) : missing)),
-      ];
-    },
-  };
+export function noSuchJob(queue, text, search) {
+  if (!queue.may.read) {
+    const advice = ["To see jobs, you need the right ", h("code", {}, "read"), "."];
+    return verdict({ level: "note", headline: ["You cannot see the jobs of ", line(queue.name)], advice });
+  }
+  const headline = [line(queue.name), " has no item ", line(text, 100)];
+  const advice = "It was never sent, or it finished at a time that the journal does not cover.";
+  return verdict({ level: "note", headline, advice }, search && reach(queue.name, search), itemSearch(queue.name));
 }
 
-/** @param {Item} item @returns {Finding} */
-function finding(item) {
+/**
+ * @param {QueueRow} queue
+ * @param {Job} job
+ * @param {number} now when it was loaded
+ * @param {Content} [first] what stands before the story
+ */
+export function jobView(queue, { id, item, story }, now, first) {
+  const middle = [first, storySection(queue.name, story, now)];
+  if (item) return itemView(queue, item, middle, now);
+  const last = story.events.find(({ kind }) => kind !== "skipped");
+  if (!last) return [noSuchJob(queue, id, story), first];
+  const pushed = story.events.find(({ kind }) => kind === "pushed");
+  const advice = last.state
+    ? "The journal of this replica lacks its end."
+    : `It left the queue ${last.late ? "" : "at "}${eventTime(last, now)}, ${last.late ? "over " : ""}${relative(last.time_ms, now)}.`;
+  const headline = `Item ${id} ${ENDS.get(last.kind) ?? "has left the queue"}`;
+  return [
+    verdict({ level: last.kind === "done" ? "ok" : "note", headline, advice }, h("div.buttons", {}, reload(now))),
+    middle,
+    pushed?.body_start && section("body", ["Body ", note("up to 200 bytes")], undefined, block(pushed.body_start)),
+    h(
+      "div.columns",
+      {},
+      (last.key || last.group) && section("details", "Details", undefined, facts(names(queue.name, last))),
+      pushed?.body_start !== undefined && headerSection(pushed.headers),
+    ),
+  ];
+}
+
+/**
+ * A job's key and group. Each leads to the other jobs that have it.
+ * @param {string} queue
+ * @param {{ key?: string, group?: string }} job
+ * @returns {[Content, Content][]}
+ */
+function names(queue, { key, group }) {
+  /** @param {string | undefined} find */
+  const search = (find) => find && h("a", { href: link("queues", queue, { find }) }, line(find));
+  return [
+    ["Key", search(key)],
+    ["Group", search(group)],
+  ];
+}
+
+/** @param {Record<string, string>} headers */
+function headerSection(headers) {
+  const sorted = Object.entries(headers).toSorted(([one], [other]) => one.localeCompare(other));
+  const list = facts(sorted.map(([name, value]) => [line(name, 4096), line(value, 4096)]));
+  return section("headers", "Headers", undefined, sorted.length > 0 ? list : empty("None."));
+}
+
+/**
+ * @param {string} queue
+ * @param {Item} item
+ * @returns {Finding}
+ */
+function finding(queue, item) {
   const left = span(seconds(item.timeLeft));
   const attempts = counted(item.attempts ?? 0, "attempt");
   switch (stateOf(item)) {
@@ -96,12 +142,23 @@ function finding(item) {
         advice: item.lastError ? `It has had ${attempts}, and waits for the next one.` : "It waits for its due time.",
       };
     case "dead":
+      if (item.lastError === "cancelled") {
+        return {
+          level: "note",
+          headline: `Item ${item.id} was cancelled`,
+          advice: "It is kept as dead. Retry it, or remove it.",
+        };
+      }
       return {
         level: "warning",
         headline: `Item ${item.id} is dead after ${attempts}`,
         advice: "No worker gets it. Correct the cause and retry it, or remove it.",
       };
     default:
+      if (item.waitsFor) {
+        const advice = ["It waits for item ", itemLink(queue, item.waitsFor), ", which is ahead of it in its group."];
+        return { level: "note", headline: `Item ${item.id} waits for its group`, advice };
+      }
       return { level: "ok", headline: `Item ${item.id} is ready`, advice: "It waits for a worker." };
   }
 }
@@ -109,28 +166,23 @@ function finding(item) {
 /**
  * @param {QueueRow} queue
  * @param {Item} item
- * @param {Item | undefined} namesake the item whose key is this one's id
+ * @param {Content} story
  * @param {number} now when it was loaded
  */
-function itemView(queue, item, namesake, now) {
+function itemView(queue, item, story, now) {
   /** @param {string | undefined} time */
   const when = (time) => time && [moment(Date.parse(time), now), h("span.soft", {}, `, ${relative(Date.parse(time), now)}`)];
-  const headers = Object.entries(item.headers ?? {}).toSorted(([one], [other]) => one.localeCompare(other));
-  const top = finding(item);
-  const other = namesake &&
-    namesake.id !== item.id && [" This number is also the key of item ", itemLink(queue.name, namesake.id), "."];
+  const state = stateOf(item);
+  const buttons = queue.may.manage && [
+    state === "dead" && button("Retry", () => retryItem(queue.name, item.id)),
+    state === "delayed" && button("Run now", () => runNow(queue.name, item.id)),
+    state !== "dead" && button("Cancel…", () => cancelItem(queue.name, item)),
+    button("Remove…", () => removeItem(queue.name, item)),
+  ];
   return [
-    verdict(
-      { ...top, advice: [top.advice, other] },
-      h(
-        "div.buttons",
-        {},
-        queue.may.manage && stateOf(item) === "dead" && button("Retry", () => retryItem(queue.name, item.id)),
-        queue.may.manage && button("Remove…", () => removeItem(queue.name, item)),
-        reload(now),
-      ),
-    ),
+    verdict(finding(queue.name, item), h("div.buttons", {}, buttons, reload(now))),
     item.lastError && section("error", "Last error", undefined, block(item.lastError)),
+    story,
     item.bodyLost
       ? section("body", "Body", undefined, empty("Body and headers are lost: they are damaged at all replicas."))
       : bodySection(item.body ?? "", `item-${item.id}.bin`),
@@ -148,20 +200,14 @@ function itemView(queue, item, namesake, now) {
             item.worker && h("a", { href: link("workers", item.worker) }, line(item.worker)),
           ],
           ["Lease number", item.lease],
-          ["Key", item.key && line(item.key)],
-          ["Group", item.group && line(item.group)],
+          ...names(queue.name, item),
           ["Priority", item.priority ? String(item.priority) : undefined],
           ["Pushed", when(item.pushTime)],
           ["Due", when(item.dueTime)],
           ["Expires", when(item.expireTime)],
         ]),
       ),
-      section(
-        "headers",
-        "Headers",
-        undefined,
-        headers.length > 0 ? facts(headers.map(([name, value]) => [line(name, 4096), line(value, 4096)])) : empty("None."),
-      ),
+      headerSection(item.headers ?? {}),
     ),
   ];
 }

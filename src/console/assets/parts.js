@@ -14,6 +14,7 @@ import { line, shellWord } from "./text.js";
  * @property {"critical" | "warning" | "note" | "ok"} level
  * @property {Content} headline
  * @property {Content} advice
+ * @property {Content} [detail] what must not be lost if another finding has the top
  * @property {"ready" | "rates" | "latency"} [chart] the chart that bears it out
  * @property {string} [queue] the queue that it is about
  */

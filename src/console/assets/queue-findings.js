@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { counted, rate, span } from "./format.js";
-import { command } from "./parts.js";
+import { command, itemLink } from "./parts.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -12,7 +12,7 @@ import { line } from "./text.js";
 
 /** The share of failed attempts from which a queue is said to fail. */
 const FAILING = 0.2;
-/** A limit that lets the queue grow is worth a warning once items wait this long. */
+/** A blocked group, or a limit that lets the queue grow, is worth a warning once items wait this long. */
 const LATE_MS = 60_000;
 
 /** Such as "3 items wait". @param {QueueRow} queue */
@@ -85,6 +85,7 @@ function hindrance(queue) {
         limited,
       );
     case "groups": {
+      if (queue.blocked_group) return undefined;
       const advice = [
         "Each group waits for an earlier job of its own. Find these among the ",
         itemsLink(queue, "leased"),
@@ -113,6 +114,22 @@ function hindrance(queue) {
     default:
       return undefined;
   }
+}
+
+/** @param {QueueRow} queue @returns {QueueFinding | undefined} */
+function blockedGroup({ name, blocked_group: blocked, may }) {
+  if (!blocked) return undefined;
+  const id = String(blocked.item_id);
+  const detail = ["Its items wait for the retry of item ", may.read ? itemLink(name, id) : id, ", which has failed."];
+  const group = blocked.group ? ["The group ", line(blocked.group, 100)] : "A group";
+  return {
+    tag: "blocked group",
+    level: blocked.oldest_ms > LATE_MS ? "warning" : "note",
+    headline: [group, " of ", line(name), ` is blocked: its next item has waited ${span(blocked.oldest_ms / 1000)}`],
+    advice: [detail, " Correct the cause and run that item now, or cancel it to let the others pass."],
+    detail,
+    chart: "ready",
+  };
 }
 
 /** The gravest first. @param {QueueRow} queue @returns {QueueFinding[]} */
@@ -148,6 +165,7 @@ export function queueFindings(queue) {
         chart: "rates",
       },
     hindrance(queue),
+    blockedGroup(queue),
     queue.dead > 0 && {
       tag: "",
       level: "note",

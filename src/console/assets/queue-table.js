@@ -92,8 +92,13 @@ function queueTable(status, query) {
 
   // By default rows move only when trouble begins or ends, so that they stay under the pointer.
   const measure = MEASURES.get(query.sort ?? "");
+  /** As the replica ranks them: trouble that goes on comes before dead items, which can be old. @param {QueueRow} queue */
+  const trouble = (queue) => {
+    const goesOn = (queue.hindrance && queue.ready > 0) || queue.blocked_group || queue.failed_per_second > 0;
+    return [queue.dead > 0, goesOn, tone(queue), tone(queue) === "critical"].findLastIndex(Boolean);
+  };
   /** @param {QueueRow} queue */
-  const weight = (queue) => (measure ? (queue[measure] ?? 0) : Number(query.sort !== "name" && !!tone(queue)));
+  const weight = (queue) => (measure ? (queue[measure] ?? 0) : query.sort === "name" ? 0 : trouble(queue));
   const rows = status.queues.toSorted((one, other) => weight(other) - weight(one) || NAMES.compare(one.name, other.name));
 
   /** @type {(sort: string, title: string, style: string, cell: Column["cell"], tone?: Column["tone"]) => Column} */

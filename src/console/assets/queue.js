@@ -1,12 +1,14 @@
 // One queue: why it does not move, its items, its dead items by error, its settings and its schedules.
 
-import { actOnGroup, pause, purge, retryAll } from "./actions.js";
-import { hasReason, read, STATES } from "./api.js";
+import { pause, purge } from "./actions.js";
+import { hasReason, read } from "./api.js";
+import { CHANGES, changeAll } from "./bulk.js";
 import { historyChart } from "./chart.js";
 import { notServing } from "./cluster-findings.js";
 import { h } from "./dom.js";
+import { filterOf, patternText, stateIn } from "./filter.js";
 import { bytes, count, rate, span } from "./format.js";
-import { itemSection, loadItems } from "./item-table.js";
+import { itemSearch, itemSection, loadItems } from "./item-table.js";
 import { Loaded } from "./loaded.js";
 import { also, button, empty, eventList, facts, itemLink, note, section, table, verdict } from "./parts.js";
 import { queueFindings, queueIsWell } from "./queue-findings.js";
@@ -41,8 +43,8 @@ export async function readQueue(name) {
  * @returns {import("./app.js").View}
  */
 export function openQueue(route, redraw) {
-  const state = STATES.find((one) => one === route.query.get("state"));
-  /** @type {Loaded<Answers["ListItems"]>} */
+  const state = stateIn(route);
+  /** @type {Loaded<import("./item-table.js").ItemPage>} */
   const items = new Loaded(redraw);
   /** @type {Loaded<Settings>} */
   const settings = new Loaded(redraw);
@@ -56,7 +58,8 @@ export function openQueue(route, redraw) {
       const { queue } = known;
       await Promise.all([
         settings.ensure(status, () => loadSettings(queue.name)),
-        queue.may.read && items.ensure(status, () => loadItems(queue.name, state, route.query.get("page") ?? "")),
+        queue.may.read &&
+          items.ensure(status, async () => loadItems(queue.name, filterOf(route, status.time_ms), route.query.get("page") ?? "")),
         queue.may.read && schedules.ensure(status, () => loadSchedules(queue.name)),
       ]);
       const [first = queueIsWell(queue), ...further] = status.serving ? queueFindings(queue) : [notServing(status)];
@@ -64,7 +67,7 @@ export function openQueue(route, redraw) {
       const charts = first.chart === "ready" ? ["ready", "rates"] : ["rates", "ready"];
       return () => [
         h("p.crumbs", {}, h("a", { href: link("") }, "Queues"), " / ", line(queue.name)),
-        verdict(first, also(further.map(({ headline }) => headline)), actions(queue, state)),
+        verdict(first, also(further.map(({ headline, detail }) => [headline, detail && [". ", detail]])), actions(queue, state)),
         h(
           "div.columns",
           { key: "charts" },
@@ -73,11 +76,12 @@ export function openQueue(route, redraw) {
         figures(queue),
         known.errors.length > 0 && errorSection(known),
         queue.may.read
-          ? itemSection(queue, state, route, items)
+          ? itemSection(queue, route, items)
           : section(
               "items",
               "Items",
-              undefined,
+              // It leads to a kept key.
+              queue.may.manage && itemSearch(queue.name),
               empty("To see items and schedules, you need the right ", h("code", {}, "read"), "."),
             ),
         queue.may.read && scheduleSection(queue.name, schedules),
@@ -136,24 +140,29 @@ function errorSection({ queue, errors, dead_examined: examined }) {
   const grouped = errors.reduce((sum, group) => sum + group.count, 0);
   const about = grouped < queue.dead && note(`the most common errors of the first ${count(examined)}`);
   /** @param {ErrorGroup} group */
-  const buttons = (group) =>
+  const buttons = ({ pattern }) =>
     h(
       "div.buttons",
       {},
-      button("Retry…", () => actOnGroup("retry", queue.name, group)),
-      button("Remove…", () => actOnGroup("remove", queue.name, group)),
+      button("Retry…", () => changeAll(CHANGES.retry, queue.name, { state: "dead", pattern })),
+      button("Remove…", () => changeAll(CHANGES.remove, queue.name, { state: "dead", pattern })),
     );
   return section(
     "errors",
     ["Dead items by error ", about],
-    queue.may.manage && button("Retry all…", () => retryAll(queue)),
-    table(errors, (group) => group.error, [
+    queue.may.manage && button("Retry all…", () => changeAll(CHANGES.retry, queue.name, {})),
+    table(errors, (group) => group.pattern, [
       {
-        title: "last error",
+        title: errors.some(({ error, pattern }) => error !== pattern) ? "last error, with # for numbers and ids" : "last error",
         style: "wraps",
-        cell: (group) => h("span.mono", {}, group.error ? line(group.error, 300) : h("span.soft", {}, "none given")),
+        cell: (group) => patternText(group.pattern),
       },
-      { title: "items", style: "number", cell: (group) => count(group.count) },
+      {
+        title: "items",
+        style: "number",
+        cell: ({ pattern, count: items }) =>
+          pattern ? h("a.name", { href: link("queues", queue.name, { state: "dead", pattern }) }, count(items)) : count(items),
+      },
       {
         title: "first",
         style: "number medium",

@@ -5,6 +5,7 @@ import { encode } from "./body.js";
 import { ask } from "./dialog.js";
 import { h } from "./dom.js";
 import { entered, itemLink, queueLink } from "./parts.js";
+import { link } from "./route.js";
 import { line } from "./text.js";
 
 /**
@@ -34,6 +35,7 @@ function newItem(form) {
     body: encode(entered(form, "body")),
     headers: parseHeaders(entered(form, "headers")),
     key: entered(form, "key") || undefined,
+    replace: form.has("replace") || undefined,
     group: entered(form, "group") || undefined,
     priority: Number(entered(form, "priority")) || undefined,
     delay: delay ? `${delay}s` : undefined,
@@ -58,6 +60,12 @@ export function send(known) {
         field("Delay in seconds", { name: "delay", type: "number", min: 0 }),
         field("Priority, -9 to 9", { name: "priority", type: "number", min: -9, max: 9 }),
       ),
+      h(
+        "label.check",
+        {},
+        h("input", { type: "checkbox", name: "replace" }),
+        "Replace a waiting item that was sent this way with the same key",
+      ),
     ),
   ];
   // A second try of the same item has the same request name. So it counts once, even if only the first answer was lost.
@@ -70,7 +78,19 @@ export function send(known) {
     const { ids } = await call("Push", { ...push, request: { client: last.client, number: "1" } });
     const [id = "0"] = ids;
     return id === "0"
-      ? ["Not sent: its key is taken in ", queueLink(queue), "."]
+      ? whySkipped(queue, entered(form, "key"))
       : ["Sent item ", itemLink(queue, id), " to ", queueLink(queue), "."];
   });
+}
+
+/**
+ * @param {string} queue
+ * @param {string} key
+ */
+async function whySkipped(queue, key) {
+  // The push has its answer, whether this call gets one or not.
+  const taken = await call("GetKey", { queue, key }).catch(() => undefined);
+  if (taken?.holder) return ["Not sent: item ", itemLink(queue, taken.holder), " of ", queueLink(queue), " holds its key."];
+  const state = taken?.keptFor ? h("a", { href: link("queues", queue, { find: key }) }, "kept") : "taken";
+  return ["Not sent: its key is ", state, " in ", queueLink(queue), "."];
 }

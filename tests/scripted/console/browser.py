@@ -31,6 +31,11 @@ def press(place, name):
     place.get_by_role("button", name=name, exact=True).click()
 
 
+def search(page, text):
+    page.get_by_label("Id, key or group").fill(text)
+    page.keyboard.press("Enter")
+
+
 def two_polls(page):
     """Returns when a whole poll has begun and was drawn."""
     for _ in range(2):

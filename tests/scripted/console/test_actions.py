@@ -3,7 +3,8 @@
 import base64
 
 import pytest
-from browser import cells, press
+from browser import cells, press, search
+from cluster import until
 from playwright.sync_api import expect
 
 
@@ -78,11 +79,11 @@ def test_retry_and_remove_by_error(alone, page):
     assert alone.counts("mail") == {"ready": 230, "dead": 170}
 
     press(cells(page, "errors", "bad address"), "Remove…")
-    expect(page.locator("dialog h2")).to_have_text("Remove 150 dead items of mail with this error?")
+    expect(page.locator("dialog h2")).to_have_text("Remove 150 dead items of mail?")
     # Somebody else is faster with one of them. It is no longer dead, and must stay.
     alone.call("RetryItems", queue="mail", ids=["131"])
     press(page.locator("dialog"), "Remove")
-    expect(page.locator("#notice")).to_have_text("Removed 149 of 150 items.")
+    expect(page.locator("#notice")).to_have_text("Removed 149 of 150 items. The others had changed since they were counted.")
     assert alone.counts("mail") == {"ready": 231, "dead": 20}
 
     expect(page.locator("#errors tbody tr")).to_have_count(1)
@@ -92,21 +93,70 @@ def test_retry_and_remove_by_error(alone, page):
     assert alone.counts("mail") == {"ready": 251}
 
 
-def test_retry_all_leaves_items_that_die_again(alone, page):
+def test_the_group_without_an_error_does_not_mean_all(alone, page):
+    alone.push("mail", *["x"] * 5)
+    alone.bury("mail", 2, "")
+    alone.bury("mail", 3, "timeout")
+    page.goto(alone.url("#/queues/mail"))
+    press(cells(page, "errors", "none given"), "Remove…")
+    press(page.locator("dialog"), "Remove")
+    expect(page.locator("#notice")).to_have_text("Removed 2 items.")
+    assert alone.counts("mail") == {"dead": 3}
+
+
+@pytest.mark.provokes("ERR_FAILED")
+def test_a_retry_that_is_repeated_leaves_items_that_died_again(alone, page):
     alone.push("mail", *["x"] * 1200)
     alone.bury("mail", 1200, "no")
 
-    def kill_retried(route):
-        answer = route.fetch()
+    def lose_the_answer(route):
+        route.fetch()
         alone.bury("mail", 100, "again")
-        route.fulfill(response=answer)
+        route.abort()
 
     page.goto(alone.url("#/queues/mail"))
-    page.route("**/RetryItems", kill_retried, times=1)
+    page.route("**/ChangeItems", lose_the_answer, times=1)
     press(page, "Retry all…")
     press(page.locator("dialog"), "Retry")
-    expect(page.locator("#notice")).to_have_text("Retried 1,200 items.")
+    expect(page.locator("dialog .error")).to_contain_text("does not answer")
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#notice")).to_contain_text("Retried 200 of 1,200 items.")
     assert alone.counts("mail") == {"ready": 1100, "dead": 100}
+
+
+def test_a_bulk_action_shows_its_progress_and_can_be_stopped(alone, page, look):
+    alone.push("mail", *["x"] * 2500)
+    held = []
+
+    def let_a_step_pass():
+        # Playwright runs its handlers only while it is called.
+        until("the page sends a step", lambda: page.title() and held).pop().continue_()
+
+    page.route("**/ChangeItems", lambda route: held.append(route))
+    page.goto(alone.url("#/queues/mail?state=ready"))
+    press(page, "Remove these…")
+    press(page, "Remove")
+    expect(page.locator("dialog .state")).to_have_text("Removed 0 of 2,500…")
+    let_a_step_pass()
+    expect(page.locator("dialog .state")).to_have_text("Removed 1,000 of 2,500…")
+    look("progress")
+    press(page, "Stop")
+    let_a_step_pass()
+    expect(page.locator("#notice")).to_have_text("Removed 2,000 of 2,500 items. You stopped it.")
+    assert alone.counts("mail") == {"ready": 500}
+
+
+def test_a_send_replaces_a_waiting_item_or_names_the_holder_of_its_key(alone, page):
+    alone.push("mail", "old", key="digest", replace=True)
+    page.goto(alone.url("#/queues/mail"))
+    for replaces, notice in [(False, "Not sent: item 1 of mail holds its key."), (True, "Sent item 2 to mail.")]:
+        press(page, "Send an item")
+        page.get_by_text("Headers and options").click()
+        page.locator("dialog").get_by_label("Key", exact=True).fill("digest")
+        page.get_by_label("Replace a waiting item").set_checked(replaces)
+        press(page, "Send")
+        expect(page.locator("#notice")).to_have_text(notice)
+    assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == ["2"]
 
 
 @pytest.mark.provokes("status of 404")
@@ -116,15 +166,14 @@ def test_find_retry_and_remove_one_item(alone, page):
     alone.bury("mail", 1, "no")
     for text, body in [("2", "second"), ("4711", "second"), ("invoice-7", "first")]:
         page.goto(alone.url("#/queues/mail"))
-        page.get_by_label("Id or key").fill(text)
-        page.keyboard.press("Enter")
+        search(page, text)
         expect(page.locator("#body pre")).to_have_text(body)
     press(page, "Retry")
     expect(page.locator("h1")).to_have_text("Item 1 is ready")
     press(page, "Remove…")
     assert alone.counts("mail") == {"ready": 2}
     press(page, "Remove")
-    expect(page.locator("h1")).to_have_text("mail has no item invoice-7")
+    expect(page.locator("h1")).to_have_text("Item 1 was removed")
     assert [item["id"] for item in alone.call("ListItems", queue="mail")["items"]] == ["2"]
 
 

@@ -7,7 +7,7 @@ import threading
 from urllib.parse import quote
 
 import pytest
-from browser import REBOUND, cells, press
+from browser import REBOUND, cells, press, search
 from cluster import item
 from playwright.sync_api import expect
 
@@ -59,7 +59,15 @@ def test_a_limited_token_over_https(start, page, look, tmp_path, pytestconfig):
     page.goto(cluster.url("#/queues/invoices"))
     page.reload()
     expect(page.locator("#items")).to_contain_text("body of invoices")
-    expect(page.locator("main button")).to_have_text(["Find", "Reload"])
+    expect(page.locator("main button")).to_have_text(["Find", "Filter", "Reload"])
+    page.goto(cluster.url("#/queues/invoices?state=leased"))
+    expect(page.locator("#items tbody tr")).to_have_count(1)
+    expect(page.locator("main button")).to_have_text(["Find", "Filter", "Reload"])
+    page.locator("#items .name").click()
+    expect(page.locator("#story")).to_contain_text("worker of invoices")
+    expect(page.locator("main button")).to_have_text(["Reload", "Download"])
+    page.goto(cluster.url("#/queues/receipts?find=1"))
+    expect(page.locator("h1")).to_have_text("You cannot see the jobs of receipts")
     page.goto(cluster.url("#/queues/receipts"))
     expect(page.locator("#items")).to_contain_text("you need the right read")
     expect(page.locator("main button")).to_have_text(["Send an item"])
@@ -96,13 +104,15 @@ def test_html_in_every_text(cluster, page, look):
     shows_text("html-overview", "h1", "figure h2", "#queues .name", "#events")
     page.locator("#queues .name").click()
     shows_text("html-queue", "h1", "#errors td", "#items td.fills", "#schedules td")
-    page.get_by_label("Id or key").fill(HTML)
-    page.keyboard.press("Enter")
-    shows_text("html-item", "#error pre", "#body pre", "#headers dt", "#headers dd", "#details")
+    search(page, HTML)
+    shows_text("html-search", "h1", "#live td.fills")
+    page.locator("#live .name").click()
+    shows_text("html-item", "#error pre", "#body pre", "#headers dt", "#headers dd", "#details", "#story tbody")
     press(page, "Remove…")
     expect(page.locator("dialog h2")).to_have_text(f"Remove item 1 of {HTML}?")
     press(page, "Remove")
-    expect(page.locator("h1")).to_have_text(f"{HTML} has no item {HTML}")
+    expect(page.locator("h1")).to_have_text("Item 1 was removed")
+    shows_text("html-finished", "#story tbody", "#details")
     page.goto(cluster.url(f"#/workers/{quote(HTML, safe='')}"))
     shows_text("html-workers", "h1", "#workers .name")
 

@@ -77,7 +77,7 @@ def test_failing_jobs(cluster, page, look):
     expect(page.locator("#errors td:nth-child(1)")).to_contain_text(["no such mailbox", "connection refused"])
     expect(page.locator("#items tbody tr")).to_have_count(7)
     look("dead")
-    cells(page, "errors", "refused").get_by_role("link").click()
+    cells(page, "errors", "refused").get_by_role("link", name="6").click()
     expect(page.locator("h1")).to_have_text("Item 6 is dead after 1 attempt")
     expect(page.locator("#error pre")).to_have_text("exit status 1: connection refused")
     expect(page.locator("#headers dl")).to_have_text("content-typetext/json")
@@ -162,6 +162,17 @@ def test_why_a_queue_does_not_move(alone, page, look):
     expect(cells(page, "schedules", "nightly")).to_contain_text(["30 2 29 2 * Europe/Berlin", re.compile(r"^in \d")])
     expect(cells(page, "items", "leased")).to_contain_text(["tenant-7", "worker-1"])
     look("groups")
+
+
+def test_queues_in_trouble_stand_at_the_top(alone, page):
+    alone.call("SetQueue", queue="a-idle")
+    alone.push("b-dead", "x", delay="0.001s", ttl="0.001s")
+    alone.call("SetQueue", queue="c-paused", paused=True)
+    alone.push("c-paused", "x")
+    page.goto(alone.url())
+    expect(page.locator("#queues .name")).to_have_text(["c-paused", "b-dead", "a-idle"])
+    page.get_by_role("link", name="name", exact=True).click()
+    expect(page.locator("#queues .name")).to_have_text(["a-idle", "b-dead", "c-paused"])
 
 
 def test_rates_are_shown_with_their_periods(alone, page):

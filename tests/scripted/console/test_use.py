@@ -23,7 +23,7 @@ def test_a_poll_takes_away_neither_focus_nor_selection_nor_typed_text(alone, pag
     expect(page.locator("tr.outdated .name")).to_be_focused()
 
     page.goto(alone.url("#/queues/b"))
-    field = page.get_by_label("Id or key")
+    field = page.get_by_label("Id, key or group")
     field.press_sequentially("invce")
     page.keyboard.press("ArrowLeft")
     page.keyboard.press("ArrowLeft")

@@ -1,0 +1,156 @@
+// Actions on all items of a filter. They collect the ids, ask with the count, and then change only those items.
+
+import { call } from "./api.js";
+import { announce, ask, meanwhile } from "./dialog.js";
+import { h } from "./dom.js";
+import { filterFacts, itemFilter } from "./filter.js";
+import { count, counted } from "./format.js";
+import { button, facts } from "./parts.js";
+import { line } from "./text.js";
+
+/** @typedef {import("./filter.js").Filter} Filter */
+/** @typedef {import("./dialog.js").Progress} Progress */
+
+/**
+ * @typedef {object} Change
+ * @property {string} action as ChangeItems names it
+ * @property {State[]} states that it applies to; none for all
+ * @property {string} label of its button
+ * @property {string} verb
+ * @property {string} done
+ * @property {string} effect
+ * @property {boolean} destroys
+ */
+
+/** The most ids that ChangeItems takes. */
+const STEP = 1000;
+
+/** @type {Record<"retry" | "runNow" | "cancel" | "remove", Change>} */
+export const CHANGES = {
+  retry: {
+    action: "ACTION_RETRY",
+    states: ["dead"],
+    label: "Retry these…",
+    verb: "Retry",
+    done: "Retried",
+    effect: "They become ready, and their attempts count from 0.",
+    destroys: false,
+  },
+  runNow: {
+    action: "ACTION_RETRY_NOW",
+    states: ["delayed"],
+    label: "Run these now…",
+    verb: "Run",
+    done: "Ended the delay of",
+    effect: "They become ready now, and keep their count of attempts.",
+    destroys: false,
+  },
+  cancel: {
+    action: "ACTION_CANCEL",
+    states: ["ready", "leased", "delayed"],
+    label: "Cancel these…",
+    verb: "Cancel",
+    done: "Cancelled",
+    effect: "They become dead, and can be retried. The workers of those that run are told to stop.",
+    destroys: true,
+  },
+  remove: {
+    action: "ACTION_REMOVE",
+    states: [],
+    label: "Remove these…",
+    verb: "Remove",
+    done: "Removed",
+    effect: "This cannot be undone.",
+    destroys: true,
+  },
+};
+
+/**
+ * The ids of all items that match, and the lease below which they have not run since.
+ * @param {string} queue
+ * @param {ReturnType<typeof itemFilter>} filter
+ * @param {Progress} progress
+ */
+async function collect(queue, filter, progress) {
+  // To the replica, an empty pattern means any error. So the items without one are picked here.
+  const idsOnly = filter.errorPattern !== "";
+  /** @type {string[]} */
+  const ids = [];
+  let nextLease;
+  let pageToken;
+  do {
+    /** @type {Answers["FindItems"]} */
+    const page = await call("FindItems", { queue, filter, idsOnly, pageSize: STEP, pageToken });
+    ids.push(...(page.ids ?? page.items?.filter((item) => !item.lastError).map((item) => item.id) ?? []));
+    nextLease ??= page.nextLease;
+    pageToken = page.nextPageToken;
+    progress.report(`Found ${counted(ids.length, "item")} so far…`);
+  } while (pageToken && !progress.stopped());
+  return { ids, nextLease };
+}
+
+/**
+ * Changes items step by step. After a failure, a second call of the result goes on with the step that failed.
+ * @param {Change} change
+ * @param {object} request of ChangeItems, without ids
+ * @param {string[]} ids
+ * @returns {(progress: Progress) => Promise<string>}
+ */
+function steps({ done }, request, ids) {
+  let [seen, changed] = [0, 0];
+  return async (progress) => {
+    try {
+      while (seen < ids.length && !progress.stopped()) {
+        progress.report([h("progress", { value: seen, max: ids.length }), `${done} ${count(changed)} of ${count(ids.length)}…`]);
+        changed += (await call("ChangeItems", { ...request, ids: ids.slice(seen, seen + STEP) })).changed ?? 0;
+        seen += STEP;
+      }
+    } catch (error) {
+      throw changed > 0 && error instanceof Error
+        ? new Error(`${done} ${counted(changed, "item")}, then: ${error.message}`)
+        : error;
+    }
+    if (changed === ids.length) return `${done} ${counted(changed, "item")}.`;
+    const why = seen < ids.length ? "You stopped it." : "The others had changed since they were counted.";
+    return `${done} ${count(changed)} of ${counted(ids.length, "item")}. ${why}`;
+  };
+}
+
+/**
+ * @param {Change} change
+ * @param {string} queue
+ * @param {Filter} filter
+ */
+export async function changeAll(change, queue, filter) {
+  const wanted = itemFilter(filter, change.states);
+  const found = await meanwhile("Counting the items", (progress) => collect(queue, wanted, progress));
+  if (!found) return;
+  const state = filter.state ?? (change.states.length === 1 ? change.states[0] : undefined);
+  const noun = state ? `${state} item` : "item";
+  if (found.ids.length === 0) return announce(`There are no such ${noun}s to ${change.verb.toLowerCase()}.`);
+
+  // An item that has run since the count is not retried twice. It can also have another error now.
+  const unlessRun = !change.destroys || filter.error !== undefined || filter.pattern !== undefined;
+  const request = { queue, action: change.action, states: wanted.states, beforeLease: unlessRun ? found.nextLease : undefined };
+  const question = {
+    title: [`${change.verb} ${counted(found.ids.length, noun)} of `, line(queue), change === CHANGES.runNow ? " now?" : "?"],
+    content: [facts(filterFacts(filter)), h("p", {}, change.effect)],
+    destroys: change.destroys,
+  };
+  const words = change === CHANGES.cancel ? { verb: "Cancel them", decline: "Keep them" } : { verb: change.verb };
+  ask({ ...question, ...words }, steps(change, request, found.ids));
+}
+
+/**
+ * A button for each change that can apply to the items of a filter.
+ * @param {string} queue
+ * @param {Filter} filter
+ * @param {State[]} present the states in which they can be
+ */
+export function changeButtons(queue, filter, present) {
+  /** @param {Change} change */
+  const applies = ({ states }) => states.length === 0 || states.some((state) => present.includes(state));
+  return Object.values(CHANGES)
+    .filter(applies)
+    .map((change) => button(change.label, () => changeAll(change, queue, filter)));
+}

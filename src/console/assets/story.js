@@ -1,0 +1,113 @@
+// What happened to one job: its push, each attempt, and its end.
+
+import { h } from "./dom.js";
+import { count, duration, moment } from "./format.js";
+import { reach, searchJournal } from "./journal.js";
+import { empty, none, note, section, table } from "./parts.js";
+import { link } from "./route.js";
+import { line } from "./text.js";
+
+/** @typedef {import("./journal.js").Search} Search */
+/** An event. For a hand-out, also the event that ended the attempt. @typedef {{ event: JobEvent, end?: JobEvent }} Step */
+
+const MOST_EVENTS = 1000;
+const ENDS_AN_ATTEMPT = ["done", "failed", "released", "dead", "expired", "cancelled", "removed"];
+
+const WORDS = new Map([
+  ["skipped", "a push with its key was skipped"],
+  ["handed_out", "handed out"],
+  ["released", "given back untried"],
+  ["replaced", "replaced by a later push"],
+]);
+const TONES = new Map([
+  ["done", "ok"],
+  ["failed", "warning"],
+  ["dead", "critical"],
+  ["expired", "critical"],
+  ["cancelled", "critical"],
+]);
+
+/**
+ * @param {string} queue
+ * @param {string} id
+ */
+export function loadStory(queue, id) {
+  return searchJournal(
+    { queue, id },
+    MOST_EVENTS,
+    () => true,
+    ({ kind }) => kind === "pushed",
+  );
+}
+
+/** An event's kind in words, and in its colour. @param {JobEvent} event */
+export function outcome({ kind, state }) {
+  const words = kind === "pushed" && state === "delayed" ? "pushed with a delay" : (WORDS.get(kind) ?? kind);
+  return h("span", { class: TONES.get(kind) }, words);
+}
+
+/**
+ * A replica that catches up knows only that an event happened earlier.
+ * @param {JobEvent} event
+ * @param {number} now
+ */
+export function eventTime({ time_ms, late }, now) {
+  return `${late ? "before " : ""}${moment(time_ms, now)}`;
+}
+
+/** @param {JobEvent[]} events newest first */
+function stepsOf(events) {
+  /** @type {Step[]} */
+  const steps = [];
+  /** @type {Step | undefined} */
+  let running;
+  for (const event of events.toReversed()) {
+    if (running?.event.lease === event.lease && ENDS_AN_ATTEMPT.includes(event.kind)) {
+      running.end = event;
+      running = undefined;
+    } else steps.push({ event });
+    if (event.kind === "handed_out") running = steps.at(-1);
+  }
+  return steps;
+}
+
+/**
+ * @param {string} queue
+ * @param {Search} story
+ * @param {number} now
+ */
+export function storySection(queue, story, now) {
+  const steps = stepsOf(story.events);
+  const lacksStart = steps.length > 0 && steps[0]?.event.kind !== "pushed";
+  /** Other events repeat the worker of the last attempt. @param {Step} step */
+  const isAttempt = ({ event }) => ["handed_out", "done", "failed", "released"].includes(event.kind);
+  /** @param {Step} step */
+  const worker = (step) =>
+    isAttempt(step) &&
+    (step.event.worker ? h("a", { href: link("workers", step.event.worker) }, line(step.event.worker, 40)) : none());
+  /** @param {Step} step */
+  const took = ({ event, end }) => (end && !event.late && !end.late ? duration(end.time_ms - event.time_ms) : none());
+  /** @param {Step} step */
+  const error = ({ event, end = event }) => end.error && end.error !== end.kind && h("span.mono", {}, line(end.error, 1000));
+  const rows = table(steps, ({ event }) => event.position, [
+    { title: "time", style: "tight", cell: ({ event }) => eventTime(event, now) },
+    {
+      title: "event",
+      style: "tight",
+      cell: (step) => [isAttempt(step) && `attempt ${count(step.event.attempt)}: `, outcome(step.end ?? step.event)],
+    },
+    { title: "worker", style: "tight", cell: worker },
+    { title: "took", style: "number", cell: (step) => isAttempt(step) && took(step) },
+    { title: "error", style: "wraps rest", cell: error },
+  ]);
+  return section(
+    "story",
+    [
+      "Story ",
+      lacksStart && note(story.next ? `its last ${count(story.events.length)} events` : "its start is not in the journal"),
+    ],
+    undefined,
+    steps.length > 0 ? rows : story.page?.enabled && empty("The journal has nothing on this item."),
+    reach(queue, story),
+  );
+}
