@@ -75,7 +75,17 @@ impl Bulk<'_> {
             None if self.caller.json => {}
             None => tell(&format!("found {found}")),
         }
-        self.run(&selected, "the others had changed since they were found").await
+        let exit = self.run(&selected, "the others had changed since they were found").await?;
+        if count == 0
+            && self.change == Change::Cancel
+            && filter.state().is_none()
+            && !self.caller.json
+        {
+            tell(
+                "to cancel items that wait, name their ids, or add --state ready or --state delayed",
+            );
+        }
+        Ok(exit)
     }
 
     /// Changes these items. If some stay as they are, `why_not_all` is said.

@@ -49,6 +49,7 @@ pub(super) async fn run(KeyArguments { queue, key, free }: KeyArguments) -> io::
     let text = match (freed, holders(&info)) {
         (true, None) => "is free now".to_owned(),
         (false, None) => "is free".to_owned(),
+        (false, Some(holders)) if free => format!("was not freed: {holders}"),
         (_, Some(holders)) => format!("is taken: {holders}"),
     };
     let kept_for_ms = info.kept_for.as_ref().map(Duration::as_millis);

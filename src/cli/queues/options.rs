@@ -29,7 +29,7 @@ pub(super) struct ItemArguments {
 
     /// Debounce: remove the item that waits with this key, if it was sent with --replace too
     #[arg(long, requires = "key")]
-    replace: bool,
+    pub(super) replace: bool,
 
     /// From -9 to 9; higher ones are handed out first [default: 0]
     #[arg(

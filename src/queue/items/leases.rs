@@ -23,4 +23,10 @@ impl Leases {
             self.0.remove(&lease);
         }
     }
+
+    /// The queue of each lease.
+    #[cfg(test)]
+    pub(in crate::queue) fn queues(&self) -> impl Iterator<Item = QueueId> {
+        self.0.iter().map(|(_, (queue, _))| queue.cast_signed())
+    }
 }

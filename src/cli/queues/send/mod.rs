@@ -9,9 +9,11 @@ use std::cell::Cell;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::pin::{Pin, pin};
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
+use tokio::time::timeout;
 
 use self::batches::{Batches, Counts};
 use self::source::{Batch, LineOptions, Source};
@@ -31,6 +33,8 @@ use crate::text::{shown, shown_apart};
 
 /// The longest line that repeats a command, in bytes.
 const MOST_TO_PASTE: usize = 4_000;
+/// How long the question for a key's holder may take. During an upgrade it is refused until the timeout.
+const FOR_HOLDER: Duration = Duration::from_secs(1);
 
 /// The arguments of `send`.
 #[derive(Args, Debug)]
@@ -282,10 +286,14 @@ fn print_ids(arguments: &SendArguments, sent: &PushResponse) {
 /// Says what holds the key of a skipped item, if the replicas can tell.
 async fn tell_holder(arguments: &SendArguments, client: &Client) {
     if let Some(key) = arguments.item.key.as_ref().filter(|_| !arguments.output.json)
-        && let Ok(info) = client.get_key(&arguments.queue, key).await
+        && let Ok(Ok(info)) = timeout(FOR_HOLDER, client.get_key(&arguments.queue, key)).await
         && let Some(holders) = holders(&info.answer)
     {
-        tell(&format!("  {holders}"));
+        let is_kept = arguments.item.replace && info.answer.kept_for.is_none();
+        tell(&format!(
+            "  {holders}{}",
+            if is_kept { ", and it runs or was sent without --replace" } else { "" }
+        ));
     }
 }
 

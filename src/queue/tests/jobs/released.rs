@@ -137,7 +137,7 @@ fn hashes_of(random_command: fn(&mut Random, &Queues) -> Command) -> [String; 5]
             let events =
                 [events.pushed, events.done, events.failed, events.leases_ended, events.died];
             // That release freed a deleted queue, with its leases, before the next operation.
-            let leases = queues.leases.after(0).filter(|(_, (queue, _))| existed.contains(queue));
+            let leases = queues.leases.queues().filter(|queue| existed.contains(queue));
             let sums = [queues.items, queues.size.prepaid, leases.count() as u64];
             let due = queues.due.iter().map(|(due, _)| *due);
             events.into_iter().chain(sums).chain(due).for_each(|word| totals.add(word));
