@@ -53,6 +53,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The next `length` bytes.
+    #[inline]
     pub(crate) fn take(&mut self, length: usize) -> Result<&'a [u8], Malformed> {
         let (taken, rest) = self.rest.split_at_checked(length).ok_or(ENDS_EARLY)?;
         self.rest = rest;
@@ -60,6 +61,7 @@ impl<'a> Reader<'a> {
     }
 
     /// One byte.
+    #[inline]
     pub(crate) fn u8(&mut self) -> Result<u8, Malformed> {
         let [byte] = self.array()?;
         Ok(byte)
@@ -87,20 +89,42 @@ impl<'a> Reader<'a> {
     /// A varint in its shortest form.
     #[inline]
     pub(crate) fn varint(&mut self) -> Result<u64, Malformed> {
+        match self.rest {
+            [short @ ..0x80, rest @ ..] => {
+                self.rest = rest;
+                Ok((*short).into())
+            }
+            _ => self.long_varint(),
+        }
+    }
+
+    /// Reads past a varint that was checked before.
+    #[inline]
+    pub(crate) fn skip_varint(&mut self) -> Result<(), Malformed> {
+        let last = self.rest.iter().position(|byte| *byte < 0x80).ok_or(ENDS_EARLY)?;
+        self.take(last + 1).map(drop)
+    }
+
+    fn long_varint(&mut self) -> Result<u64, Malformed> {
         let mut value = 0;
-        for shift in (0..MAX_VARINT_LEN).map(|position| position * 7) {
-            let byte = self.u8()?;
+        for (position, &byte) in self.rest.iter().take(MAX_VARINT_LEN).enumerate() {
+            let shift = position * 7;
             let bits = u64::from(byte & 0x7f);
-            if (bits << shift) >> shift != bits {
+            if position == MAX_VARINT_LEN - 1 && bits > 1 {
                 return Err(Malformed("a varint exceeds 64 bits"));
             }
             value |= bits << shift;
             if byte & 0x80 == 0 {
+                self.take(position + 1)?;
                 let overlong = byte == 0 && shift > 0;
                 return if overlong { Err(Malformed("a varint is overlong")) } else { Ok(value) };
             }
         }
-        Err(Malformed("a varint exceeds 64 bits"))
+        Err(if self.rest.len() < MAX_VARINT_LEN {
+            ENDS_EARLY
+        } else {
+            Malformed("a varint exceeds 64 bits")
+        })
     }
 
     /// A signed integer, zigzag-coded in a varint.
@@ -111,6 +135,7 @@ impl<'a> Reader<'a> {
 
     /// How many elements follow: at most `limit`, and no more than there are bytes left, so that the count may be
     /// trusted for an allocation (an element takes a byte at least).
+    #[inline]
     pub(crate) fn count(&mut self, limit: usize) -> Result<usize, Malformed> {
         let count = usize::try_from(self.varint()?).map_err(|_| TOO_MANY)?;
         if count > limit {
@@ -145,11 +170,13 @@ impl<'a> Writer<'a> {
     }
 
     /// These bytes, without their length.
+    #[inline]
     pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
     }
 
     /// One byte.
+    #[inline]
     pub(crate) fn u8(&mut self, value: u8) {
         self.out.push(value);
     }
@@ -170,6 +197,7 @@ impl<'a> Writer<'a> {
     }
 
     /// A varint in its shortest form.
+    #[inline]
     pub(crate) fn varint(&mut self, mut value: u64) {
         while value >= 0x80 {
             let [low, ..] = value.to_le_bytes();
@@ -186,6 +214,7 @@ impl<'a> Writer<'a> {
     }
 
     /// How many elements follow.
+    #[inline]
     pub(crate) fn count(&mut self, count: usize) {
         self.varint(count as u64);
     }

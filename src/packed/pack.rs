@@ -5,7 +5,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// The longest key or value, in bytes: a name with three numbers.
+/// Enough bytes for the longest key or value, a name with two numbers, and for the surplus of a number's write.
 const LONGEST: usize = 128;
 
 /// Bytes on the stack.
@@ -48,7 +48,7 @@ pub(crate) trait Pack: Sized {
 }
 
 /// # Panics
-/// If the value takes more than 128 bytes.
+/// If the value takes more than 120 bytes.
 pub(crate) fn packed(value: &impl Pack) -> Buffer {
     let mut buffer = Buffer { bytes: [0; LONGEST], len: 0 };
     value.pack(&mut buffer);
@@ -66,12 +66,17 @@ fn take<'a>(bytes: &mut &'a [u8], length: usize) -> &'a [u8] {
 
 /// Its length, and then its bytes without leading zeros.
 impl Pack for u64 {
+    #[inline]
     fn pack(&self, buffer: &mut Buffer) {
         let length = 8 - self.leading_zeros() as usize / 8;
         buffer.push(length as u8);
-        self.to_be_bytes()[8 - length..].iter().for_each(|byte| buffer.push(*byte));
+        // One write of all eight bytes is quicker than a loop. What follows overwrites the surplus.
+        let bytes = self.checked_shl(64 - 8 * length as u32).unwrap_or(0).to_be_bytes();
+        buffer.bytes[buffer.len..][..8].copy_from_slice(&bytes);
+        buffer.len += length;
     }
 
+    #[inline]
     fn unpack(bytes: &mut &[u8]) -> Self {
         let length = u8::unpack(bytes).into();
         take(bytes, length).iter().fold(0, |number, byte| number << 8 | Self::from(*byte))

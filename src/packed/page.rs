@@ -50,7 +50,7 @@ impl Page {
     }
 
     /// Where the key of the entry at `at` is, and where that entry ends.
-    #[inline]
+    #[inline(always)]
     pub(super) fn span(&self, at: usize) -> (Range<usize>, usize) {
         let (start, value) = match self.bytes[at + 1] {
             LONG => {
@@ -80,9 +80,11 @@ impl Page {
             Ordering::Greater => {}
         }
         let mut at = if compare(self.key(self.recent), key).is_le() { self.recent } else { 0 };
+        let first_word = word_of(key, 0..key.len());
         loop {
             let (its, end) = self.span(at);
-            match compare(&self.bytes[its], key) {
+            let order = word_of(&self.bytes, its.clone()).cmp(&first_word);
+            match order.then_with(|| compare(&self.bytes[its], key)) {
                 Ordering::Less => at = end,
                 Ordering::Equal => return Ok(at),
                 Ordering::Greater => return Err(at),
@@ -124,6 +126,18 @@ impl Page {
         };
         self.recent = old.start.min(self.last);
     }
+}
+
+/// The first eight bytes of a key, filled with zeros. If those of two keys differ, they compare as the keys do.
+#[inline(always)]
+fn word_of(bytes: &[u8], key: Range<usize>) -> u64 {
+    let length = key.len().min(8);
+    let word = bytes[key.start..].first_chunk().copied().unwrap_or_else(|| {
+        let mut word = [0; 8];
+        word[..length].copy_from_slice(&bytes[key.start..][..length]);
+        word
+    });
+    u64::from_be_bytes(word) & !u64::MAX.checked_shr(8 * length as u32).unwrap_or(0)
 }
 
 /// Keys are short and differ early. For those, a call of `memcmp` costs more than the loop.

@@ -41,9 +41,10 @@ impl<'a> Value<'a> {
         }
     }
 
+    #[inline]
     pub(super) fn skip(kind: Kind, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         match kind {
-            Kind::Unsigned | Kind::Signed => reader.varint().map(drop),
+            Kind::Unsigned | Kind::Signed => reader.skip_varint(),
             Kind::Text => reader.count(usize::MAX).and_then(|length| reader.take(length)).map(drop),
         }
     }

@@ -105,7 +105,7 @@ impl Content {
 
     fn check(bytes: &[u8]) -> Result<(), Malformed> {
         let mut reader = Reader::new(bytes);
-        let (_, count) = checked_head(&mut reader)?;
+        let count = checked_head(&mut reader)?;
         if count > MAX_HEADERS {
             return Err(Malformed("an item has too many headers"));
         }
@@ -127,7 +127,7 @@ impl Content {
     /// As [`Self::read`], but it can also be a stub.
     pub(crate) fn read_kept(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
-        if checked_head(&mut reader)?.1 != STUB {
+        if checked_head(&mut reader)? != STUB {
             return Self::read(bytes);
         }
         Stub::decode(&mut reader)?;
@@ -154,7 +154,7 @@ impl Content {
     /// The same for the [`Self::bytes`] of a content.
     pub(crate) fn stub_in(bytes: &[u8]) -> Option<Stub> {
         let mut reader = Reader::new(bytes);
-        head(&mut reader).ok().filter(|(_, count)| *count == STUB)?;
+        head(&mut reader).ok().filter(|count| *count == STUB)?;
         Stub::decode(&mut reader).ok()
     }
 
@@ -172,6 +172,7 @@ impl Content {
     }
 
     /// All of it.
+    #[inline]
     pub(crate) fn bytes(&self) -> &[u8] {
         match &self.0 {
             Memory::Own(bytes) => bytes,
@@ -250,7 +251,7 @@ impl Content {
     /// Its stub and [`Self::payload_len`], in one pass.
     pub(crate) fn lengths(&self) -> (Option<Stub>, usize) {
         let mut reader = Reader::new(self.bytes());
-        let (_, count) = head(&mut reader).expect("a content was read before");
+        let count = head(&mut reader).expect("a content was read before");
         let rest = reader.remaining();
         let stub = (count == STUB).then(|| Stub::decode(&mut reader).ok()).flatten();
         (stub, stub.map_or(rest, |stub| (stub.length as usize).saturating_sub(self.len() - rest)))
@@ -274,14 +275,14 @@ impl Content {
     /// What follows the push time: two pushes of the same items differ in nothing else.
     pub(crate) fn without_time(&self) -> &[u8] {
         let mut reader = Reader::new(self.bytes());
-        let length = reader.varint().map_or(0, |_| reader.remaining());
+        let length = reader.skip_varint().map_or(0, |()| reader.remaining());
         self.bytes().split_at(self.bytes().len() - length).1
     }
 
     fn parts(&self) -> (u64, Vec<(&str, &str)>, &[u8]) {
         let mut reader = Reader::new(self.bytes());
         let parts = (|| {
-            let (push_time, count) = head(&mut reader)?;
+            let (push_time, count) = (self.push_time(), head(&mut reader)?);
             if count == STUB {
                 return Ok((push_time, Vec::new(), &[][..]));
             }
@@ -333,25 +334,29 @@ fn write_head(push_time: u64, count: usize, options: &ItemOptions, writer: &mut 
     }
 }
 
-/// Reads the push time and the number of headers, and checks the options.
-fn checked_head(reader: &mut Reader<'_>) -> Result<(u64, usize), Malformed> {
-    head_with(reader, |reader| ItemOptions::visit_tagged(reader, |_, _| Ok(())).map(drop))
+/// Checks the push time and the options. Gives the number of headers.
+fn checked_head(reader: &mut Reader<'_>) -> Result<usize, Malformed> {
+    reader.varint()?;
+    count_and(reader, |reader| ItemOptions::visit_tagged(reader, |_, _| Ok(())).map(drop))
 }
 
 /// The same for a content that was checked before.
-fn head(reader: &mut Reader<'_>) -> Result<(u64, usize), Malformed> {
-    head_with(reader, ItemOptions::skip_tagged)
+#[inline]
+fn head(reader: &mut Reader<'_>) -> Result<usize, Malformed> {
+    reader.skip_varint()?;
+    count_and(reader, ItemOptions::skip_tagged)
 }
 
-fn head_with(
+#[inline]
+fn count_and(
     reader: &mut Reader<'_>,
     options: impl FnOnce(&mut Reader<'_>) -> Result<(), Malformed>,
-) -> Result<(u64, usize), Malformed> {
-    let (push_time, byte) = (reader.varint()?, usize::from(reader.u8()?));
+) -> Result<usize, Malformed> {
+    let byte = usize::from(reader.u8()?);
     if byte & HAS_OPTIONS != 0 {
         options(reader)?;
     }
-    Ok((push_time, byte & !HAS_OPTIONS))
+    Ok(byte & !HAS_OPTIONS)
 }
 
 fn text<'a>(reader: &mut Reader<'a>) -> Result<&'a str, Malformed> {

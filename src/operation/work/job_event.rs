@@ -157,6 +157,7 @@ impl<'a> JobEvent<'a> {
         }
     }
 
+    #[inline]
     fn decode(kind: u8, reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         let kind = EventKind::NAMED.get(usize::from(kind)).ok_or(Malformed("no kind of event"))?.0;
         let (state, id, lease) = (State::of_tag(reader.u8()?), reader.varint()?, reader.varint()?);

@@ -225,6 +225,7 @@ impl Size {
         self.combine(other, u64::saturating_sub)
     }
 
+    #[inline]
     fn combine(self, other: Self, each: impl Fn(u64, u64) -> u64) -> Self {
         Self {
             prepaid: each(self.prepaid, other.prepaid),
@@ -246,6 +247,7 @@ fn allocated(bytes: usize) -> u64 {
 impl Add for Size {
     type Output = Self;
 
+    #[inline]
     fn add(self, other: Self) -> Self {
         self.combine(other, u64::add)
     }
@@ -254,18 +256,21 @@ impl Add for Size {
 impl Sub for Size {
     type Output = Self;
 
+    #[inline]
     fn sub(self, other: Self) -> Self {
         self.combine(other, u64::sub)
     }
 }
 
 impl AddAssign for Size {
+    #[inline]
     fn add_assign(&mut self, other: Self) {
         *self = *self + other;
     }
 }
 
 impl SubAssign for Size {
+    #[inline]
     fn sub_assign(&mut self, other: Self) {
         *self = *self - other;
     }
