@@ -108,7 +108,9 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
             }
         },
         Command::Configure(_) => ("SetReplicas", Right::Admin, Target::Cluster),
-        Command::Internal(_) | Command::InForce(_) => unreachable!("no request becomes an internal operation"),
+        Command::Internal(_) | Command::InForce(_) => {
+            unreachable!("no request becomes an internal operation")
+        }
     };
     Needs { call, right, on, also }
 }
