@@ -38,12 +38,15 @@ impl Inbox {
         Self { waiting: Mutex::default(), changed: Condvar::new(), most_bytes }
     }
 
-    /// Drops the events if the inbox is full. The next batch then begins after a gap.
+    /// Drops the events if the inbox is full. An empty batch then says where the gap ends.
     pub(super) fn add(&self, covered: Range<Position>, stamp: Stamp, events: &[u8]) {
         let mut guard = self.lock();
         let Waiting { batches, bytes } = &mut *guard;
         let before = *bytes;
         if before > self.most_bytes {
+            batches.pop_if(|last| last.covered.is_empty());
+            let (covered, times) = (covered.end..covered.end, [stamp.time; 2]);
+            batches.push(Batch { covered, times, bytes: Vec::new() });
             return;
         }
         if batches.last().is_none_or(|last| last.covered.end != covered.start) {

@@ -63,12 +63,14 @@ impl<'a> Block<'a> {
     }
 }
 
-/// The whole blocks at the beginning of a file of events.
+/// The whole blocks at the beginning of a file of events, as far as each follows the one before.
 pub(super) fn blocks(file: &[u8]) -> impl Iterator<Item = Block<'_>> {
-    frames(file).map_while(|content| {
+    let mut end = None;
+    frames(file).map_while(move |content| {
         let mut reader = Reader::new(content);
         let span = Span::decode(&mut reader).ok()?;
-        Some(Block { span, bytes: reader.take(reader.remaining()).ok()? })
+        let follows = end.replace(span.covered.end).is_none_or(|end| end == span.covered.start);
+        follows.then_some(Block { span, bytes: reader.take(reader.remaining()).ok()? })
     })
 }
 

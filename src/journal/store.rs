@@ -112,6 +112,8 @@ impl Store {
         let (disk, free) = (self.disk.look)();
         let of_disk = if disk == u64::MAX { ON_ANY_DISK } else { disk / PART_OF_DISK };
         self.limit = self.retention.size.unwrap_or(of_disk);
+        // What cannot fit is dropped, and must not push out all the rest.
+        let more = if more > self.limit { 0 } else { more };
         let spare = free.saturating_add(self.size()).saturating_sub(reserve.saturating_mul(2));
         let (most, oldest) = (self.limit.min(spare), now.saturating_sub(self.time()));
         while let Some(first) = self.closed.front().or_else(|| Some(&self.open.as_ref()?.segment))
@@ -141,7 +143,7 @@ impl Store {
         }
         let span = Span { covered: covered.start.max(self.end)..covered.end, times: *times };
         self.end = covered.end;
-        if !self.has_space || bytes.len() as u64 > self.limit {
+        if covered.is_empty() || !self.has_space || bytes.len() as u64 > self.limit {
             return;
         }
         let written = self.write(&Block { span, bytes });

@@ -642,7 +642,7 @@ fn what_overflows_the_inbox_is_a_gap() {
         rig.execute(&flood, |_| {});
         rig.drain();
     }
-    rig.journal.flush(TIMELESS);
+    assert_eq!(rig.gaps().len(), 1, "it shows before any further entry");
     rig.run(&log[30..]);
     assert!((100..=100 * more).contains(&rig.missing().len()));
     assert_eq!(rig.gaps().len(), 1);

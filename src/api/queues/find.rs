@@ -56,6 +56,12 @@ impl Search {
             // Without a filter on them, no more bodies are read than the page takes.
             let wanted = self.most_items.filter(|_| self.filter.headers.is_empty());
             cut(&mut slice, wanted.map(|most| most - page.ids.len()), &mut page.next);
+            // The page has memory for one answer. A slice that does not fit beside it begins the next page.
+            let more: usize = slice.iter().map(|item| item.content.full_len()).sum();
+            if bytes > 0 && bytes + more > MAX_ANSWER {
+                page.next = Some(after);
+                break;
+            }
             if with_bodies {
                 bodies::complete_page(replica, &mut slice, timeout.saturating_sub(begun.elapsed()))
                     .await?;
@@ -68,10 +74,7 @@ impl Search {
                 bytes += slice.iter().map(|item| item.content.len()).sum::<usize>();
                 page.items.append(&mut slice);
             }
-            if page.ids.len() == most
-                || bytes >= MAX_ANSWER
-                || begun.elapsed() > LONGEST.min(timeout / 4)
-            {
+            if page.ids.len() == most || begun.elapsed() > LONGEST.min(timeout / 4) {
                 break;
             }
         }

@@ -50,7 +50,7 @@ impl Queues {
     ) -> Option<(Vec<Item>, Option<u64>)> {
         let queue = self.named(name)?;
         let (ids, looked_through) = queue.ids_after(after, filter.states.single());
-        let (mut found, mut bytes) = (Vec::new(), 0);
+        let (mut found, mut bytes, mut last) = (Vec::new(), 0, None);
         for item in ids.into_iter().filter_map(|id| queue.item(id, self.clock)) {
             let (id, is_allowed) = (item.id, filter.allows_item(&item));
             bytes += if with_bodies && is_allowed {
@@ -58,10 +58,10 @@ impl Queues {
             } else {
                 item.content.len()
             };
-            found.extend(is_allowed.then_some(item));
-            if bytes > MAX_ANSWER {
-                return Some((found, Some(id)));
+            if let Some(last) = last.replace(id).filter(|_| bytes > MAX_ANSWER) {
+                return Some((found, Some(last)));
             }
+            found.extend(is_allowed.then_some(item));
         }
         Some((found, looked_through))
     }
