@@ -8,6 +8,7 @@ mod commands;
 mod docs;
 mod http;
 mod image;
+mod incidents;
 mod lossy;
 mod network;
 mod operator;

@@ -5,6 +5,7 @@ mod backups;
 mod capacity;
 mod damage;
 mod disks;
+mod journal;
 mod lost_disks;
 mod memory;
 mod quota;

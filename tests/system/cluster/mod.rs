@@ -19,7 +19,7 @@ mod reflection;
 mod rivals;
 mod stopping;
 mod victim;
-mod work;
+pub(crate) mod work;
 
 // The harness is `crate::cluster` here, as it is in the benchmarks.
 pub(crate) use crate::support::cluster::*;

@@ -2,7 +2,7 @@
 
 mod calls;
 mod monitor;
-mod port;
+pub(crate) mod port;
 mod refusals;
 mod spellings;
 mod text;

@@ -11,20 +11,20 @@ pub(super) const JSON: &str = "Content-Type: application/json\r\n";
 
 /// An address, and the headers of every request to it.
 #[derive(Clone)]
-pub(super) struct Port {
+pub(crate) struct Port {
     pub(super) address: String,
     pub(super) headers: String,
 }
 
 #[derive(Debug)]
-pub(super) struct Said {
+pub(crate) struct Said {
     pub(super) status: u16,
     pub(super) head: String,
     pub(super) body: String,
 }
 
 /// A cluster that serves, and its HTTP ports.
-pub(super) async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<Port>) {
+pub(crate) async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<Port>) {
     let mut cluster = Cluster::start_some(size, &[]);
     let port =
         |port| Port { address: format!("127.0.0.1:{port}"), headers: "Host: localhost\r\n".into() };
@@ -50,7 +50,7 @@ impl Port {
         stream
     }
 
-    pub(super) fn get(&self, path: &str) -> Said {
+    pub(crate) fn get(&self, path: &str) -> Said {
         Said::read(self.begin(&format!("GET {path}"), "", ""))
     }
 
@@ -69,7 +69,7 @@ impl Port {
     }
 
     /// The answer of a call that must succeed.
-    pub(super) fn call(&self, method: &str, request: Value) -> Value {
+    pub(crate) fn call(&self, method: &str, request: Value) -> Value {
         self.post(method, &request.to_string()).ok()
     }
 }
@@ -86,7 +86,7 @@ impl Said {
         serde_json::from_str(&self.body).unwrap_or_else(|why| panic!("{why}: {self:?}"))
     }
 
-    pub(super) fn ok(&self) -> Value {
+    pub(crate) fn ok(&self) -> Value {
         assert_eq!(self.status, 200, "{self:?}");
         self.json()
     }
@@ -96,7 +96,7 @@ impl Said {
     }
 
     /// The status and the reason.
-    pub(super) fn refusal(&self) -> String {
+    pub(crate) fn refusal(&self) -> String {
         format!("{} {}", self.status, self.json()["reason"].as_str().unwrap_or_default())
     }
 }

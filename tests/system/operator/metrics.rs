@@ -16,7 +16,7 @@ use crate::tool::{call, run, serving, until_status};
 const MAX_CONNECTIONS: usize = 16;
 
 /// A cluster whose replicas have metrics, and where.
-async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<String>) {
+pub(crate) async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<String>) {
     let mut cluster = Cluster::start_some(size, &[]);
     let addresses: Vec<_> =
         free_ports(size).into_iter().map(|port| format!("127.0.0.1:{port}")).collect();
@@ -29,7 +29,7 @@ async fn start(size: usize, settings: &[(&str, &str)]) -> (Cluster, Vec<String>)
 }
 
 /// What is answered to a request: its head and its body.
-fn ask(address: &str, request: &str) -> (String, String) {
+pub(crate) fn ask(address: &str, request: &str) -> (String, String) {
     ask_for(address, request, "*/*")
 }
 
@@ -45,7 +45,7 @@ fn ask_for(address: &str, request: &str, accept: &str) -> (String, String) {
 }
 
 /// The value of a metric, with its labels as they are written.
-fn value(page: &str, metric: &str) -> f64 {
+pub(crate) fn value(page: &str, metric: &str) -> f64 {
     let line = page.lines().find_map(|line| line.strip_prefix(metric)?.strip_prefix(' '));
     line.unwrap_or_else(|| panic!("no {metric} in:\n{page}")).parse().unwrap()
 }
@@ -286,7 +286,9 @@ async fn each_format_keeps_its_own_rules() {
     assert!(head.contains("content-type: text/plain; version=0.0.4"), "{head}");
     assert!(!page.contains("# EOF") && !page.contains("# UNIT"), "{page}");
     let (types, samples) = names(&page);
-    let histogram = |name: &str| name.starts_with("ftqueue_call_duration_seconds_");
+    let histograms =
+        ["call_duration", "job_wait", "job_run"].map(|name| format!("ftqueue_{name}_seconds_"));
+    let histogram = |name: &str| histograms.iter().any(|family| name.starts_with(family));
     let is_family = |name: &&str| types.iter().any(|(family, _)| family == name);
     assert!(samples.iter().all(|name| histogram(name) || is_family(name)), "{page}");
     assert!(types.contains(&("ftqueue_runtime_answers_total", "counter")), "{page}");

@@ -7,7 +7,7 @@ mod durability;
 mod format_4;
 mod inspect;
 mod logs;
-mod metrics;
+pub(crate) mod metrics;
 mod recover;
 mod released;
 mod replica_count;

@@ -7,6 +7,7 @@ mod commands;
 mod connections;
 mod forgotten;
 mod holder;
+mod incidents;
 mod line;
 mod load;
 #[cfg(linux_calls)]

@@ -27,7 +27,7 @@ use crate::support::process::outcome;
 use crate::tool::{endpoints, wait_for};
 
 /// `ftqueue`, for this cluster.
-fn command(cluster: &Cluster, words: &[&str]) -> Command {
+pub(crate) fn command(cluster: &Cluster, words: &[&str]) -> Command {
     let mut command = ftqueue();
     command.args(words).env("FTQUEUE_ENDPOINTS", endpoints(cluster));
     command.env("FTQUEUE_TIMEOUT", "30s").stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -35,19 +35,19 @@ fn command(cluster: &Cluster, words: &[&str]) -> Command {
 }
 
 /// Runs a command to its end: exit code, standard output, standard error.
-fn run(cluster: &Cluster, words: &[&str]) -> (i32, String, String) {
+pub(crate) fn run(cluster: &Cluster, words: &[&str]) -> (i32, String, String) {
     outcome(&command(cluster, words).output().unwrap())
 }
 
 /// Runs a command that succeeds without complaint, and gives what it prints.
-fn ok(cluster: &Cluster, words: &[&str]) -> String {
+pub(crate) fn ok(cluster: &Cluster, words: &[&str]) -> String {
     let (exit, out, err) = run(cluster, words);
     assert_eq!((exit, err.as_str()), (0, ""), "{words:?} printed {out}");
     out
 }
 
 /// Its lines of JSON.
-fn json(cluster: &Cluster, words: &[&str]) -> Vec<Value> {
+pub(crate) fn json(cluster: &Cluster, words: &[&str]) -> Vec<Value> {
     let out = ok(cluster, &[words, &["--json"]].concat());
     out.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
@@ -85,18 +85,18 @@ fn peek(cluster: &Cluster) -> Vec<Value> {
     json(cluster, &["peek", "q", "--limit", "10000"])
 }
 
-fn until(what: &str, mut happened: impl FnMut() -> bool) {
+pub(crate) fn until(what: &str, mut happened: impl FnMut() -> bool) {
     wait_for(what, || happened().then_some(()).ok_or(()));
 }
 
 /// Whether a process exists and is no zombie.
-fn runs(process: &str) -> bool {
+pub(crate) fn runs(process: &str) -> bool {
     let listed = Command::new("ps").args(["-o", "stat=", "-p", process]).output().unwrap();
     listed.stdout.trim_ascii().first().is_some_and(|state| *state != b'Z')
 }
 
 /// A command that runs; killed when dropped.
-struct Running {
+pub(crate) struct Running {
     child: Child,
     out: Receiver<String>,
     err: Receiver<String>,
@@ -104,29 +104,29 @@ struct Running {
 
 impl Running {
     /// `ftqueue work` with a script for each item; `$0` is this program.
-    fn work(cluster: &Cluster, words: &[&str], script: &str) -> Self {
+    pub(crate) fn work(cluster: &Cluster, words: &[&str], script: &str) -> Self {
         let mut command = command(cluster, &["work"]);
         let program = command.get_program().to_owned();
         command.args(words).args(["--", "/bin/sh", "-c", script]).arg(program);
         Self::start(command)
     }
 
-    fn start(mut command: Command) -> Self {
+    pub(crate) fn start(mut command: Command) -> Self {
         let mut child = command.spawn().unwrap();
         let out = child.stdout.take().map_or_else(|| channel().1, lines);
         let err = child.stderr.take().map_or_else(|| channel().1, lines);
         Self { child, out, err }
     }
 
-    fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         self.out.recv_timeout(LIMIT).expect("a line")
     }
 
-    fn says(&self, expected: &str) {
+    pub(crate) fn says(&self, expected: &str) {
         assert_eq!(self.line(), expected);
     }
 
-    fn complains(&self, expected: &str) {
+    pub(crate) fn complains(&self, expected: &str) {
         let end = Instant::now() + LIMIT;
         while !self.err.recv_timeout(end - Instant::now()).expect(expected).contains(expected) {}
     }
@@ -136,7 +136,7 @@ impl Running {
     }
 
     /// Its exit code, after this signal.
-    fn end(mut self, signal: Signal) -> Option<i32> {
+    pub(crate) fn end(mut self, signal: Signal) -> Option<i32> {
         self.signal(signal);
         self.exit_code()
     }
