@@ -6,6 +6,7 @@ pub(crate) mod calls;
 pub(crate) mod capacity;
 pub(crate) mod cluster;
 pub(crate) mod dev_cluster;
+pub(crate) mod files;
 pub(crate) mod load;
 pub(crate) mod pool;
 pub(crate) mod process;

@@ -136,13 +136,16 @@ fn usual_value(kind: &Kind, number: u64) -> Value {
 /// A valid message about the queue `q`.
 fn usual(kind: &MessageDescriptor) -> DynamicMessage {
     let mut message = DynamicMessage::new(kind.clone());
-    let optional = ["page_token", "key", "group", "acks", "time_zone", "text"];
+    let optional = ["page_token", "group", "acks", "time_zone", "text"];
     for field in kind
         .fields()
         .filter(|it| !it.is_map() && !it.supports_presence() && !optional.contains(&it.name()))
     {
         let value = match field.name() {
             "cron" => Value::String("0 0 1 1 *".to_owned()),
+            "action" | "states" => Value::EnumNumber(1),
+            // Elsewhere a key is optional.
+            "key" if !["GetKeyRequest", "FreeKeyRequest"].contains(&kind.name()) => continue,
             _ => usual_value(&field.kind(), 1),
         };
         message.set_field(&field, if field.is_list() { Value::List(vec![value]) } else { value });

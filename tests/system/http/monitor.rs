@@ -112,8 +112,8 @@ async fn each_replica_knows_the_traffic_and_the_workers_of_all() {
 
     let report = ports[2].get("/queue.json?name=mail").ok();
     let errors = json!([
-        { "error": "<b>refused</b>", "count": 2, "ids": [8, 9] },
-        { "error": "timeout", "count": 1, "ids": [7] },
+        { "error": "<b>refused</b>", "pattern": "<b>refused</b>", "count": 2, "ids": [8, 9] },
+        { "error": "timeout", "pattern": "timeout", "count": 1, "ids": [7] },
     ]);
     assert_eq!((&report["errors"], &report["queue"]["workers"]), (&errors, &json!(1)));
     for queue in [&report["queue"], &call(&cluster, 2, &["queues"]).1] {

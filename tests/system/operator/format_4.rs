@@ -14,8 +14,9 @@ use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use tonic::transport::Channel;
 
-use super::released::{SETTINGS, copy, released, restored};
+use super::released::{SETTINGS, released, restored};
 use crate::cluster::{Cluster, LIMIT};
+use crate::support::files::copy_folder;
 
 /// The directories remember these addresses.
 const LIST: &str = "0=127.0.0.1:26140,1=127.0.0.1:26141,3=127.0.0.1:26143";
@@ -172,7 +173,7 @@ async fn directories_open_whole() {
     let mut cluster = Cluster::start_some(3, &[]);
     for (replica, id) in cluster.replicas.iter_mut().zip([0, 1, 3]) {
         (replica.id, replica.members) = (id, LIST.to_owned());
-        copy(&released(&format!("format-4/r{id}")), &replica.data);
+        copy_folder(&released(&format!("format-4/r{id}")), &replica.data);
     }
     // The second start reads what this release has written, too.
     start(&mut cluster).await;

@@ -15,6 +15,7 @@ use crate::cluster::Cluster;
 use crate::pool::Pool;
 use crate::support::backlog::jobs::NONE_FAILS;
 use crate::support::backlog::site::Site;
+use crate::support::files::copy_folder;
 use crate::tool::{call, run, wait_for};
 
 /// The key of the cluster that left the directories, and its name.
@@ -24,15 +25,6 @@ pub(super) const SETTINGS: [(&str, &str); 2] =
 
 pub(super) fn released(what: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(what)
-}
-
-pub(super) fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        if from.is_dir() { copy(&from, &to) } else { fs::copy(from, to).map(drop).unwrap() }
-    }
 }
 
 /// The result of a call at a replica.
@@ -123,7 +115,7 @@ async fn restart(cluster: &mut Cluster) {
 async fn opened(format: &str) -> Cluster {
     let mut cluster = Cluster::start_some(3, &[]);
     for (id, replica) in cluster.replicas.iter().enumerate() {
-        copy(&released(&format!("{format}/r{id}")), &replica.data);
+        copy_folder(&released(&format!("{format}/r{id}")), &replica.data);
     }
     // The first start ends in the middle, wherever each replica is then: what it leaves opens, too.
     cluster.start_all_with(&SETTINGS);
@@ -168,7 +160,7 @@ async fn grown(format: &str) -> Cluster {
     let mut pool = Pool::of(6);
     pool.settings.extend(SETTINGS);
     (0..3).for_each(|id| {
-        copy(&released(&format!("{format}/r{id}")), &pool.cluster.replicas[id].data)
+        copy_folder(&released(&format!("{format}/r{id}")), &pool.cluster.replicas[id].data)
     });
     let mut pool = pool.begin(3).await;
     pool.start(&[3, 4], &[0, 1, 2, 3, 4], true);
@@ -191,7 +183,7 @@ async fn released_clusters_grow() {
 async fn released_items_outlast_a_backlog() {
     let mut site = Site::small(3);
     site.settings.extend(SETTINGS);
-    (0..3).for_each(|id| copy(&released(&format!("format-3/r{id}")), site.data(id)));
+    (0..3).for_each(|id| copy_folder(&released(&format!("format-3/r{id}")), site.data(id)));
     site.start_all().await;
     let jobs = site.backlog(500).await;
     site.restart().await;

@@ -54,6 +54,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
     let queues = vec!["1".to_owned(), queue.clone()];
     let (leases, ids, items) = (vec![lease], vec![1], vec![NewItem::default()]);
     let (wait, paused) = (Some(Default::default()), Some(true));
+    let (action, key) = (change_items_request::Action::Cancel.into(), "k".to_owned());
     let pushes =
         ["1", &queue].map(|queue| Batch { queue: queue.to_owned(), items: items.clone() }).into();
     let (by, name, cron) =
@@ -81,6 +82,12 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Queues/RetryItems" => row!("manage", Name, RetryItemsRequest { queue }),
         "Queues/Commit" => row!("push", Name, CommitRequest { pushes }),
         "Queues/GetItem" => row!("read", Name, GetItemRequest { queue, by }),
+        "Queues/FindItems" => row!("read", Name, FindItemsRequest { queue }),
+        "Queues/ChangeItems" => row!("manage", Name, ChangeItemsRequest { queue, action, ids }),
+        "Queues/GetKey" => row!("any", Name, GetKeyRequest { queue, key }),
+        "Queues/FreeKey" => row!("manage", Name, FreeKeyRequest { queue, key }),
+        // What it tells to whom is tested in `incidents`.
+        "Queues/CheckLeases" => row!("known", Nothing, CheckLeasesRequest { leases }),
         "Queues/SetSchedule" => row!("manage and push", Name, SetScheduleRequest { schedule }),
         "Queues/DeleteSchedule" => row!("manage", Name, DeleteScheduleRequest { queue, name }),
         "Queues/ListSchedules" => row!("read", Name, ListSchedulesRequest { queue }),
@@ -90,6 +97,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
             ("any", By::Name, GetQueueReportRequest { name: queue }.encode_to_vec())
         }
         "Monitor/ListWorkers" => row!("read", Name, ListWorkersRequest { queue }),
+        "Monitor/ListEvents" => row!("read", Name, ListEventsRequest { queue }),
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
         "FTQueueAdmin/SetReplicas" => row!("admin", Nothing, SetReplicasRequest {}),
         "FTQueueAdmin/CheckBodies" => row!("admin", Nothing, CheckBodiesRequest {}),

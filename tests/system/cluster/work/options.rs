@@ -16,7 +16,8 @@ async fn options_reach_the_item_and_its_job() {
     let cluster = Cluster::start(1).await;
     let send = "send q x --group g --key k --priority -3 --ttl 1h --delay 2h";
     assert_eq!(ok(&cluster, &words(send)), "1\n");
-    let skipped = (0, "0\n".to_owned(), "skipped: the key k is taken in q\n".to_owned());
+    let why = "skipped: the key k is taken in q\n  item 1 holds it\n";
+    let skipped = (0, "0\n".to_owned(), why.to_owned());
     assert_eq!(run(&cluster, &words("send q y --key k")), skipped);
     let item = &json(&cluster, &words("peek q --key k"))[0];
     assert_eq!(

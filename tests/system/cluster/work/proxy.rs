@@ -147,5 +147,10 @@ service! {
         set_schedule SetScheduleRequest SetScheduleResponse,
         delete_schedule DeleteScheduleRequest DeleteScheduleResponse,
         list_schedules ListSchedulesRequest ListSchedulesResponse,
+        check_leases CheckLeasesRequest CheckLeasesResponse,
+        find_items FindItemsRequest FindItemsResponse,
+        change_items ChangeItemsRequest ChangeItemsResponse,
+        get_key GetKeyRequest GetKeyResponse,
+        free_key FreeKeyRequest FreeKeyResponse,
     ]
 }
