@@ -229,7 +229,8 @@ impl Model {
             };
             let rival = stored.iter().position(is_rival);
             if waiting.is_none() && line.is_some_and(|(_, line)| line.is_taken(&key))
-                || rival.is_some_and(|at| replace.and(stored[at].1.options().replace).is_none())
+                || rival
+                    .is_some_and(|at| replace.is_none() || stored[at].1.options().replace.is_none())
             {
                 ids.skipped |= 1 << place;
                 continue;

@@ -28,7 +28,9 @@ impl Model {
         let options = ItemOptions { due_time: Some(at), ..schedule.item.options() };
         let item =
             Content::with_options(now, &options, schedule.item.headers(), schedule.item.body());
-        let is_taken = options.key.is_some_and(|key| self.line(&queue).unwrap().is_taken(&key));
+        let line = self.line(&queue).unwrap();
+        let replaces = |key: &str| options.replace.is_some() && line.replaceable(key).is_some();
+        let is_taken = options.key.as_ref().is_some_and(|key| line.is_taken(key) && !replaces(key));
         if at <= schedule.last || self.store(&[], &[(&queue, &[item])]).is_ok() {
             if at > schedule.last && is_taken && self.level >= Level::RATES {
                 let skips = &mut schedule.skips;
