@@ -31,7 +31,7 @@ def test_each_part_of_the_filter_narrows_the_list_and_its_actions(alone, page, l
         ({"since": "2100-01-01"}, []),
     ]:
         apply_filter(page, **fields)
-        expect(ids).to_have_text(found)
+        expect(page.locator("#items td:first-child, #items .empty")).to_have_text(found or ["No items match."])
 
     # Without the part that cannot be read, an action would reach all items.
     for fields, why in [({"since": "2027-02-30"}, "write a time as"), ({"header": "trace"}, "write a header as")]:

@@ -11,7 +11,8 @@ from browser import REBOUND, cells, press, search
 from cluster import item
 from playwright.sync_api import expect
 
-HTML = "<img src=x onerror=alert(1)>\"'</td><script>alert(2)</script>&amp;/?#%"
+# Without digits, it is its own error pattern.
+HTML = "<img src=x onerror=alert()>\"'</td><script>alert()</script>&amp;/?#%"
 
 
 def sign_in(page, token):
