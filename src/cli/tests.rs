@@ -38,7 +38,8 @@ fn every_flag_is_an_environment_variable() {
                 &["at", "ttl", "priority", "group", "key", "item_id", "then"],
                 &["max_items", "max_bytes", "max_leased", "max_leased_per_group", "rate"],
                 &["retry_delay", "max_retry_delay", "retry_jitter", "no_retry_jitter"],
-                &["keep_keys", "keep_dead"],
+                &["keep_keys", "keep_dead", "replace", "free"],
+                &["since", "before", "kind", "follow", "now", "dry_run"],
             ];
             if no_settings.concat().contains(&flag.get_id().as_str()) {
                 continue;

@@ -30,7 +30,8 @@ impl Check {
             group: self.optional_name("filter.group", group),
             key: self.optional_name("filter.key", key),
             error: self.error("filter.error", error),
-            error_pattern: self.error("filter.error_pattern", error_pattern),
+            error_pattern: error_pattern
+                .map(|it| self.error("filter.error_pattern", it).unwrap_or_default()),
             headers: self.headers("filter.headers", headers),
             since: self.time("filter.since_time", since_time),
             before: self.time("filter.before_time", before_time),

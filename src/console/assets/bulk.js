@@ -72,16 +72,14 @@ export const CHANGES = {
  * @param {Progress} progress
  */
 async function collect(queue, filter, progress) {
-  // To the replica, an empty pattern means any error. So the items without one are picked here.
-  const idsOnly = filter.errorPattern !== "";
   /** @type {string[]} */
   const ids = [];
   let nextLease;
   let pageToken;
   do {
     /** @type {Answers["FindItems"]} */
-    const page = await call("FindItems", { queue, filter, idsOnly, pageSize: STEP, pageToken });
-    ids.push(...(page.ids ?? page.items?.filter((item) => !item.lastError).map((item) => item.id) ?? []));
+    const page = await call("FindItems", { queue, filter, idsOnly: true, pageSize: STEP, pageToken });
+    ids.push(...(page.ids ?? []));
     nextLease ??= page.nextLease;
     pageToken = page.nextPageToken;
     progress.report(`Found ${counted(ids.length, "item")} so far…`);
