@@ -12,7 +12,7 @@ type Harm = fn(&Path);
 
 const HARMS: [(&str, Harm); 6] = [
     ("a flipped bit", |folder| change(folder, |bytes| *bytes.last_mut().unwrap() ^= 1)),
-    ("a torn end", |folder| change(folder, |bytes| bytes.truncate(bytes.len() - 1))),
+    ("a torn end", |folder| change(folder, |bytes| bytes.truncate(bytes.len() / 2))),
     ("other bytes", |folder| change(folder, |bytes| bytes.fill(0xff))),
     ("no files", |folder| files_in(folder).iter().for_each(|it| fs::remove_file(it).unwrap())),
     ("no folder", |folder| fs::remove_dir_all(folder).unwrap()),
@@ -51,7 +51,7 @@ async fn damage_to_a_running_journal_shows_as_a_gap() {
         ok(&cluster, &["send", "q", "a", "b"]);
         let whole = journal_of(&cluster, 0).await;
         apply(&cluster.replicas[0].data.join("journal"));
-        // The last write can be one without events.
+        // These can hit only writes that have no events.
         let least = if ["a flipped bit", "a torn end"].contains(&harm) { 0 } else { 2 };
         let page = journal_of(&cluster, 0).await;
         assert!(missing(&whole, &page, harm) >= least && !page.gaps.is_empty(), "{harm}: {page:?}");
