@@ -135,6 +135,10 @@ impl Journal {
     pub(crate) fn search(&self, search: &Search, now: u64) -> ListEventsResponse {
         let catalog = self.flushed(now).catalog();
         let page = search.run(&self.0.folder, catalog, now);
+        if page.gaps.last().is_some_and(|gap| gap.end_position == page.end_position) {
+            // The open segment can be damaged, and nothing behind a damage is read.
+            locked(&self.0.store).close();
+        }
         ListEventsResponse { enabled: true, has_bodies: self.0.has_bodies, ..page }
     }
 

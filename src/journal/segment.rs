@@ -181,6 +181,12 @@ impl OpenSegment {
         Ok(())
     }
 
+    /// Whether somebody else has deleted its file, or given it another length.
+    pub(super) fn was_changed(&self, folder: &Path) -> bool {
+        let [events, _] = paths(folder, self.segment.number);
+        !fs::metadata(events).is_ok_and(|file| file.len() == self.segment.length)
+    }
+
     pub(super) fn close(mut self, folder: &Path) -> Segment {
         self.segment.write_index(folder, self.bloom);
         self.segment

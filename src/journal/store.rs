@@ -163,7 +163,7 @@ impl Store {
                 || length + block.bytes.len() as u64 > SEGMENT.min(self.limit / PARTS)
                 || block.span.times[1].saturating_sub(span.times[0]) > self.time() / PARTS
         };
-        if self.open.as_ref().is_some_and(|open| ends(&open.segment)) {
+        if self.open.as_ref().is_some_and(|it| ends(&it.segment) || it.was_changed(&self.folder)) {
             self.close();
         }
         let open = match self.open.take() {
@@ -177,7 +177,8 @@ impl Store {
         self.open.insert(open).append(block)
     }
 
-    fn close(&mut self) {
+    /// Ends the open segment. The next events begin a new one.
+    pub(super) fn close(&mut self) {
         match self.open.take() {
             Some(open) if open.segment.span.covered.is_empty() => {
                 delete(&self.folder, open.segment.number);
