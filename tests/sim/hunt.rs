@@ -52,7 +52,7 @@ pub(crate) fn from_environment(name: &str) -> Option<u64> {
         .map(|value| value.parse().unwrap_or_else(|_| panic!("{name} is a number")))
 }
 
-/// How many seeds of a kind are run: all with `FTQ_FULL=1`, as in CI, and otherwise a tenth.
+/// How many seeds of a kind are run: all with `FTQ_FULL=1`, and otherwise a tenth.
 pub(crate) fn share_of(full: u64) -> u64 {
     if from_environment("FTQ_FULL") == Some(1) { full } else { full.div_ceil(10) }
 }
