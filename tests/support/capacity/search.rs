@@ -9,13 +9,13 @@ use ftqueue::{Change, Client, ClientOptions, Filter, ItemState};
 
 use super::super::backlog::jobs::{Jobs, NONE_FAILS};
 use super::super::backlog::site::{Site, bytes_in};
-use super::plan::Plan;
+use super::plan::{BODY, Plan};
 use super::report::{Report, peaks, per_second};
 use super::small_queues::SmallQueues;
 
 /// How many jobs pass. A tenth as many are changed.
 const JOBS: usize = 10_000_000;
-/// The length of a job's body.
+/// The length of the body of a job that passes.
 const SMALL: usize = 100;
 /// One of so many jobs has a key and a group.
 const NAMED: usize = 100;
@@ -111,7 +111,7 @@ async fn timed(
 
 /// Cancels so many jobs, retries them, and finishes them.
 async fn change(site: &Site, count: usize) {
-    let jobs = Jobs::new(site.calls(), "changed", SMALL);
+    let jobs = Jobs::new(site.calls(), "changed", BODY);
     jobs.push(count).await.expect("the jobs to change do not fit");
     let endpoints = site.cluster.replicas.iter().map(|it| it.grpc.to_string().parse().unwrap());
     let (client, all) = (Client::new(endpoints, ClientOptions::default()), count as u64);
