@@ -8,6 +8,7 @@ import sys
 from . import _generated
 from ._plain.settings import ClientOptions
 from ._tasks.app import App
+from ._tasks.hooks import Hook, Send, add_hook, remove_hook
 from ._tasks.job import Job, JobStopped, Reject, Retry
 from ._tasks.task import Task, TaskOptions
 from ._tasks.worker import WorkOptions
@@ -55,6 +56,7 @@ __all__ = [
     "Filter",
     "ForkError",
     "Full",
+    "Hook",
     "InvalidRequest",
     "Item",
     "ItemOptions",
@@ -75,10 +77,13 @@ __all__ = [
     "Reject",
     "Retry",
     "Schedule",
+    "Send",
     "State",
     "Task",
     "TaskOptions",
     "Unavailable",
     "Unsupported",
     "WorkOptions",
+    "add_hook",
+    "remove_hook",
 ]

@@ -10,6 +10,7 @@ from .._plain.steps import run, run_async
 from ..client import AsyncClient, Client
 from ..values import QueueSettings
 from .declared import Declared
+from .hooks import Hook
 from .job import Job
 from .signals import handle_signals
 from .task import Task, TaskOptions
@@ -35,6 +36,7 @@ class App:
         self.default_queue = queue
         self.tasks: dict[str, Task[Any]] = {}
         self._declared = Declared()
+        self._hooks: list[Hook] = []
         self._clients = _both(Client(endpoints, **options))
 
     @property
@@ -70,6 +72,11 @@ class App:
             return task
 
         return add(function) if function else add
+
+    def add_hook(self, hook: Hook) -> None:
+        """Adds a hook around the sends and jobs of this app. Adding it again changes nothing."""
+        if hook not in self._hooks:
+            self._hooks.append(hook)
 
     def queue(self, name: str, **settings: Unpack[QueueSettings]) -> None:
         """Declares settings of a queue. `declare` stores them."""

@@ -38,20 +38,26 @@ class Sendable(Protocol[P]):
 
     def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem: ...
 
+    def _follow_up(self, item: NewItem) -> NewItem: ...
+
 
 class Job:
     """One attempt at an item.
 
     Attributes:
         item: The item, with its headers, group, key, times and lease.
+        task: The task's name.
         follow_ups: What `then` has noted, by queue.
         cancelled: Becomes true when the worker learns that the item was cancelled, just before it stops the job.
     """
 
-    def __init__(self, item: Item) -> None:
+    def __init__(self, item: Item, *, task: str = "") -> None:
         self.item = item
+        self.task = task
         self.follow_ups: dict[str, list[NewItem]] = {}
         self.cancelled = False
+        # Why the worker stops the job, if it does.
+        self._stopped = ""
 
     @property
     def id(self) -> int:
@@ -72,7 +78,7 @@ class Job:
             raise ValueError(f"a job can have at most {convert.MAX_ITEMS} follow-ups")
         if len({*self.follow_ups, task.queue}) > _MAX_QUEUES:
             raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues")
-        item = task.item(*args, **kwargs)
+        item = task._follow_up(task.item(*args, **kwargs))
         self.follow_ups.setdefault(task.queue, []).append(item)
 
     def __repr__(self) -> str:

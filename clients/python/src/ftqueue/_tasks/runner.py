@@ -1,15 +1,13 @@
 """Running jobs: each from its item to its ack or release."""
 
 import asyncio
-import functools
-import inspect
-import json
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from ..leases import LeaseKeeper
 from ..values import Item
+from .call import call_task
 from .job import Job, JobStopped, Reject, Retry
 from .pace import Pace
 from .settle import Settler
@@ -99,17 +97,11 @@ class Runner:
         if not (task := self._task_of(job.item)):
             # Not dead at once: during a deployment, a newer worker may know it.
             return LookupError(f"this worker has no task {job.item.headers.get(HEADER, '')!r}")
-        try:
-            arguments = json.loads(job.item.body or "{}")
-        except (ValueError, RecursionError):
-            arguments = None
-        if not isinstance(arguments, dict):
-            return Reject("the body is not a JSON object")
-
+        job.task = task.name
         if task.time_limit:
             # If the job blocks this process, `_watch` cannot stop it. The keeper then lets its lease end.
             self._keeper.hold([job.item], limit=task.time_limit + GRACE)
-        call = asyncio.create_task(self._call(task.function, job, arguments))
+        call = asyncio.create_task(call_task(task, job, self._threads))
         error = await self._watch(job, call, task.time_limit)
         if task.time_limit and not job.cancelled:
             self._keeper.hold([job.item])
@@ -126,23 +118,12 @@ class Runner:
             is_stopped = call.cancel()
         if not is_stopped:
             return call.result()
-        why = stop.result() if stop.done() else f"stopped at its time limit of {limit:g} s"
+        job._stopped = stop.result() if stop.done() else f"stopped at its time limit of {limit:g} s"
         await asyncio.wait([call], timeout=GRACE)
         if not call.done():
             log.error("%r does not stop; it keeps its place in this worker", job)
             self._count(call, self._stuck)
-        return JobStopped(why)
-
-    async def _call(self, function: Callable[..., object], job: Job, arguments: dict[str, Any]) -> BaseException | None:
-        call = functools.partial(function, job, **arguments)
-        try:
-            result = call() if inspect.iscoroutinefunction(function) else await self._threads.run(call)
-            # A plain function can return an awaitable too, such as a decorator's wrapper around an async one.
-            if inspect.isawaitable(result):
-                await result
-        except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
-            return error
-        return None
+        return JobStopped(job._stopped)
 
     def _task_of(self, item: Item) -> Task[Any] | None:
         if HEADER in item.headers:

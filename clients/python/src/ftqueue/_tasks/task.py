@@ -1,18 +1,20 @@
 """A function that workers run, and how its arguments become an item."""
 
+import contextlib
 import copy
 import inspect
 import json
 import re
 import string
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, Unpack
 
 from .._plain import convert
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Seconds
 from .declared import Declared
-from .job import Job
+from .hooks import Hook, Send, around_send, with_headers
+from .job import Job, Reject
 
 P = ParamSpec("P")
 # The header that names an item's task.
@@ -41,6 +43,7 @@ class Owner(Protocol):
 
     default_queue: str
     _declared: Declared
+    _hooks: list[Hook]
 
     @property
     def client(self) -> Client: ...
@@ -93,25 +96,22 @@ class Task(Generic[P]):
             TypeError: The arguments do not fit the function, or are not JSON.
             ftqueue.Error: The call failed.
         """
-        return self._app.client.push(self.queue, [self.item(*args, **kwargs)], request_id=self._request_id)[0]
+        return self._push([self.item(*args, **kwargs)])[0]
 
     async def send_async(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
         """`send` for asyncio."""
-        items = [self.item(*args, **kwargs)]
-        return (await self._app.async_client.push(self.queue, items, request_id=self._request_id))[0]
+        return (await self._push_async([self.item(*args, **kwargs)]))[0]
 
     def send_many(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
         """Sends an item for each mapping of keyword arguments, 100 in a request. Far quicker than a loop of `send`."""
-        items = [self._item((), each) for each in arguments]
-        return self._app.client.push(self.queue, items, request_id=self._request_id)
+        return self._push([self._item((), each) for each in arguments])
 
     async def send_many_async(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
         """`send_many` for asyncio."""
-        items = [self._item((), each) for each in arguments]
-        return await self._app.async_client.push(self.queue, items, request_id=self._request_id)
+        return await self._push_async([self._item((), each) for each in arguments])
 
     def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem:
-        """The item that `send` would push."""
+        """The item that `send` would push, without the headers of hooks."""
         return self._item(args, kwargs)
 
     def schedule(
@@ -128,6 +128,28 @@ class Task(Generic[P]):
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
         )
 
+    def _push(self, items: list[NewItem]) -> list[int | None]:
+        with self._sending(items) as (send, whole):
+            send.ids = ids = self._app.client.push(self.queue, whole, request_id=self._request_id)
+        return ids
+
+    async def _push_async(self, items: list[NewItem]) -> list[int | None]:
+        with self._sending(items) as (send, whole):
+            send.ids = ids = await self._app.async_client.push(self.queue, whole, request_id=self._request_id)
+        return ids
+
+    def _follow_up(self, item: NewItem) -> NewItem:
+        with self._sending([item], follow_up=True) as (_, items):
+            return items[0]
+
+    @contextlib.contextmanager
+    def _sending(self, items: list[NewItem], *, follow_up: bool = False) -> Iterator[tuple[Send, list[NewItem]]]:
+        send = Send(task=self.name, queue=self.queue, items=items, follow_up=follow_up)
+        with around_send(self._app._hooks, send):
+            # The cluster refuses a repeat that differs from the first request, as one with another trace id would.
+            added = send.headers if follow_up or self._request_id is None else {}
+            yield send, [with_headers(item, added) for item in items]
+
     def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem:
         try:
             bound = self._signature.bind(*args, **kwargs)
@@ -140,6 +162,15 @@ class Task(Generic[P]):
         options["headers"] = {**options.get("headers", {}), HEADER: self.name}
         # A lone surrogate, as in a file name that is not UTF-8, becomes JSON's escape for it.
         return NewItem(body.encode(errors="backslashreplace"), **options)
+
+    def _arguments(self, body: bytes) -> dict[str, Any]:
+        try:
+            arguments = json.loads(body or "{}")
+        except (ValueError, RecursionError):
+            arguments = None
+        if not isinstance(arguments, dict):
+            raise Reject("the body is not a JSON object")
+        return arguments
 
     def _check_templates(self) -> None:
         parameters = self._signature.parameters

@@ -2,19 +2,20 @@
 
 import asyncio
 import contextlib
-import contextvars
 import ctypes
 import queue
 import threading
 from collections.abc import Callable
+from typing import TypeVar, cast
 
 from .job import JobStopped
+
+T = TypeVar("T")
 
 
 class _Call:
     def __init__(self, function: Callable[[], object]) -> None:
         self._function = function
-        self._context = contextvars.copy_context()
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
         self._thread: int | None = None
@@ -30,7 +31,7 @@ class _Call:
                     if self._is_stopped:
                         raise JobStopped
                     self._thread = threading.get_ident()
-                self.result = self._context.run(self._function)
+                self.result = self._function()
             finally:
                 # From here on, no exception can be sent to this thread.
                 with self._lock:
@@ -59,7 +60,7 @@ class Threads:
         self._threads = 0
         self._busy = 0
 
-    async def run(self, function: Callable[[], object]) -> object:
+    async def run(self, function: Callable[[], T]) -> T:
         """If cancelled, stops the function and waits until it has ended. If cancelled again, leaves it behind."""
         if self._busy == self._threads:
             threading.Thread(target=self._serve, name=f"ftqueue-job-{self._threads}", daemon=True).start()
@@ -75,7 +76,7 @@ class Threads:
         self._busy -= 1
         if call.error is not None:
             raise call.error
-        return call.result
+        return cast(T, call.result)
 
     def close(self) -> None:
         for _ in range(self._threads):

@@ -1,0 +1,57 @@
+"""Calling a task's function inside its hooks, on the event loop or on a thread."""
+
+import asyncio
+import contextlib
+import contextvars
+import inspect
+from collections.abc import Iterator
+from typing import Any
+
+from .hooks import around_job
+from .job import Job, JobStopped
+from .task import Task
+from .threads import Threads
+
+
+async def call_task(task: Task[Any], job: Job, threads: Threads) -> BaseException | None:
+    """Returns what the job raised. Cancel this call to stop the job."""
+
+    def begin() -> tuple[object, contextlib.ExitStack]:
+        """Leaves the hooks, unless the job goes on in an awaitable."""
+        with contextlib.ExitStack() as hooks:
+            hooks.enter_context(around_job(task._app._hooks, job))
+            hooks.enter_context(_explaining_stop(job))
+            result = task.function(job, **task._arguments(job.item.body))
+            return result, hooks.pop_all() if inspect.isawaitable(result) else hooks
+
+    try:
+        if inspect.iscoroutinefunction(task.function):
+            return await _finish(*begin())
+        context = contextvars.copy_context()
+        result, hooks = await threads.run(lambda: context.run(begin))
+        # A plain function can return an awaitable too, such as a decorator's wrapper around an async one.
+        if inspect.isawaitable(result):
+            return await asyncio.create_task(_finish(result, hooks), context=context)
+    except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
+        return error
+    return None
+
+
+async def _finish(result: Any, hooks: contextlib.ExitStack) -> BaseException | None:
+    try:
+        with hooks:
+            await result
+    except BaseException as error:  # noqa: BLE001 - SystemExit would leave an asyncio task and end the event loop
+        return error
+    return None
+
+
+@contextlib.contextmanager
+def _explaining_stop(job: Job) -> Iterator[None]:
+    """Gives hooks the same exception for both kinds of stopped job. Its traceback shows where the job was."""
+    try:
+        yield
+    except (asyncio.CancelledError, JobStopped) as error:
+        if not job._stopped:
+            raise
+        raise JobStopped(job._stopped).with_traceback(error.__traceback__) from None

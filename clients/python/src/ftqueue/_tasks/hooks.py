@@ -1,0 +1,121 @@
+"""Code that runs around each send and each job, such as tracing and error reports."""
+
+import contextlib
+import dataclasses
+import logging
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+
+from ..values import NewItem
+from .job import Job
+from .limits import headers_fit
+
+log = logging.getLogger("ftqueue")
+
+
+@dataclasses.dataclass(kw_only=True)
+class Send:
+    """One call of `send`, `send_many` or `Job.then`, as a hook sees it.
+
+    Attributes:
+        task: The task's name.
+        queue: The queue that gets the items.
+        items: The items, without what hooks add. Do not change them.
+        follow_up: True for `Job.then`. It only notes the item, which is stored later, with the job's ack.
+        headers: A hook adds headers for all items here, before it yields. An item's own headers win. A header is left
+            out if the item would exceed 16 headers or 4,096 bytes of them. All are left out of a send with a
+            `request_id`, because its repeat must be the same request.
+        ids: After a send that succeeded, the items' ids; None for a skipped item. Empty for a follow-up.
+    """
+
+    task: str
+    queue: str
+    items: Sequence[NewItem]
+    follow_up: bool = False
+    headers: dict[str, str] = dataclasses.field(default_factory=dict)
+    ids: Sequence[int | None] = ()
+
+
+class Hook:
+    """Override either method with a context manager, and pass an instance to `add_hook` or `App.add_hook`.
+
+    The same methods serve threads and asyncio, so they must not block for long. Hooks of the process are entered first,
+    then those of the app, each in the order in which they were added.
+
+    An exception of a hook counts as one of the send or the job. So a hook can turn an error into `Retry` or `Reject`.
+    It cannot suppress one: a failed job never counts as done.
+    """
+
+    def around_send(self, send: Send) -> AbstractContextManager[object]:
+        """Encloses a send, in the sender's thread or asyncio task. It sees the `ftqueue.Error` of a failed call.
+
+        The cluster itself sends the items of a schedule, so no hook encloses those.
+        """
+        return contextlib.nullcontext()
+
+    def around_job(self, job: Job) -> AbstractContextManager[object]:
+        """Encloses the decoding of the arguments and the task's function, in the job's thread or asyncio task.
+
+        Each job has its own copy of the context variables. `job.task` names the task, and `job.item.headers` has what
+        the sender's hooks added. The hook sees what the job raises, including `Retry` and `Reject`. A job that the
+        worker stops raises `JobStopped` with the reason, also an `async def` one. The ack follows after all hooks.
+
+        If a plain function returns an awaitable, the hook is entered on its thread and left on the event loop, with the
+        same context variables.
+        """
+        return contextlib.nullcontext()
+
+
+_of_process: list[Hook] = []
+
+
+def add_hook(hook: Hook) -> None:
+    """Adds a hook to all apps of this process, including later ones. Adding it again changes nothing."""
+    if hook not in _of_process:
+        _of_process.append(hook)
+
+
+def remove_hook(hook: Hook) -> None:
+    """Undoes `add_hook`, for sends and jobs that begin from now on. Succeeds if the hook was not added."""
+    with contextlib.suppress(ValueError):
+        _of_process.remove(hook)
+
+
+def around_send(of_app: Sequence[Hook], send: Send) -> AbstractContextManager[None]:
+    return _nested(hook.around_send(send) for hook in [*_of_process, *of_app])
+
+
+def around_job(of_app: Sequence[Hook], job: Job) -> AbstractContextManager[None]:
+    return _nested(hook.around_job(job) for hook in [*_of_process, *of_app])
+
+
+def with_headers(item: NewItem, added: Mapping[str, str]) -> NewItem:
+    """The item with those of the hooks' headers that fit. A long trace context must not make a send fail."""
+    headers = item.headers
+    for name, value in added.items():
+        if headers_fit(more := {name: value, **headers}):
+            headers = more
+        else:
+            log.warning("the header %r of a hook is left out: the item has no room for it", name)
+    return item if headers is item.headers else dataclasses.replace(item, headers=headers)
+
+
+@contextlib.contextmanager
+def _nested(managers: Iterable[AbstractContextManager[object]]) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for manager in managers:
+            stack.enter_context(_never_suppressing(manager))
+        yield
+
+
+@contextlib.contextmanager
+def _never_suppressing(manager: AbstractContextManager[object]) -> Iterator[None]:
+    raised: BaseException | None = None
+    with manager:
+        try:
+            yield
+        except BaseException as error:
+            raised = error
+            raise
+    if raised is not None:
+        raise raised
