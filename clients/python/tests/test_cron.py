@@ -10,6 +10,7 @@ import pytest
 from cronsim import CronSim, CronSimError
 
 import ftqueue
+from ftqueue._tasks.cron import check_cron
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -62,3 +63,20 @@ def test_the_three_times_that_the_command_prints(cluster):
         printed = json.loads(subprocess.run(command, capture_output=True, check=True).stdout)["next_times_ms"]
         assert len(printed) == 3
         check(cron, began, [datetime.fromtimestamp(time / 1000, UTC) for time in printed])
+
+
+def test_a_declaration_refuses_the_same_expressions_as_the_cluster(client):
+    entries = "* ? 0 1 7 8 13 24 31 60 L 5L mon FRI#L 1#6 feb x 5-1 1-5 SAT-SUN SUN-MON */0 */7 */61 2/3 1W 1,2"
+    crons = ["@daily", "@Weekly ", "@often", "every hour", "", "* * * *", "0 * * * * *", "TZ=UTC @daily"]
+    crons += ["CRON_TZ=Asia/Tokyo 0 3 * * *", "0 0 30 2 *", "0 0 30 2 MON", "0 0 29,30 2 *", "0 0 31 4,6 */2"]
+    crons += ["* " * place + entry + " *" * (4 - place) for entry in entries.split() for place in range(5)]
+
+    def accepts(error, call, *arguments):
+        try:
+            call(*arguments)
+        except error:
+            return False
+        return True
+
+    here = {cron for cron in crons if accepts(ValueError, check_cron, cron)}
+    assert here == {cron for cron in crons if accepts(ftqueue.InvalidRequest, client.set_schedule, "q", "s", cron)}

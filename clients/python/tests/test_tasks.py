@@ -1,12 +1,15 @@
 """Tasks, and workers in this process."""
 
 import asyncio
+import dataclasses
 import functools
 import json
 import sys
 import threading
 import time
+import uuid
 from datetime import UTC, datetime
+from decimal import Decimal
 
 import pytest
 from support import TIMEOUT, counts, until
@@ -51,6 +54,8 @@ def test_arguments_become_json_by_name(app):
 
 
 def test_mistakes_in_a_declaration_raise_at_once(app):
+    def annotated(job_id: int): ...
+
     app.task(lambda job: None, name="taken")
     for function, options in [
         (lambda: None, {}),
@@ -60,9 +65,48 @@ def test_mistakes_in_a_declaration_raise_at_once(app):
         (lambda job, number: None, {"key": "{numbr}"}),
         (lambda job, number: None, {"cron": "* * * * *"}),
         (lambda job: None, {"timelimit": 1}),
+        (lambda job: None, {"cron": "0 25 * * *"}),
+        (lambda job: None, {"priority": 10}),
+        (lambda job: None, {"queue": "q" * 101}),
+        (lambda job: None, {"max_attempts": -1}),
+        (lambda to: print(to), {}),
+        (lambda to, job: None, {}),
+        (annotated, {}),
     ]:
         with pytest.raises((TypeError, ValueError)):
             app.task(function, **options)
+    assert list(app.tasks) == ["taken"]
+
+
+def test_the_job_can_have_another_name():
+    def typed(run: "ftqueue.Job"): ...
+
+    for function in (typed, lambda _: None, lambda ctx, to: None, lambda run: run.attempts):
+        ftqueue.App().task(function)
+
+
+def test_arguments_arrive_as_their_annotations_say(cluster, app):
+    seen = []
+
+    @dataclasses.dataclass
+    class Line:
+        price: Decimal
+        shipped: datetime | None
+
+    @app.task(key="{order}")
+    async def second(job, order: uuid.UUID, lines: list[Line]):
+        seen.append((job.item.key, order, lines))
+
+    @app.task
+    def first(job, order: uuid.UUID, line: Line):
+        job.then(second, order, [line])
+
+    order, line = uuid.uuid4(), Line(Decimal("0.10"), datetime.now(UTC))
+    first.send(order, line)
+    with pytest.raises(TypeError, match="cannot send first: argument 'order'"):
+        first.send("7", line)
+    cluster.run(app)
+    assert seen == [(str(order), order, [line])]
 
 
 def test_plain_async_and_wrapped_functions_run_in_a_pipeline(app, client):

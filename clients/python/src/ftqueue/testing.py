@@ -1,5 +1,6 @@
 """A real cluster for tests. The pytest fixture `ftqueue_cluster` gives each test one."""
 
+import asyncio
 import contextlib
 import os
 import secrets
@@ -14,7 +15,8 @@ from pathlib import Path
 from typing import Self, Unpack
 
 from ._plain.settings import ClientOptions
-from ._tasks.app import redirect_apps
+from ._tasks.app import App, redirect_apps
+from ._tasks.worker import WorkOptions
 from .client import AsyncClient, Client
 from .errors import Unavailable
 
@@ -74,6 +76,20 @@ class Cluster:
     def async_client(self, **options: Unpack[ClientOptions]) -> AsyncClient:
         """The same for asyncio."""
         return self._cleanup.enter_context(AsyncClient(self.endpoints, **(self.options | options)))
+
+    def run(self, app: App, **options: Unpack[WorkOptions]) -> None:
+        """Runs the app's jobs on this cluster until none is ready. The first exception of a job is raised.
+
+        The options are those of `App.run`. `until_empty`, `raise_errors` and `retry_at_once` are true by default.
+        """
+        asyncio.run(self.work(app, **options))
+
+    async def work(self, app: App, **options: Unpack[WorkOptions]) -> None:
+        """`run` for asyncio."""
+        for_tests = WorkOptions(until_empty=True, raise_errors=True, retry_at_once=True)
+        with redirect_apps(self.client(timeout=30)):
+            # With an event, the worker leaves Ctrl-C to the test runner.
+            await app.work(stop=asyncio.Event(), **(for_tests | options))
 
     def start(self, replica: int, *flags: str) -> None:
         """Starts a replica that was killed, with its data and these further flags of `serve`. It does not wait."""

@@ -2,11 +2,13 @@
 
 import asyncio
 import contextlib
+import sys
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any, ClassVar, Concatenate, ParamSpec, Unpack, overload
 
 from .._plain.settings import ClientOptions, Endpoints
-from .._plain.steps import run, run_async
+from .._plain.steps import run
 from ..client import AsyncClient, Client
 from ..values import QueueSettings
 from .declared import Declared
@@ -14,6 +16,7 @@ from .hooks import Hook
 from .job import Job
 from .signals import handle_signals
 from .task import Task, TaskOptions
+from .undo import remember_all
 from .worker import Worker, WorkOptions
 
 P = ParamSpec("P")
@@ -25,6 +28,7 @@ class App:
     Args:
         endpoints: As for `Client`, like the other options.
         queue: The queue of tasks that name none.
+        name: Tells the app's releases from other apps in a deploy. By default the name of the module that makes the app.
 
     Attributes:
         tasks: By name.
@@ -32,10 +36,17 @@ class App:
 
     _redirected: ClassVar[tuple[Client, AsyncClient] | None] = None
 
-    def __init__(self, endpoints: Endpoints = None, *, queue: str = "default", **options: Unpack[ClientOptions]):
+    def __init__(
+        self,
+        endpoints: Endpoints = None,
+        *,
+        queue: str = "default",
+        name: str | None = None,
+        **options: Unpack[ClientOptions],
+    ):
         self.default_queue = queue
         self.tasks: dict[str, Task[Any]] = {}
-        self._declared = Declared()
+        self._declared = Declared(name or _module_name(sys._getframe(1).f_globals))
         self._hooks: list[Hook] = []
         self._clients = _both(Client(endpoints, **options))
 
@@ -83,12 +94,16 @@ class App:
         self._declared.add_queue(name, settings)
 
     def declare(self, *, prune: bool = False) -> None:
-        """Stores the declared settings and schedules in the cluster. Each worker does that when it starts.
+        """Stores the declared settings and schedules in the cluster. Workers do that by themselves.
 
         Args:
-            prune: Also delete, in the app's queues, schedules that code once declared and this app does not.
+            prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
         """
-        run(self._declared.store(self.client._session, self._queues() if prune else ()))
+        if prune:
+            run(remember_all(self.client._session, self._declared))
+        run(self._declared.store_all(self.client._session))
+        for queue in self._queues() if prune else ():
+            run(self._declared.prune(self.client._session, queue))
 
     async def work(self, *, stop: asyncio.Event | None = None, **options: Unpack[WorkOptions]) -> None:
         """Runs jobs until it is told to stop, and then waits for those that run.
@@ -100,14 +115,16 @@ class App:
         Raises:
             ftqueue.Error: The cluster refuses the worker. If the cluster is merely down, the worker keeps trying.
         """
-        client = self.async_client
-        worker = Worker(client, self.tasks, self._queues(), options)
+        worker = self._worker(options)
         with contextlib.nullcontext() if stop else handle_signals(worker):
-            await worker.run(lambda: run_async(self._declared.store(client._session)), stop)
+            await worker.run(stop)
 
     def run(self, **options: Unpack[WorkOptions]) -> None:
         """`work` for a program without an event loop."""
         asyncio.run(self.work(**options))
+
+    def _worker(self, options: WorkOptions) -> Worker:
+        return Worker(self.async_client, self.tasks, self._queues(), self._declared, options)
 
     def _queues(self) -> list[str]:
         return list(dict.fromkeys([*(task.queue for task in self.tasks.values()), *self._declared.queue_names()]))
@@ -121,6 +138,13 @@ def redirect_apps(client: Client) -> Iterator[None]:
         yield
     finally:
         App._redirected = before
+
+
+def _module_name(names: dict[str, Any]) -> str:
+    """The same whether the module is imported or run."""
+    if spec := names.get("__spec__"):
+        return str(spec.name)
+    return Path(names.get("__file__") or "app").stem
 
 
 def _both(client: Client) -> tuple[Client, AsyncClient]:

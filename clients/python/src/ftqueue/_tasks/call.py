@@ -4,11 +4,13 @@ import asyncio
 import contextlib
 import contextvars
 import inspect
+import json
 from collections.abc import Iterator
 from typing import Any
 
 from .hooks import around_job
-from .job import Job, JobStopped
+from .job import Job, JobStopped, Reject
+from .misfit import misfit
 from .task import Task
 from .threads import Threads
 
@@ -21,7 +23,7 @@ async def call_task(task: Task[Any], job: Job, threads: Threads) -> BaseExceptio
         with contextlib.ExitStack() as hooks:
             hooks.enter_context(around_job(task._app._hooks, job))
             hooks.enter_context(_explaining_stop(job))
-            result = task.function(job, **task._arguments(job.item.body))
+            result = task.function(job, **hooks.enter_context(_arguments(task, job)))
             return result, hooks.pop_all() if inspect.isawaitable(result) else hooks
 
     try:
@@ -44,6 +46,29 @@ async def _finish(result: Any, hooks: contextlib.ExitStack) -> BaseException | N
     except BaseException as error:  # noqa: BLE001 - SystemExit would leave an asyncio task and end the event loop
         return error
     return None
+
+
+@contextlib.contextmanager
+def _arguments(task: Task[Any], job: Job) -> Iterator[dict[str, Any]]:
+    try:
+        plain = json.loads(job.item.body or "{}")
+    except (ValueError, RecursionError):
+        plain = None
+    if not isinstance(plain, dict):
+        raise Reject("the body is not a JSON object")
+    try:
+        arguments = task._codec.decode(plain)
+    except ValueError as error:
+        raise misfit(job.item, error) from error.__cause__
+    try:
+        yield arguments
+    except TypeError:
+        # Only now, because a decorator can take other arguments than the signature shows.
+        try:
+            task._signature.bind(**arguments)
+        except TypeError as error:
+            raise misfit(job.item, TypeError(f"the arguments do not fit {task.name}: {error}")) from None
+        raise
 
 
 @contextlib.contextmanager

@@ -1,6 +1,7 @@
 """The queues and schedules that an app declares."""
 
 import dataclasses
+import hashlib
 import logging
 from collections.abc import Iterable
 
@@ -9,6 +10,8 @@ from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import NotFound
 from ..values import NewItem, QueueSettings
+from . import limits
+from .cron import check_cron
 
 log = logging.getLogger("ftqueue")
 
@@ -17,41 +20,70 @@ _MARK = "declared-in-code"
 
 
 class Declared:
-    def __init__(self) -> None:
-        self._queues: dict[str, QueueSettings] = {}
+    """The declarations of the app with the name `app`. `settings` has those of its queues."""
+
+    def __init__(self, app: str) -> None:
+        self.app = app
+        self.settings: dict[str, QueueSettings] = {}
         self._schedules: dict[tuple[str, str], tuple[str, str, NewItem]] = {}
 
     def add_queue(self, name: str, settings: QueueSettings) -> None:
         # Validate now, so that the traceback of a mistake points at the declaration.
+        limits.check_name("queue", name)
         convert.set_queue(name, settings)
-        self._queues[name] = self._queues.get(name, QueueSettings()) | settings
+        self.settings[name] = self.settings.get(name, QueueSettings()) | settings
 
     def add_schedule(self, queue: str, name: str, cron: str, time_zone: str, item: NewItem) -> None:
         if (queue, name) in self._schedules:
             raise ValueError(f"queue {queue!r} has a schedule {name!r} already: give this one another name")
         marked = dataclasses.replace(item, headers={**item.headers, _MARK: "1"}, delay=None, due_time=None)
+        limits.check_name("schedule", name)
+        check_cron(cron)
+        limits.check_item(marked)
+        if len(marked.body) + limits.header_bytes(marked.headers) > limits.MAX_SCHEDULED:
+            raise ValueError(f"the arguments and headers of the schedule {name!r} exceed 32 KiB")
         self._schedules[queue, name] = (cron, time_zone, marked)
 
-    def store(self, session: Session, prune: Iterable[str] = ()) -> Steps[None]:
-        """Stores all declarations. In the queues of `prune`, deletes the schedules that are no longer declared."""
-        keep_keys: dict[str, float] = {}
-        for name, settings in self._queues.items():
-            if policy := (yield from queues.set_queue(session, name, **settings)).policy:
-                keep_keys[name] = policy.keep_keys
-        for (queue, name), (cron, time_zone, item) in self._schedules.items():
+    def queue_names(self) -> list[str]:
+        return list(dict.fromkeys([*self.settings, *(queue for queue, _ in self._schedules)]))
+
+    def schedule_names(self, queue: str) -> list[str]:
+        return [name for of_queue, name in self._schedules if of_queue == queue]
+
+    def digest(self, more: Iterable[str]) -> str:
+        """The same in every process that declares the same and gives the same texts."""
+        parts = [text.encode() for text in more]
+        parts += [convert.set_queue(*each).SerializeToString(deterministic=True) for each in self.settings.items()]
+        for place, (cron, time_zone, item) in self._schedules.items():
+            message = convert.new_item(item).SerializeToString(deterministic=True)
+            parts.append(repr((place, cron, time_zone, message)).encode())
+        return hashlib.sha256(repr(sorted(parts)).encode()).hexdigest()[:16]
+
+    def store_all(self, session: Session) -> Steps[None]:
+        for queue in self.queue_names():
+            yield from self.store(session, queue)
+
+    def store(self, session: Session, queue: str) -> Steps[None]:
+        """Stores the settings and schedules of one queue."""
+        keep_keys = 0.0
+        if queue in self.settings:
+            policy = (yield from queues.set_queue(session, queue, **self.settings[queue])).policy
+            keep_keys = policy.keep_keys if policy else 0
+        for (of_queue, name), (cron, time_zone, item) in self._schedules.items():
+            if of_queue != queue:
+                continue
             yield from queues.set_schedule(session, queue, name, cron, item, time_zone=time_zone)
             # No two firings are closer than a minute.
-            if item.key and keep_keys.get(queue, 0) >= 60:
+            if item.key and keep_keys >= 60:
                 message = "schedule %r has a key, so it skips each firing within %d s after a job: queue %r keeps keys"
-                log.warning(message, name, keep_keys[queue], queue)
-        for queue in prune:
-            try:
-                stored = yield from queues.list_schedules(session, queue)
-            except NotFound:
-                continue
-            for schedule in stored:
-                if _MARK in schedule.item.headers and (queue, schedule.name) not in self._schedules:
-                    yield from queues.delete_schedule(session, queue, schedule.name)
+                log.warning(message, name, keep_keys, queue)
 
-    def queue_names(self) -> list[str]:
-        return [*self._queues, *(queue for queue, _ in self._schedules)]
+    def prune(self, session: Session, queue: str) -> Steps[None]:
+        """Deletes the schedules of a queue that any code once declared, and this app does not."""
+        try:
+            stored = yield from queues.list_schedules(session, queue)
+        except NotFound:
+            return
+        for schedule in stored:
+            if _MARK in schedule.item.headers and (queue, schedule.name) not in self._schedules:
+                yield from queues.delete_schedule(session, queue, schedule.name)

@@ -4,6 +4,7 @@ from typing import ParamSpec, Protocol
 
 from .._plain import convert
 from ..values import Item, NewItem, Seconds
+from . import limits
 
 P = ParamSpec("P")
 _MAX_QUEUES = 8
@@ -27,6 +28,10 @@ class Reject(Exception):
     """Raise it if another attempt would not help. The item is dead at once."""
 
 
+class Refused(ValueError):
+    """The cluster would refuse a follow-up at every attempt. Unless the job catches this, its item is dead at once."""
+
+
 class JobStopped(BaseException):
     """Raised in a job's thread at its time limit, if it is cancelled or loses its lease, or if the worker must end."""
 
@@ -34,6 +39,7 @@ class JobStopped(BaseException):
 class Sendable(Protocol[P]):
     """What `Job.then` needs of a `Task`."""
 
+    name: str
     queue: str
 
     def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem: ...
@@ -58,6 +64,7 @@ class Job:
         self.cancelled = False
         # Why the worker stops the job, if it does.
         self._stopped = ""
+        self._follow_up_bytes = 0
 
     @property
     def id(self) -> int:
@@ -72,13 +79,22 @@ class Job:
     def then(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
 
-        A job can have 100 follow-ups with 1 MiB in all, to 8 queues.
+        Raises:
+            TypeError: As `Task.send` does.
+            ValueError: An option is out of its range, or the job has too many follow-ups: it can have 100 with 1 MiB in
+                all, to 8 queues. If the job does not catch this, its item is dead at once.
         """
-        if sum(map(len, self.follow_ups.values())) == convert.MAX_ITEMS:
-            raise ValueError(f"a job can have at most {convert.MAX_ITEMS} follow-ups")
-        if len({*self.follow_ups, task.queue}) > _MAX_QUEUES:
-            raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues")
         item = task._follow_up(task.item(*args, **kwargs))
+        try:
+            limits.check_name("queue", task.queue)
+            size = self._follow_up_bytes + limits.check_item(item)
+            if sum(map(len, self.follow_ups.values())) == convert.MAX_ITEMS or size > limits.MAX_REQUEST:
+                raise ValueError(f"a job can have at most {convert.MAX_ITEMS} follow-ups, with 1 MiB in all")
+            if len({*self.follow_ups, task.queue}) > _MAX_QUEUES:
+                raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues")
+        except (TypeError, ValueError) as error:
+            raise Refused(f"cannot send {task.name}: {error}") from None
+        self._follow_up_bytes = size
         self.follow_ups.setdefault(task.queue, []).append(item)
 
     def __repr__(self) -> str:

@@ -1,11 +1,58 @@
 """The cluster's limits, checked before a call."""
 
+import hashlib
 from collections.abc import Mapping
+from datetime import UTC, datetime
 
+from .._plain import convert
+from ..values import NewItem
+
+MAX_SCHEDULED = 32 << 10
+# The longest Commit.
+MAX_REQUEST = convert.MAX_BYTES + (8 << 10)
+_MAX_NAME = 100
 _MAX_HEADERS = 16
 _MAX_HEADER_BYTES = 4096
+_MAX_AHEAD = 366 * 86_400
 
 
 def headers_fit(headers: Mapping[str, str]) -> bool:
-    size = sum(len(name.encode()) + len(value.encode()) for name, value in headers.items())
-    return len(headers) <= _MAX_HEADERS and size <= _MAX_HEADER_BYTES
+    return len(headers) <= _MAX_HEADERS and header_bytes(headers) <= _MAX_HEADER_BYTES
+
+
+def header_bytes(headers: Mapping[str, str]) -> int:
+    return sum(len(name.encode()) + len(value.encode()) for name, value in headers.items())
+
+
+def shortened(name: str) -> str:
+    """The name if it has up to 100 bytes. Otherwise its first 35 bytes, `#`, and its SHA-256 in hex."""
+    data = name.encode(errors="surrogatepass")
+    if len(data) <= _MAX_NAME:
+        return name
+    return f"{data[:35].decode(errors='ignore')}#{hashlib.sha256(data).hexdigest()}"
+
+
+def check_name(what: str, name: str) -> None:
+    if not 1 <= len(name.encode()) <= _MAX_NAME:
+        raise ValueError(f"the name of a {what} must have 1 to {_MAX_NAME} bytes: {name!r}")
+
+
+def check_item(item: NewItem) -> int:
+    """Returns the item's bytes in a request. Raises `ValueError` or `TypeError` if the cluster would refuse it."""
+    message = convert.new_item(item)
+    ahead = (item.due_time - datetime.now(UTC)).total_seconds() if item.due_time else convert.seconds(item.delay or 0)
+    if len(message.body) > convert.MAX_BYTES:
+        raise ValueError(f"its arguments have {len(message.body):,} bytes, but can have up to 1 MiB")
+    if not headers_fit(item.headers):
+        raise ValueError("it can have 16 headers with 4,096 bytes in all, including the header `task`")
+    if not -9 <= item.priority <= 9:
+        raise ValueError(f"its priority must be -9 to 9, not {item.priority}")
+    if item.delay is not None and item.due_time is not None:
+        raise ValueError("it cannot have both delay and due_time")
+    if ahead > _MAX_AHEAD:
+        raise ValueError("it cannot be due in more than 366 days")
+    if item.ttl is not None and not 0 < convert.seconds(item.ttl) <= _MAX_AHEAD:
+        raise ValueError("its ttl must be 1 ms to 366 days")
+    if item.replace and not item.key:
+        raise ValueError("replace needs a key")
+    return message.ByteSize()

@@ -1,41 +1,87 @@
-"""A worker whose jobs keep failing slows down.
+"""A task whose jobs keep failing is slowed down. Other tasks are not.
 
 Failing is usually quicker than working, so a broken worker would otherwise take most items and use up their attempts.
 """
 
 import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
 
-from ..values import Item
+from .job import Job
+from .task import Task
 
-# How many different items must fail in a row. An item that fails again says nothing new about the worker.
+# How many different items must fail in a row. An item that fails again says nothing new about the task.
 _SUSPICIOUS = 3
 _FIRST_PAUSE = 0.5
 _REMEMBERED = _SUSPICIOUS + 18
+# In seconds: the gap between items that were given back when they return, and their longest delay.
+_SPACING = 0.01
+_LONGEST_DELAY = 600
+
+
+@dataclass
+class _Streak:
+    failed: set[int] = field(default_factory=set)
+    since: float = 0.0
 
 
 class Pace:
-    def __init__(self, longest: float) -> None:
-        self._longest = longest
-        self._failed: set[tuple[str, int]] = set()
-        self._since = 0.0
+    """Keeps a streak of failures for each task in each queue. `longest` is the longest pause, in seconds."""
 
-    @property
-    def pause(self) -> float:
-        """Seconds before each item; 0 at full speed."""
-        doublings = len(self._failed) - _SUSPICIOUS
+    def __init__(self, longest: float, tasks: Mapping[str, Task[Any]]) -> None:
+        self._longest = longest
+        self._tasks = tasks
+        self._streaks: dict[str, dict[str, _Streak]] = {}
+        self._last_return = 0.0
+
+    def rest(self, queue: str, task: str) -> float:
+        """Seconds until a job of this task can start."""
+        return self._rest(self._of(queue).get(task, _Streak()))
+
+    def rest_of_queue(self, queue: str) -> float:
+        """Seconds until any task of the queue can start. Only then is it worth receiving from it."""
+        streaks = self._of(queue).values()
+        return min(map(self._rest, streaks)) if self.is_slow(queue) else 0
+
+    def is_slow(self, queue: str) -> bool:
+        """Whether all tasks of the queue are slowed down."""
+        return all(map(self._pause, self._of(queue).values()))
+
+    def spread(self, delay: float) -> float:
+        """Lengthens the delay of an item that is given back, if many others are.
+
+        Such items keep their place. If a backlog of them returned at once, the worker would never get past it.
+        """
+        now = time.monotonic()
+        self._last_return = min(max(self._last_return, now) + _SPACING, now + _LONGEST_DELAY)
+        return max(delay, self._last_return - now)
+
+    def started(self, job: Job) -> None:
+        self._streak(job).since = time.monotonic()
+
+    def succeeded(self, job: Job) -> None:
+        self._streak(job).failed.clear()
+
+    def failed(self, job: Job) -> None:
+        streak = self._streak(job)
+        if len(streak.failed) < _REMEMBERED:
+            streak.failed.add(job.id)
+        streak.since = time.monotonic()
+
+    def _pause(self, streak: _Streak) -> float:
+        doublings = len(streak.failed) - _SUSPICIOUS
         return min(_FIRST_PAUSE * (1 << doublings), self._longest) if doublings >= 0 else 0
 
-    def rest(self) -> float:
-        """Seconds until the worker can receive."""
-        return max(self._since + self.pause - time.monotonic(), 0)
+    def _rest(self, streak: _Streak) -> float:
+        return max(streak.since + self._pause(streak) - time.monotonic(), 0)
 
-    def started(self) -> None:
-        self._since = time.monotonic()
+    def _streak(self, job: Job) -> _Streak:
+        return self._of(job.item.queue).setdefault(job.task, _Streak())
 
-    def succeeded(self) -> None:
-        self._failed.clear()
-
-    def failed(self, item: Item) -> None:
-        if len(self._failed) < _REMEMBERED:
-            self._failed.add((item.queue, item.id))
-        self._since = time.monotonic()
+    def _of(self, queue: str) -> dict[str, _Streak]:
+        if queue not in self._streaks:
+            # A queue that no task names gets its items through `using`, from any task.
+            names = [name for name, task in self._tasks.items() if task.queue == queue] or self._tasks
+            self._streaks[queue] = {name: _Streak() for name in names}
+        return self._streaks[queue]

@@ -2,13 +2,14 @@
 
 import asyncio
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..leases import LeaseKeeper
 from ..values import Item
 from .call import call_task
-from .job import Job, JobStopped, Reject, Retry
+from .job import Job, JobStopped, Refused, Reject, Retry
+from .misfit import Misfit, misfit
 from .pace import Pace
 from .settle import Settler
 from .task import HEADER, Task
@@ -20,35 +21,52 @@ GRACE = 5.0
 
 
 class Runner:
-    """The jobs of one worker.
+    """The jobs of one worker. `on_error` gets each exception that ends one, except a `Retry` of its own.
 
     Attributes:
         running: The jobs that hold a lease.
+        stuck: The functions that still run, although their items were released.
         changed: Set whenever a job ends.
     """
 
-    def __init__(self, tasks: Mapping[str, Task[Any]], keeper: LeaseKeeper, settler: Settler, pace: Pace) -> None:
+    def __init__(
+        self,
+        tasks: Mapping[str, Task[Any]],
+        keeper: LeaseKeeper,
+        settler: Settler,
+        pace: Pace,
+        on_error: Callable[[Job, BaseException], None],
+    ) -> None:
         self._tasks = tasks
         self._keeper = keeper
         self._settler = settler
         self._pace = pace
+        self._on_error = on_error
         self._threads = Threads()
         # By lease: a future that is set to the reason when that job must stop.
         self._stops: dict[int, asyncio.Future[str]] = {}
         self._jobs: dict[int, Job] = {}
-        # The functions that still run, although their items were released.
-        self._stuck: set[asyncio.Task[BaseException | None]] = set()
+        self.stuck: set[asyncio.Task[BaseException | None]] = set()
         self.running: set[asyncio.Task[None]] = set()
         self.changed = asyncio.Event()
 
     def __len__(self) -> int:
-        return len(self.running) + len(self._stuck)
+        return len(self.running) + len(self.stuck)
 
     def start(self, item: Item) -> None:
-        self._pace.started()
+        """Starts the item's job, or gives the item back if its task is slowed down."""
+        task = self._task_of(item)
+        job = Job(item, task=task.name if task else "")
+        if rest := self._pace.rest(item.queue, job.task):
+            # If the worker goes on receiving from this queue, only a delay lets it get past the item.
+            delay = 0 if self._pace.rest_of_queue(item.queue) else self._pace.spread(rest)
+            self._count(asyncio.create_task(self._give_back(job, delay)), self.running)
+            return
+        if task:
+            self._pace.started(job)
         self._stops[item.lease] = asyncio.get_running_loop().create_future()
-        job = self._jobs[item.lease] = Job(item)
-        self._count(asyncio.create_task(self._run(job)), self.running)
+        self._jobs[item.lease] = job
+        self._count(asyncio.create_task(self._run(job, task)), self.running)
 
     def stop(self, lease: int, why: str) -> None:
         if (stop := self._stops.get(lease)) and not stop.done():
@@ -64,7 +82,7 @@ class Runner:
             self.stop(lease, why)
 
     def close(self) -> None:
-        for left in (*self.running, *self._stuck):
+        for left in (*self.running, *self.stuck):
             left.cancel()
         self._threads.close()
 
@@ -73,31 +91,53 @@ class Runner:
         task.add_done_callback(among.discard)
         task.add_done_callback(lambda _: self.changed.set())
 
-    async def _run(self, job: Job) -> None:
+    async def _give_back(self, job: Job, delay: float) -> None:
         try:
-            error = await self._attempt(job)
+            await self._settler.release(job, "", untried=True, delay=delay)
+        finally:
+            self._keeper.drop([job.item])
+
+    async def _run(self, job: Job, task: Task[Any] | None) -> None:
+        try:
+            error = await self._attempt(job, task)
             if job.cancelled:
-                # Its item is dead already, and a cancellation says nothing about this worker's health.
+                # Its item is dead already, and a cancellation says nothing about its task's health.
                 return
-            if error is None:
-                self._pace.succeeded()
-                await self._settler.succeeded(job)
+            if error is not None:
+                await self._failed(job, error, task)
                 return
-            if isinstance(error, Retry | Reject):
-                log.log(logging.INFO if isinstance(error, Retry) else logging.ERROR, "%r: %r", job, error)
-            else:
-                self._pace.failed(job.item)
-                log.error("%r failed: %r", job, error, exc_info=error if error.__traceback__ else None)
-            await self._settler.failed(job, error)
+            self._pace.succeeded(job)
+            if refusal := await self._settler.succeeded(job):
+                self._on_error(job, refusal)
         finally:
             del self._stops[job.item.lease], self._jobs[job.item.lease]
             self._keeper.drop([job.item])
 
-    async def _attempt(self, job: Job) -> BaseException | None:
-        if not (task := self._task_of(job.item)):
-            # Not dead at once: during a deployment, a newer worker may know it.
-            return LookupError(f"this worker has no task {job.item.headers.get(HEADER, '')!r}")
-        job.task = task.name
+    async def _failed(self, job: Job, error: BaseException, task: Task[Any] | None) -> None:
+        is_last = task is not None and 0 < task.max_attempts <= job.attempts
+        if isinstance(error, Misfit) or not isinstance(error, Retry):
+            self._on_error(job, error)
+        if isinstance(error, Misfit):
+            # Only once for each item: its last error shows that this has happened before.
+            log.log(
+                logging.DEBUG if job.item.last_error else logging.WARNING, "%r waits for another worker: %s", job, error
+            )
+            await self._settler.release(job, str(error), untried=True, delay=self._pace.spread(error.wait))
+            return
+        if isinstance(error, Retry | Reject):
+            log.log(logging.INFO if isinstance(error, Retry) and not is_last else logging.ERROR, "%r: %r", job, error)
+        else:
+            if task:
+                self._pace.failed(job)
+            log.error("%r failed: %r", job, error, exc_info=error if error.__traceback__ else None)
+        await self._settler.failed(job, error, dead=is_last or isinstance(error, Reject | Refused))
+
+    async def _attempt(self, job: Job, task: Task[Any] | None) -> BaseException | None:
+        if not task:
+            return misfit(job.item, LookupError(f"this worker has no task {job.item.headers.get(HEADER, '')!r}"))
+        if 0 < task.max_attempts < job.attempts:
+            # The last attempt ended without a release, as when its job kills the worker.
+            return Reject(job.item.last_error or "no attempt is left")
         if task.time_limit:
             # If the job blocks this process, `_watch` cannot stop it. The keeper then lets its lease end.
             self._keeper.hold([job.item], limit=task.time_limit + GRACE)
@@ -122,7 +162,7 @@ class Runner:
         await asyncio.wait([call], timeout=GRACE)
         if not call.done():
             log.error("%r does not stop; it keeps its place in this worker", job)
-            self._count(call, self._stuck)
+            self._count(call, self.stuck)
         return JobStopped(job._stopped)
 
     def _task_of(self, item: Item) -> Task[Any] | None:

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
 from ..client import AsyncClient
-from ..errors import Error, Full, LeaseLost
+from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost, Unavailable, Unsupported
 from .job import Job, JobStopped, Reject, Retry
 
 log = logging.getLogger("ftqueue")
@@ -17,15 +17,20 @@ T = TypeVar("T")
 # In seconds.
 _PAUSE = 0.5
 _WARN_EVERY = 10
+# So that a test ends even if its queue allows any number of attempts.
+_MOST_AT_ONCE = 100
 
 
 class Settler:
-    def __init__(self, client: AsyncClient, draining: asyncio.Event) -> None:
+    def __init__(self, client: AsyncClient, draining: asyncio.Event, *, retry_at_once: bool) -> None:
+        self._retry_at_once = retry_at_once
         self._client = client
         self._draining = draining
         self._warned = -math.inf
         self._acking = asyncio.Lock()
         self._next_acks: tuple[list[int], asyncio.Task[list[int]]] | None = None
+        # Whether the last call got no answer.
+        self.is_cut_off = False
         # By lease, the jobs that wait for space: the item's queue, and the queues whose jobs can free some.
         self.waiting: dict[int, tuple[str, list[str]]] = {}
 
@@ -33,8 +38,11 @@ class Settler:
         """Repeats a call while its error is temporary."""
         while True:
             try:
-                return await call()
+                result = await call()
+                self.is_cut_off = False
+                return result
             except Error as error:
+                self.is_cut_off = isinstance(error, Unavailable)
                 if not error.temporary or (isinstance(error, Full) and self._draining.is_set()):
                     raise
                 if time.monotonic() > self._warned + _WARN_EVERY:
@@ -42,25 +50,32 @@ class Settler:
                     log.warning("%s; trying again", error)
             await asyncio.sleep(_PAUSE)
 
-    async def succeeded(self, job: Job) -> None:
+    async def succeeded(self, job: Job) -> Error | None:
+        """Returns the cluster's refusal, if any."""
         try:
             if job.follow_ups:
                 await self._commit(job)
-                return
+                return None
             if job.item.lease not in await self._ack(job.item.lease):
-                return
+                return None
         except LeaseLost:
             pass
         except Error as error:
             log.error("%r is done, but the cluster refuses its result: %s", job, error)
             if job.follow_ups:
-                await self.release(job, f"its follow-ups were refused: {error}", untried=isinstance(error, Full))
-            return
+                # Another attempt would only repeat the job's work and get the same answer.
+                is_final = isinstance(error, InvalidRequest | Denied | Unsupported)
+                why = f"its follow-ups were refused: {error}"
+                await self.release(job, why, untried=isinstance(error, Full), dead=is_final)
+            return error
         log.warning("%r is done, but its lease no longer counts: it may run again", job)
+        return None
 
-    async def failed(self, job: Job, error: BaseException) -> None:
+    async def failed(self, job: Job, error: BaseException, *, dead: bool) -> None:
         delay = error.delay if isinstance(error, Retry) else None
-        await self.release(job, describe(error), delay=delay, dead=isinstance(error, Reject))
+        if self._retry_at_once and job.attempts < _MOST_AT_ONCE:
+            delay = 0
+        await self.release(job, describe(error), delay=None if dead else delay, dead=dead)
 
     async def release(self, job: Job, why: str, **how: Any) -> None:
         try:

@@ -3,7 +3,6 @@
 import contextlib
 import copy
 import inspect
-import json
 import re
 import string
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -12,9 +11,12 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, Unpack
 from .._plain import convert
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Seconds
+from . import limits
+from .arguments import Codec
 from .declared import Declared
 from .hooks import Hook, Send, around_send, with_headers
-from .job import Job, Reject
+from .job import Job
+from .signature import signature_without_job
 
 P = ParamSpec("P")
 # The header that names an item's task.
@@ -24,7 +26,8 @@ HEADER = "task"
 class TaskOptions(ItemOptions, total=False):
     """The options of `App.task`. Those of `NewItem` are defaults for each send.
 
-    Here `key` and `group` are templates of `str.format` for the arguments, such as `"invoice-{number}"`.
+    Here `key` and `group` are templates of `str.format` for the arguments, such as `"invoice-{number}"`. One of
+    more than 100 bytes is shortened with a hash.
     """
 
     name: str
@@ -33,6 +36,8 @@ class TaskOptions(ItemOptions, total=False):
     """By default the app's."""
     time_limit: Seconds | None
     """A job is stopped after this time, and the attempt has failed. By default there is no limit."""
+    max_attempts: int | None
+    """The item is dead after this many attempts. The queue's own limit holds too, and by default it alone."""
     cron: str
     """The cluster sends the task at these times, without arguments. See `Task.schedule`."""
     time_zone: str
@@ -68,12 +73,17 @@ class Task(Generic[P]):
         self.time_limit = None if limit is None else convert.seconds(limit)
         if self.time_limit is not None and not self.time_limit > 0:
             raise ValueError("time_limit must be positive, or None")
+        self.max_attempts = options.get("max_attempts") or 0
+        if self.max_attempts < 0:
+            raise ValueError("max_attempts must be positive, or None")
         self.__doc__ = function.__doc__
         self._app = app
-        self._signature = _signature_without_job(function, self.name)
+        self._signature = signature_without_job(function, self.name)
+        self._codec = Codec(function)
         self._options: dict[str, Any] = {key: value for key, value in options.items() if key in _ITEM_OPTIONS}
         self._templates: dict[str, str] = {key: self._options.pop(key) for key in ("key", "group") if key in options}
         self._check_templates()
+        self._check_defaults()
         self._request_id: str | None = None
 
     def using(self, *, queue: str | None = None, request_id: str | None = None, **options: Unpack[ItemOptions]) -> Self:
@@ -93,7 +103,7 @@ class Task(Generic[P]):
         """Stores an item for a worker. Returns its id, or None if it was skipped because of its key.
 
         Raises:
-            TypeError: The arguments do not fit the function, or are not JSON.
+            TypeError: The arguments do not fit the function, or are neither JSON nor what its annotations say.
             ftqueue.Error: The call failed.
         """
         return self._push([self.item(*args, **kwargs)])[0]
@@ -123,6 +133,9 @@ class Task(Generic[P]):
             cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`.
             time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
             name: The schedule's name in the queue; by default the task's.
+
+        Raises:
+            ValueError: The cron is malformed, or the name is taken.
         """
         self._app._declared.add_schedule(
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
@@ -153,24 +166,25 @@ class Task(Generic[P]):
     def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem:
         try:
             bound = self._signature.bind(*args, **kwargs)
-            body = json.dumps(_by_name(bound), separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+            body = self._codec.encode(_by_name(bound))
         except (TypeError, ValueError) as error:
             raise TypeError(f"cannot send {self.name}: {error}") from None
         bound.apply_defaults()
         options: dict[str, Any] = {key: text.format_map(_by_name(bound)) for key, text in self._templates.items()}
         options |= self._options
         options["headers"] = {**options.get("headers", {}), HEADER: self.name}
-        # A lone surrogate, as in a file name that is not UTF-8, becomes JSON's escape for it.
-        return NewItem(body.encode(errors="backslashreplace"), **options)
+        options |= {name: limits.shortened(options[name]) for name in ("key", "group") if options.get(name)}
+        return NewItem(body, **options)
 
-    def _arguments(self, body: bytes) -> dict[str, Any]:
+    def _check_defaults(self) -> None:
+        limits.check_name("queue", self.queue)
+        # The key may be a template, or come with `using`.
+        options: dict[str, Any] = {**self._options, "key": "any"}
+        options["headers"] = {**options.get("headers", {}), HEADER: self.name}
         try:
-            arguments = json.loads(body or "{}")
-        except (ValueError, RecursionError):
-            arguments = None
-        if not isinstance(arguments, dict):
-            raise Reject("the body is not a JSON object")
-        return arguments
+            limits.check_item(NewItem(b"", **options))
+        except ValueError as error:
+            raise ValueError(f"the task {self.name} could not be sent: {error}") from None
 
     def _check_templates(self) -> None:
         parameters = self._signature.parameters
@@ -191,17 +205,6 @@ _ITEM_OPTIONS = ItemOptions.__annotations__.keys()
 def _check_options(options: Mapping[str, object], known: type) -> None:
     if unknown := options.keys() - known.__annotations__.keys():
         raise TypeError(f"a task has no option {min(unknown)!r}")
-
-
-def _signature_without_job(function: Callable[..., object], name: str) -> inspect.Signature:
-    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-        raise TypeError(f"the task {name} cannot be a generator")
-    parameters = list(inspect.signature(function).parameters.values())
-    if not parameters or parameters[0].kind > inspect.Parameter.POSITIONAL_OR_KEYWORD:
-        raise TypeError(f"the first parameter of the task {name} must take the job, as in def {name}(job, ...)")
-    if any(each.kind in (each.POSITIONAL_ONLY, each.VAR_POSITIONAL) for each in parameters[1:]):
-        raise TypeError(f"arguments travel by name, so the task {name} cannot have *args or positional-only ones")
-    return inspect.Signature(parameters[1:])
 
 
 def _by_name(bound: inspect.BoundArguments) -> dict[str, Any]:

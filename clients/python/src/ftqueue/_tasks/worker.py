@@ -7,22 +7,28 @@ import logging
 import os
 import socket
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Mapping, Sequence
 from typing import Any, TypedDict
 
 from .._plain.convert import MAX_ITEMS, seconds
+from .._plain.steps import run_async
 from ..client import AsyncClient
-from ..errors import Error
+from ..errors import Error, NotFound
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
+from .declared import Declared
+from .health import serve_health
+from .job import Job
 from .pace import Pace
+from .release import Release
 from .runner import GRACE, Runner
 from .settle import Settler
 from .task import Task
 
 log = logging.getLogger("ftqueue")
 _MAX_QUEUES = 8
-# In seconds: the wait of a Receive, and that of a worker with more queues than one Receive can name.
+_DEFAULT_ATTEMPTS = 20
+# In seconds: the wait of a Receive, and that of a worker whose Receive does not name all its queues.
 _WAIT = 8.0
 _POLL = 0.5
 # Seconds for the last calls of a worker that ends.
@@ -41,16 +47,27 @@ class WorkOptions(TypedDict, total=False):
     name: str | None
     """How operators see this worker; `host:pid` by default."""
     max_backoff: Seconds
-    """The longest pause before each item while jobs keep failing; 10 s by default, 0 for none."""
+    """The longest pause before each job of a task that keeps failing; 10 s by default, 0 for none."""
     declare: bool
-    """Whether it first stores the app's settings and schedules, which needs the right `manage`; True by default."""
+    """Whether it keeps the app's settings and schedules stored, which needs the right `manage`; True by default."""
     until_empty: bool
     """Return once no job runs and no item is ready. For tests and batches."""
+    raise_errors: bool
+    """For tests: the first exception of a job, other than `Retry`, ends the worker and is raised."""
+    retry_at_once: bool
+    """For tests: a failed job is ready again without a delay, up to 100 times."""
+    health: str | None
+    """`HOST:PORT` at which it answers `/livez` and `/readyz` over HTTP. By default it does not listen."""
 
 
 class Worker:
     def __init__(
-        self, client: AsyncClient, tasks: Mapping[str, Task[Any]], queues: list[str], options: WorkOptions
+        self,
+        client: AsyncClient,
+        tasks: Mapping[str, Task[Any]],
+        queues: list[str],
+        declared: Declared,
+        options: WorkOptions,
     ) -> None:
         if unknown := options.keys() - WorkOptions.__annotations__.keys():
             raise TypeError(f"a worker has no option {min(unknown)!r}")
@@ -64,10 +81,18 @@ class Worker:
         self._name = options.get("name") or f"{socket.gethostname()[:80]}:{os.getpid()}"
         self._loop = asyncio.get_running_loop()
         self._draining, self._aborting = asyncio.Event(), asyncio.Event()
-        self._pace = Pace(seconds(options.get("max_backoff", 0 if options.get("until_empty") else 10)))
+        max_backoff = seconds(options.get("max_backoff", 0 if options.get("until_empty") else 10))
+        if not max_backoff >= 0:
+            raise ValueError("max_backoff cannot be negative")
+        self._tasks = tasks
+        self._pace = Pace(max_backoff, tasks)
+        self._release = Release(client._session, declared, self._queues) if options.get("declare", True) else None
+        self._rounds: asyncio.Task[None] | None = None
         self._keeper = LeaseKeeper(client, self._lost, on_cancelled=self._cancelled)
-        self._settler = Settler(client, self._draining)
-        self._runner = Runner(tasks, self._keeper, self._settler, self._pace)
+        self._settler = Settler(client, self._draining, retry_at_once=options.get("retry_at_once", False))
+        self._runner = Runner(tasks, self._keeper, self._settler, self._pace, self._job_failed)
+        self._first_error: BaseException | None = None
+        self._has_started = False
         # When the Receive in flight began.
         self._asked = 0.0
 
@@ -81,8 +106,15 @@ class Worker:
         self.drain()
         self._aborting.set()
 
-    async def run(self, declare: Callable[[], Awaitable[None]], stop: asyncio.Event | None) -> None:
-        receiving = asyncio.create_task(self._receive_all(declare))
+    async def run(self, stop: asyncio.Event | None) -> None:
+        address, checks = self._options.get("health"), {"/livez": self._why_not_live, "/readyz": self._why_not_ready}
+        async with serve_health(address, checks) if address else contextlib.nullcontext():
+            await self._work(stop)
+        if self._first_error is not None:
+            raise self._first_error
+
+    async def _work(self, stop: asyncio.Event | None) -> None:
+        receiving = asyncio.create_task(self._receive_all())
         try:
             await _first(receiving, self._draining, stop or self._draining)
             self.drain()
@@ -90,6 +122,7 @@ class Worker:
             await asyncio.wait([receiving], timeout=max(self._asked + _LAST_CALL - time.monotonic(), 0))
             receiving.cancel()
             await asyncio.wait([receiving])
+            await self._leave()
             if self._runner.running:
                 log.info("waiting for %d jobs; another signal stops them", len(self._runner.running))
                 await _first(asyncio.create_task(asyncio.wait(self._runner.running.copy())), self._aborting)
@@ -105,28 +138,59 @@ class Worker:
             self._runner.stop_all("stopped, because its worker had to end")
             if self._runner.running:
                 await asyncio.wait(self._runner.running, timeout=GRACE + 2 * _LAST_CALL)
+            await self._leave()
         finally:
+            if self._rounds:
+                self._rounds.cancel()
             self._runner.close()
             self._keeper.close()
 
-    async def _receive_all(self, declare: Callable[[], Awaitable[None]]) -> None:
+    async def _begin(self) -> None:
         await asyncio.to_thread(self._keeper.start)
-        if self._options.get("declare", True):
-            await self._settler.persist(declare)
+        if release := self._release:
+            await self._settler.persist(lambda: run_async(release.begin()))
+            self._rounds = asyncio.create_task(release.keep())
+        await self._settler.persist(self._check_attempts)
+        self._has_started = True
         log.info("worker %s runs up to %d jobs of %s", self._name, self._concurrency, ", ".join(self._queues))
+
+    async def _check_attempts(self) -> None:
+        """Warns of tasks whose queue allows fewer attempts than they do."""
+        tasks = [task for task in self._tasks.values() if task.max_attempts and task.queue in self._queues]
+        for queue in {task.queue for task in tasks}:
+            try:
+                most = (await self._client.get_queue(queue)).max_attempts
+            except NotFound:
+                most = _DEFAULT_ATTEMPTS
+            for task in tasks:
+                if task.queue == queue and 0 < most < task.max_attempts:
+                    log.warning("task %r gets only %d attempts: raise max_attempts of queue %r", task.name, most, queue)
+
+    async def _leave(self) -> None:
+        """A worker that only finishes its jobs no longer speaks for its release."""
+        release, self._release = self._release, None
+        if self._rounds:
+            self._rounds.cancel()
+        if release:
+            await _complete(run_async(release.leave(self._client.with_timeout(2 * _LAST_CALL)._session)))
+
+    async def _receive_all(self) -> None:
+        await self._begin()
         while not self._draining.is_set():
             self._runner.changed.clear()
-            free = min(self._concurrency - len(self._runner), 1 if self._pace.pause else MAX_ITEMS)
-            if free <= 0 or self._pace.rest():
-                if self._pace.rest() or not await self._free_space():
-                    await self._changed(self._pace.rest() or _POLL)
+            rests = {queue: self._pace.rest_of_queue(queue) for queue in self._queues}
+            queues = [queue for queue, rest in rests.items() if not rest]
+            free = min(self._concurrency - len(self._runner), 1 if all(map(self._pace.is_slow, queues)) else MAX_ITEMS)
+            if free <= 0 or not queues:
+                if not queues or not await self._free_space():
+                    await self._changed(min(rests.values()) or _POLL)
                 continue
             was_idle = not self._runner.running
-            items = await self._settler.persist(functools.partial(self._receive, free))
+            items = await self._settler.persist(functools.partial(self._receive, queues, free))
             if items:
                 await self._start(items)
             elif self._options.get("until_empty"):
-                if was_idle:
+                if was_idle and not any(rests.values()):
                     return
                 await self._changed(_POLL)
 
@@ -135,7 +199,9 @@ class Worker:
         waiting = self._settler.waiting.values()
         # Skip the queues that already have a waiting job, so that each queue gets at most one extra job.
         full = {target for _, targets in waiting for target in targets} - {source for source, _ in waiting}
-        queues = [queue for queue in self._queues if queue in full][:_MAX_QUEUES]
+        queues = [queue for queue in self._queues if queue in full and not self._pace.rest_of_queue(queue)][
+            :_MAX_QUEUES
+        ]
         if not queues or len(waiting) < len(self._runner.running):
             return False
         if items := await self._settler.persist(lambda: self._receive_from(queues, 1, 0)):
@@ -147,11 +213,13 @@ class Worker:
             async with asyncio.timeout(timeout):
                 await self._runner.changed.wait()
 
-    async def _receive(self, free: int) -> list[Item]:
+    async def _receive(self, queues: list[str], free: int) -> list[Item]:
         if self._options.get("queues") is None:
             self._queues.append(self._queues.pop(0))
-        parts = [self._queues[at : at + _MAX_QUEUES] for at in range(0, len(self._queues), _MAX_QUEUES)]
-        last_wait = 0 if self._options.get("until_empty") else _WAIT if len(parts) == 1 else _POLL
+        parts = [queues[at : at + _MAX_QUEUES] for at in range(0, len(queues), _MAX_QUEUES)]
+        # After an outage it asks without waiting, so that the health probe soon shows the recovery.
+        is_brief = self._options.get("until_empty") or self._settler.is_cut_off
+        last_wait = 0 if is_brief else _WAIT if len(parts[0]) == len(self._queues) else _POLL
         for part in parts:
             if items := await self._receive_from(part, free, last_wait if part is parts[-1] else 0):
                 return items
@@ -177,6 +245,22 @@ class Worker:
                 self._keeper.drop(items)
                 # If this fails, the leases end by themselves.
                 await _complete(self._client.with_timeout(2 * _LAST_CALL).release(items, untried=True))
+
+    def _job_failed(self, job: Job, error: BaseException) -> None:
+        if self._options.get("raise_errors") and self._first_error is None:
+            error.add_note(f"in task {job.task!r}, {job!r}")
+            self._first_error = error
+            self.drain()
+
+    def _why_not_live(self) -> str:
+        return "all its jobs hang, and cannot be stopped" if len(self._runner.stuck) >= self._concurrency else ""
+
+    def _why_not_ready(self) -> str:
+        if self._draining.is_set():
+            return "it is stopping"
+        if self._settler.is_cut_off:
+            return "no replica answers"
+        return self._why_not_live() if self._has_started else "it is starting"
 
     def _lost(self, lease: int) -> None:
         with contextlib.suppress(RuntimeError):

@@ -1,0 +1,28 @@
+"""Items that this worker's code cannot run: it lacks their task, or their arguments do not fit.
+
+During a deploy or a rollback, a worker of another release can run them. So they wait, and it costs them no attempt.
+"""
+
+from datetime import UTC, datetime
+
+from ..values import Item
+from .job import Retry
+
+# In seconds: how long after it was due an item waits like that, and the range of the delay between two offers.
+_PATIENCE = 86_400
+_SHORTEST, _LONGEST = 1, 60
+
+
+class Misfit(Retry):
+    """The item goes back untried, for `wait` seconds."""
+
+    def __init__(self, error: Exception, wait: float) -> None:
+        super().__init__(f"{type(error).__name__}: {error}")
+        self.wait = wait
+
+
+def misfit(item: Item, error: Exception) -> Exception:
+    """What ends the job: a `Misfit`, or the error itself if the item has waited long enough."""
+    times = [time for time in (item.push_time, item.due_time) if time]
+    age = (datetime.now(UTC) - max(times)).total_seconds() if times else _PATIENCE
+    return Misfit(error, min(max(age / 10, _SHORTEST), _LONGEST)) if age < _PATIENCE else error

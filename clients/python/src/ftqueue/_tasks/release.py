@@ -1,0 +1,157 @@
+"""Rolling deploys and rollbacks: each queue has the declarations of the newest release that has a running worker.
+
+A release is what a worker declares, and the queues that it works on. It claims both kinds of queue. Releases are ranked
+by when the cluster first saw them. All workers apply this rule to the same notes, so they need no lock, and any mistake
+in a race is corrected by the next round.
+"""
+
+import asyncio
+import contextlib
+import logging
+import random
+from collections.abc import Iterable
+from datetime import datetime, timedelta
+
+from .._plain import queues
+from .._plain.session import Session
+from .._plain.steps import Steps, run_async
+from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
+from . import undo
+from .declared import Declared
+from .register import Note, Register, key_of, new_note
+
+log = logging.getLogger("ftqueue")
+# Seconds between two rounds of a worker.
+ROUND = 10.0
+# After this silence a worker counts as gone.
+SILENCE = timedelta(seconds=60)
+# Further workers share notes, so that a round costs the same with any number of workers.
+_WORKER_NOTES = 64
+_REMEMBERED = 100
+
+_Notes = dict[str, list[Note]]
+
+
+class Release:
+    """One worker's part in this. `works_on` are its queues."""
+
+    def __init__(self, session: Session, declared: Declared, works_on: Iterable[str]) -> None:
+        self._session = session
+        self._declared = declared
+        self._register = Register(session, declared.app)
+        self._claims = sorted({*works_on, *declared.queue_names()})
+        self._id = declared.digest(self._claims)
+        self._worker = ""
+        # The cluster's time at the last round.
+        self._last: datetime | None = None
+        # Queues to store in the next round, whatever their notes say.
+        self._pending = set(self._claims)
+        # The notes of the last round.
+        self._seen: set[int] = set()
+        self._is_alone = False
+
+    def begin(self) -> Steps[None]:
+        """The first round. If the cluster takes no notes, it only stores the declarations."""
+        try:
+            yield from self._apply((yield from self._announce()))
+        except Error as error:
+            if not isinstance(error, Denied | Unsupported | Full) and error.reason != "CLOCKS_DIFFER":
+                raise
+            self._is_alone = not error.temporary
+            yield from self._declared.store_all(self._session)
+            message = "a deploy can leave old schedules and settings behind: cannot use the queue %r: %s"
+            level = logging.WARNING if self._declared.queue_names() else logging.INFO
+            log.log(level, message, self._register.queue, error)
+
+    async def keep(self) -> None:
+        """Does further rounds until it is cancelled."""
+        reason = ""
+        while not self._is_alone:
+            await asyncio.sleep(ROUND)
+            try:
+                await run_async(self._apply(await run_async(self._announce())))
+                reason = ""
+            except Error as error:
+                if error.reason != reason:
+                    log.warning("cannot keep schedules and settings up to date: %s; trying again", error)
+                reason = error.reason
+
+    def leave(self, session: Session) -> Steps[None]:
+        """Lets an older release take over without waiting for this worker's silence."""
+        if self._worker and not self._is_alone:
+            yield from queues.remove_items(session, self._register.queue, key=key_of("worker", self._worker))
+
+    def _announce(self) -> Steps[_Notes]:
+        if not self._worker:
+            taken: set[str] = set()
+            with contextlib.suppress(NotFound):
+                taken = {note.key for note in (yield from self._register.read())["worker"]}
+            yield from self._register.check_right_to_remove()
+            names = [f"{self._id}/{number}" for number in range(_WORKER_NOTES)]
+            self._worker = random.choice([name for name in names if key_of("worker", name) not in taken] or names)
+        release = new_note("release", self._id, {"release": self._id, "queues": self._claims})
+        worker = new_note("worker", self._worker, {"release": self._id}, replace=True)
+        yield from self._register.write([release, worker])
+        return (yield from self._register.read())
+
+    def _apply(self, notes: _Notes) -> Steps[None]:
+        running = yield from self._running(notes["worker"])
+        claims = {note.fields["release"]: note.fields["queues"] for note in notes["release"]}
+        # Later releases overwrite earlier ones.
+        newest = {queue: release for release in claims if release in running for queue in claims[release]}
+        stored: dict[str, list[Note]] = {queue: [] for queue in self._claims}
+        for note in notes["stored"]:
+            stored.setdefault(note.fields["queue"], []).append(note)
+
+        for queue, of_queue in stored.items():
+            releases = {note.fields["release"] for note in of_queue}
+            if queue not in newest:
+                # A release that shares no queue with this one may be of another app with the same name.
+                is_due = all(not set(self._claims).isdisjoint(claims.get(release, ())) for release in releases)
+            else:
+                is_due = newest[queue] == self._id and (queue in self._pending or releases != {self._id})
+            if is_due:
+                self._pending.add(queue)
+                undone = yield from self._store(queue, of_queue, notes["setting"])
+                # A worker of another release may be storing at this moment. So its notes stay for one more round.
+                yield from self._register.remove(it for it in undone if len(running) == 1 or it.id in self._seen)
+            elif queue in self._pending:
+                log.info("queue %r keeps the settings and schedules of a newer release that runs", queue)
+            self._pending.discard(queue)
+
+        self._seen = {note.id for note in notes["stored"] + notes["setting"]}
+        needed = running | {note.fields["release"] for note in notes["stored"]}
+        unneeded = [note for note in notes["release"] if note.fields["release"] not in needed]
+        yield from self._register.remove(unneeded[:-_REMEMBERED])
+
+    def _running(self, workers: list[Note]) -> Steps[set[str]]:
+        now = max((note.time for note in workers), default=None)
+        # Counted from this worker's last round, so that an outage of the cluster makes no worker look silent.
+        since, self._last = self._last or now, now
+        silent = [note for note in workers if since and note.time < since - SILENCE]
+        yield from self._register.remove(silent)
+        return {self._id, *(note.fields["release"] for note in workers if note not in silent)}
+
+    def _store(self, queue: str, stored: list[Note], earlier: list[Note]) -> Steps[list[Note]]:
+        """Makes the queue as this release declares it, which can be not at all. Returns the notes that it has undone."""
+        session, schedules = self._session, self._declared.schedule_names(queue)
+        settings = undo.names_of(self._declared.settings.get(queue, {}))
+        noted = {note.fields["setting"]: note for note in earlier if note.fields["queue"] == queue}
+        if queue in self._claims:
+            # The notes come first, so that whatever is stored can be undone after a crash.
+            fields = {"queue": queue, "release": self._id, "schedules": schedules}
+            yield from self._register.write([new_note("stored", f"{self._id}/{queue}", fields, replace=True)])
+            yield from undo.remember(session, self._register, queue, settings - noted.keys())
+            yield from self._declared.store(session, queue)
+
+        others = [note for note in stored if note.fields["release"] != self._id]
+        outdated = [note for name, note in noted.items() if name not in settings]
+        try:
+            for name in {name for note in others for name in note.fields["schedules"]}.difference(schedules):
+                yield from queues.delete_schedule(session, queue, name)
+                log.info("deleted schedule %r of queue %r: app %r no longer has it", name, queue, self._declared.app)
+            for note in outdated:
+                yield from undo.restore(session, note)
+        except (Denied, InvalidRequest) as error:
+            log.warning("queue %r can keep old schedules and settings: %s", queue, error)
+        return others + outdated

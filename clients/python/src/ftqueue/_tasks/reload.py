@@ -1,0 +1,79 @@
+"""`--reload`: the worker replaces its own process when a source file changes."""
+
+import asyncio
+import importlib.util
+import logging
+import os
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NoReturn
+
+from .app import App
+from .signals import handle_signals
+from .worker import WorkOptions
+
+log = logging.getLogger("ftqueue")
+# Seconds between two looks at the files.
+_POLL = 0.5
+
+
+class Sources:
+    """The `.py` files below the current folder, and those of the app's top-level module or package."""
+
+    def __init__(self, module: str) -> None:
+        spec = importlib.util.find_spec(module.partition(".")[0])
+        self._folders = [Path.cwd(), *map(Path, spec and spec.submodule_search_locations or ())]
+        self._files = [Path(spec.origin)] if spec and spec.origin else []
+        self._first = self._stamps()
+
+    def have_changed(self) -> bool:
+        return self._stamps() != self._first
+
+    def wait(self) -> None:
+        while not self.have_changed():
+            time.sleep(_POLL)
+
+    def _stamps(self) -> dict[Path, tuple[int, int]]:
+        stamps = {}
+        for path in [*self._files, *(path for folder in self._folders for path in _walk(folder))]:
+            try:
+                status = path.stat()
+            except OSError:
+                continue
+            stamps[path] = (status.st_mtime_ns, status.st_size)
+        return stamps
+
+
+async def work_until_change(app: App, options: WorkOptions, sources: Sources) -> bool:
+    """Lets the jobs finish once a file has changed. Returns False if a signal has asked the worker to end."""
+    worker = app._worker(options)
+
+    async def watch() -> None:
+        while not await asyncio.to_thread(sources.have_changed):
+            await asyncio.sleep(_POLL)
+        log.info("a file has changed; restarting")
+        worker.drain()
+
+    watching = asyncio.create_task(watch())
+    try:
+        with handle_signals(worker) as signals:
+            await worker.run(None)
+    finally:
+        watching.cancel()
+    return not signals
+
+
+def restart() -> NoReturn:
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
+
+
+def _walk(top: Path) -> Iterator[Path]:
+    for folder, folders, files in os.walk(top):
+        if "pyvenv.cfg" in files:
+            folders.clear()
+        folders[:] = [name for name in folders if name[0] != "." and name not in ("node_modules", "__pycache__")]
+        yield from (Path(folder, name) for name in files if name.endswith(".py"))

@@ -1,0 +1,227 @@
+"""Rolling deploys and rollbacks."""
+
+import asyncio
+import contextlib
+import hashlib
+import threading
+from datetime import timedelta
+
+import pytest
+from support import TIMEOUT, counts, python, until
+
+import ftqueue
+from ftqueue._plain.steps import run
+from ftqueue._tasks import misfit, register, release
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+REGISTER = "ftqueue.releases.test_deploys"
+
+
+def old():
+    app = ftqueue.App()
+    app.queue("default", max_attempts=3, lease=30)
+    app.task(lambda job: None, name="report", cron="0 3 29 2 *")
+    return app
+
+
+def new():
+    app = ftqueue.App()
+    app.queue("default", max_attempts=5, max_items=99, max_per_hour=36_000)
+    app.task(lambda job: None, name="daily", cron="0 4 29 2 *")
+    app.task(lambda job: None, name="sweep", queue="extra", cron="0 5 29 2 *")
+    return app
+
+
+OLD = (["report"], 3, 30, 0, 0)
+NEW = (["daily", "sweep"], 5, 60, 99, 36_000)
+
+
+def state(client):
+    queue = client.get_queue("default")
+    names = [schedule.name for each in client.list_queues() for schedule in client.list_schedules(each.name)]
+    return names, queue.max_attempts, queue.lease, queue.policy.max_items, queue.policy.max_per_hour
+
+
+@contextlib.contextmanager
+def working(app):
+    loop, stop = asyncio.new_event_loop(), asyncio.Event()
+    thread = threading.Thread(target=loop.run_until_complete, args=[app.work(stop=stop)])
+    thread.start()
+    try:
+        yield
+    finally:
+        loop.call_soon_threadsafe(stop.set)
+        thread.join(TIMEOUT)
+        loop.close()
+
+
+class Worker:
+    """Only a worker's part in deploys, so that the test decides the order of all rounds."""
+
+    def __init__(self, app, queues=None):
+        self._session = app.client._session
+        self.part = release.Release(self._session, app._declared, queues or app._queues())
+        run(self.part.begin())
+
+    def round(self):
+        run(self.part._apply(run(self.part._announce())))
+
+    def leave(self):
+        run(self.part.leave(self._session))
+
+
+def test_running_workers_follow_a_deploy_and_its_rollback(client, monkeypatch):
+    monkeypatch.setattr(release, "ROUND", 0.2)
+    with working(old()):
+        until(lambda: client.list_queues("default") and state(client) == OLD)
+        with working(new()):
+            until(lambda: state(client) == NEW)
+            old().run(until_empty=True)
+            assert state(client) == NEW
+        until(lambda: state(client) == OLD)
+    assert [item.key for item in client.list_items(REGISTER) if item.key.startswith("worker/")] == []
+
+
+def test_a_release_holds_until_its_last_worker_is_gone(client):
+    Worker(old()).leave()
+    first, second = Worker(new()), Worker(new())
+    back = Worker(old())
+    first.leave()
+    back.round()
+    assert state(client) == NEW
+    second.leave()
+    back.round()
+    assert state(client) == OLD
+    Worker(new())
+    assert state(client) == NEW
+
+
+def test_killed_workers_count_as_gone_but_an_outage_kills_none(client, monkeypatch):
+    back = Worker(old())
+    Worker(new())
+    monkeypatch.setattr(release, "SILENCE", timedelta(0))
+    # However long both were silent, the newer one has spoken since this one's last round.
+    back.round()
+    assert state(client) == NEW
+    back.round()
+    assert state(client) == OLD
+
+
+def test_an_old_worker_that_wins_a_race_is_corrected(client):
+    Worker(old())
+    ahead = Worker(new())
+    # The calls of an old worker that decided to store just before.
+    old().declare()
+    ahead.round()
+    assert state(client) == NEW
+    # After that, rounds change nothing.
+    client.set_queue("default", lease=7, max_attempts=7)
+    ahead.round()
+    assert state(client)[1:3] == (7, 7)
+
+
+def test_what_an_operator_has_set_stays(client):
+    client.set_queue("default", rate=(7, 60), max_bytes=1 << 20)
+    client.set_schedule("default", "by an operator", "0 0 29 2 *")
+    back = Worker(old())
+    Worker(new()).leave()
+    back.round()
+    client.set_queue("default", max_attempts=8)
+    back.round()
+    assert state(client) == (["by an operator", "report"], 8, 30, 0, 420)
+    policy = client.get_queue("default").policy
+    assert (policy.rate, policy.max_bytes) == ((7, 60), 1 << 20)
+
+
+def test_a_rollback_undoes_a_deploy_step_but_no_call_of_declare(client):
+    back = Worker(old())
+    new().declare(prune=True)
+    Worker(new()).leave()
+    script = old()
+    script.tasks["report"].schedule("0 0 29 2 *", name="for a customer")
+    script.declare()
+    back.round()
+    assert state(client) == (["for a customer", "report"], *OLD[1:])
+
+
+def test_other_apps_keep_their_schedules(client):
+    named = ftqueue.App(name="billing")
+    named.task(lambda job: None, name="bill", cron="0 0 29 2 *")
+    namesake = ftqueue.App(queue="other")
+    namesake.task(lambda job: None, name="crawl", cron="0 0 29 2 *")
+    Worker(named).leave()
+    Worker(namesake).leave()
+    shop = old()
+    shop.task(lambda job: None, name="only sent", queue="other")
+    Worker(shop, ["default"])
+    assert state(client)[0] == ["bill", "report", "crawl"]
+
+
+def test_the_register_stays_small_and_quiet(client, monkeypatch):
+    monkeypatch.setattr(release, "_REMEMBERED", 2)
+    monkeypatch.setattr(register, "_DELAY", None)
+    for body in ("[", "[]", '{"release": "x", "queues": [[]]}'):
+        client.send(REGISTER, body, key=f"release/{body}")
+    client.send(REGISTER, '{"queue": "default", "setting": "lease", "value": {}}', key="setting/lease/default")
+    for attempts in range(1, 7):
+        app = new()
+        app.queue("default", max_attempts=attempts)
+        last = Worker(app)
+        last.leave()
+    last.round()
+    keys = [item.key for item in client.list_items(REGISTER)][3:]
+    assert sum(key.startswith("release/") for key in keys) == 3
+    assert counts(client, REGISTER)[:2] == (0, 0)
+
+
+@pytest.mark.ftqueue(replicas=1, secure=True)
+def test_with_few_rights_a_worker_still_declares_and_never_repeats_a_refused_job(cluster, client, caplog):
+    token = (cluster.folder / "certs/admin.token").read_text().strip()[:-8] + "0" * 8
+    with (cluster.folder / "certs/callers.toml").open("a") as callers:
+        digest = hashlib.sha256(token.encode()).hexdigest()
+        rights = 'read = ["*"]\npush = ["default", "ftqueue.*"]\nwork = ["default"]\nmanage = ["default"]'
+        callers.write(f'\n[callers.shop]\ntokens = ["sha256:{digest}"]\n{rights}\n')
+    cluster.kill(0)
+    cluster.start(0)
+    app = old()
+    forbidden = app.task(lambda job: None, name="forbidden", queue="other")
+    app.task(lambda job: job.then(forbidden), name="first").send()
+    with ftqueue.testing.redirect_apps(cluster.client(token=token, token_file=None)):
+        app.run(queues=["default"], until_empty=True)
+    assert state(client) == OLD
+    assert [queue.name for queue in client.list_queues()] == ["default"]
+    assert "a deploy can leave old schedules and settings behind" in caplog.text
+    [item] = client.list_items("default")
+    assert (item.state, item.attempts, "RIGHT_MISSING" in item.last_error) == ("dead", 1, True)
+
+
+def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatch):
+    before, after, done = ftqueue.App(), ftqueue.App(), []
+    before.queue("default", max_attempts=1)
+    before.task(lambda job, to: None, name="mail")
+
+    @before.task
+    async def ship(job, when: timedelta):
+        pass
+
+    after.task(lambda job, to, cc: done.append("mail"), name="mail").send("ada", "bob")
+    after.task(lambda job, when: done.append("ship"), name="ship").send("soon")
+    newer = after.task(lambda job: done.append("newer"), name="newer")
+    newer.send()
+    monkeypatch.setattr(misfit, "_SHORTEST", 60)
+    before.run(until_empty=True)
+    assert [(item.state, item.attempts) for item in client.list_items("default")] == [("delayed", 0)] * 3
+    client.change_items("default", "retry_now", [1, 2, 3])
+    cluster.run(after)
+    assert sorted(done) == ["mail", "newer", "ship"]
+
+    monkeypatch.setattr(misfit, "_PATIENCE", 0)
+    newer.send()
+    before.run(until_empty=True)
+    assert counts(client, "default") == (0, 0, 0, 1)
+
+
+def test_an_app_has_the_same_name_whether_its_module_is_run_or_imported(tmp_path):
+    (tmp_path / "shop.py").write_text("import ftqueue\nprint(ftqueue.App()._declared.app)")
+    program = "import runpy, shop; runpy.run_path('shop.py', run_name='__main__'); runpy._run_module_as_main('shop')"
+    assert python(program, cwd=tmp_path) == "shop\n" * 3

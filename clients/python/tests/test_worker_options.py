@@ -1,0 +1,87 @@
+"""The flags for development and for orchestrators."""
+
+import http.client
+import re
+import socket
+import subprocess
+
+import pytest
+from support import TIMEOUT, running, until
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+APP = """
+import time, pathlib, ftqueue, words
+app = ftqueue.App()
+
+@app.task
+def say(job):
+    print(words.WORD)
+
+@app.task
+def wait(job):
+    print("waiting")
+    while not pathlib.Path("go").exists():
+        time.sleep(0.02)
+    print("done")
+"""
+
+
+@pytest.fixture
+def worker(tmp_path):
+    (tmp_path / "shop.py").write_text(APP)
+    (tmp_path / "words.py").write_text("WORD = 'one'")
+    return lambda *flags: running("-m", "ftqueue", "shop", *flags, cwd=tmp_path, stderr=subprocess.PIPE)
+
+
+def logged(process, pattern):
+    return next(found for line in process.stderr if (found := re.search(pattern, line)))
+
+
+def test_reload_lets_jobs_finish_and_outlives_a_syntax_error(client, worker, tmp_path):
+    client.send("default", "", headers={"task": "wait"})
+    with worker("--reload") as process:
+        assert process.stdout.readline() == "waiting\n"
+        (tmp_path / "words.py").write_text("WORD = ")
+        logged(process, "waiting for 1 jobs")
+        (tmp_path / "go").touch()
+        assert process.stdout.readline() == "done\n"
+        logged(process, "waiting for a file to change")
+        (tmp_path / "words.py").write_text("WORD = 'three'")
+        client.send("default", "", headers={"task": "say"})
+        assert process.stdout.readline() == "three\n"
+        process.terminate()
+        assert process.wait(TIMEOUT) == 0
+
+
+def test_the_health_probe(cluster, client, worker, tmp_path):
+    # A short timeout lets the worker notice the outage soon.
+    (tmp_path / "shop.py").write_text(APP.replace("App()", "App(timeout=1)"))
+    with worker("--health", "127.0.0.1:0") as process:
+        port = int(logged(process, r"health probe at http://127.0.0.1:(\d+)")[1])
+
+        def get(path):
+            connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT)
+            connection.request("GET", path)
+            with connection.getresponse() as response:
+                return response.status, response.read().decode().strip()
+
+        until(lambda: get("/readyz") == (200, "ok"))
+        with socket.create_connection(("127.0.0.1", port)) as garbage:
+            garbage.sendall(b"\xff" * 20_000)
+            assert get("/other")[0] == 404
+        cluster.kill(0)
+        until(lambda: get("/readyz") == (503, "no replica answers"))
+        assert get("/livez") == (200, "ok")
+        cluster.start(0)
+        until(lambda: get("/readyz") == (200, "ok"))
+        client.send("default", "", headers={"task": "wait"})
+        assert process.stdout.readline() == "waiting\n"
+        process.terminate()
+        until(lambda: get("/readyz") == (503, "it is stopping"))
+        (tmp_path / "go").touch()
+        assert process.wait(TIMEOUT) == 0
+
+
+def test_max_backoff_reaches_the_worker(worker):
+    with worker("--max-backoff", "-1") as process:
+        assert process.stderr.read() == "error: max_backoff cannot be negative\n"
