@@ -1,0 +1,75 @@
+"""One trace from a request to its jobs: `ftqueue.add_hook(Tracing())`, in senders and in workers."""
+
+import contextlib
+from collections.abc import Iterator
+
+from opentelemetry import context, propagate, trace
+from opentelemetry.trace import Span, SpanKind, StatusCode
+
+from .. import Hook, Job, Retry, Send
+
+__all__ = ["Tracing"]
+
+
+class Tracing(Hook):
+    """Makes a span for each send, and a child of it for each attempt. No span has a task's arguments.
+
+    The context travels in the item's headers, as the global propagator writes it: by default `traceparent`,
+    `tracestate` and `baggage`.
+
+    Args:
+        tracer_provider: By default the global one, even if that is set later.
+    """
+
+    def __init__(self, *, tracer_provider: trace.TracerProvider | None = None) -> None:
+        self._tracer = trace.get_tracer("ftqueue", tracer_provider=tracer_provider)
+
+    @contextlib.contextmanager
+    def around_send(self, send: Send) -> Iterator[None]:
+        # The conventions say `create` for a message that is sent later.
+        with self._span("create" if send.follow_up else "send", SpanKind.PRODUCER, send.task, send.queue) as span:
+            if len(send.items) != 1:
+                span.set_attribute("messaging.batch.message_count", len(send.items))
+            propagate.inject(send.headers)
+            yield
+            if len(send.ids) == 1 and send.ids[0] is not None:
+                span.set_attribute("messaging.message.id", str(send.ids[0]))
+
+    @contextlib.contextmanager
+    def around_job(self, job: Job) -> Iterator[None]:
+        # On an empty context, so that an item without headers begins a trace and does not join the worker's.
+        token = context.attach(propagate.extract(job.item.headers, context.Context()))
+        try:
+            with self._span("process", SpanKind.CONSUMER, job.task, job.item.queue) as span:
+                span.set_attributes({"messaging.message.id": str(job.id), "ftqueue.attempt": job.attempts})
+                yield
+        finally:
+            context.detach(token)
+
+    @contextlib.contextmanager
+    def _span(self, operation: str, kind: SpanKind, task: str, queue: str) -> Iterator[Span]:
+        attributes = {
+            "messaging.system": "ftqueue",
+            "messaging.operation.name": operation,
+            "messaging.operation.type": operation,
+            "messaging.destination.name": queue,
+            "ftqueue.task": task,
+        }
+        # The library's own recording would count `Retry` as an error, and miss `JobStopped`.
+        with self._tracer.start_as_current_span(
+            f"{operation} {task}",
+            kind=kind,
+            attributes=attributes,
+            record_exception=False,
+            set_status_on_exception=False,
+        ) as span:
+            try:
+                yield span
+            except Retry as retry:
+                span.add_event("retry", {"ftqueue.reason": str(retry)})
+                raise
+            except BaseException as error:
+                span.record_exception(error)
+                span.set_attribute("error.type", type(error).__qualname__)
+                span.set_status(StatusCode.ERROR, str(error))
+                raise
