@@ -1,0 +1,116 @@
+"""One attempt at a Django task, with its context and its signals."""
+
+import inspect
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime
+from typing import Any
+
+from django.conf import settings
+from django.tasks import Task, TaskContext, TaskResult, TaskResultStatus
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.base import TaskError
+from django.tasks.signals import task_finished, task_started
+from django.utils import timezone
+
+from .. import Job, Retry
+from .._tasks.misfit import misfit
+
+
+def function_for(task: Task, backend: BaseTaskBackend) -> Callable[..., object]:
+    """The function of an `ftqueue.Task` that runs this Django task."""
+    sender = type(backend)
+
+    def run(job: Job, args: Any = (), kwargs: Any = None, id: str = "") -> None:
+        result = _started(task, job, id, args, kwargs, backend.alias)
+        task_started.send(sender, task_result=result)
+        try:
+            _succeeded(result, _call(result))
+        except BaseException as error:
+            _failed(result, error)
+            raise
+        finally:
+            # A receiver's error must not make a finished job run again. Django logs it.
+            task_finished.send_robust(sender, task_result=result)
+
+    async def run_async(job: Job, args: Any = (), kwargs: Any = None, id: str = "") -> None:
+        result = _started(task, job, id, args, kwargs, backend.alias)
+        await task_started.asend(sender, task_result=result)
+        try:
+            _succeeded(result, await _call(result))
+        except BaseException as error:
+            _failed(result, error)
+            raise
+        finally:
+            await task_finished.asend_robust(sender, task_result=result)
+
+    return run_async if inspect.iscoroutinefunction(task.func) else run
+
+
+def new_result(task: Task, id: str, args: Sequence[Any], kwargs: Mapping[str, Any], backend: str) -> TaskResult:
+    """Raises TypeError if the arguments are not JSON, or do not fit the function."""
+    context = [None] if task.takes_context else []
+    try:
+        inspect.signature(task.func, follow_wrapped=False).bind(*context, *args, **kwargs)
+    except TypeError as error:
+        raise TypeError(f"wrong arguments for {task.module_path}: {error}") from None
+    return TaskResult(
+        task=task,
+        id=id,
+        status=TaskResultStatus.READY,
+        enqueued_at=None,
+        started_at=None,
+        last_attempted_at=None,
+        finished_at=None,
+        args=args,
+        kwargs=kwargs,
+        backend=backend,
+        errors=[],
+        worker_ids=[],
+    )
+
+
+def update(result: TaskResult, **fields: object) -> None:
+    """A result is frozen. Django's own backends change it in this way too."""
+    for name, value in fields.items():
+        object.__setattr__(result, name, value)
+
+
+def _started(task: Task, job: Job, id: str, args: Any, kwargs: Any, backend: str) -> TaskResult:
+    try:
+        result = new_result(task, id or f"{job.item.queue}-{job.id}", args, kwargs or {}, backend)
+    except TypeError as error:
+        raise misfit(job.item, error) from None
+    now = timezone.now()
+    update(
+        result,
+        status=TaskResultStatus.RUNNING,
+        enqueued_at=_as_in_settings(job.item.push_time),
+        started_at=now,
+        last_attempted_at=now,
+        # Django counts attempts by this list. The cluster keeps only the last worker's name.
+        worker_ids=[""] * (job.attempts - 1) + [job.item.worker],
+    )
+    return result
+
+
+def _call(result: TaskResult) -> Any:
+    context = [TaskContext(task_result=result)] if result.task.takes_context else []
+    return result.task.func(*context, *result.args, **result.kwargs)
+
+
+def _succeeded(result: TaskResult, value: object) -> None:
+    update(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now(), _return_value=value)
+
+
+def _failed(result: TaskResult, error: BaseException) -> None:
+    if isinstance(error, Retry):
+        update(result, status=TaskResultStatus.READY)
+        return
+    path = f"{type(error).__module__}.{type(error).__qualname__}"
+    result.errors.append(TaskError(exception_class_path=path, traceback="".join(traceback.format_exception(error))))
+    update(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
+
+
+def _as_in_settings(time: datetime | None) -> datetime | None:
+    return timezone.make_naive(time, timezone.get_default_timezone()) if time and not settings.USE_TZ else time
