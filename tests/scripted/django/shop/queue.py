@@ -1,0 +1,3 @@
+import ftqueue
+
+app = ftqueue.App()
