@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable
 
 from ..errors import ForkError
+from . import green
 
 # How many seconds a fork waits at most.
 _TIMEOUT = 1.0
@@ -60,6 +61,7 @@ def _before() -> None:
     with _calls.changed:
         _calls.forks += 1
         _calls.changed.wait_for(lambda: _calls.long or not _calls.short, _TIMEOUT)
+    green.before_fork()
 
 
 def _in_parent() -> None:

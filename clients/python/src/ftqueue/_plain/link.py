@@ -1,12 +1,13 @@
 """One connection to one replica."""
 
 from collections.abc import Callable
+from concurrent.futures import Future
 from pathlib import Path
 
 import grpc
 
 from ..errors import Error
-from . import failure, fork
+from . import failure, fork, green
 from .settings import Settings, bearer
 
 # A name can stand for several replicas. Each new link tries them in another order.
@@ -21,6 +22,8 @@ class Link:
     """
 
     def __init__(self, endpoint: str, settings: Settings) -> None:
+        # It must come before the first channel.
+        green.cooperate()
         self.endpoint = endpoint
         self._methods: dict[str, grpc.UnaryUnaryMultiCallable[bytes, bytes]] = {}
         token = Path(settings.token_file).read_text("utf-8-sig") if settings.token_file else settings.token
@@ -54,6 +57,14 @@ class Link:
             self._channel = grpc.insecure_channel(target, options)
 
     def call(self, path: str, request: bytes, timeout: float) -> bytes | Error:
+        if green.cooperate():
+            # So all calls share one real thread, and a greenlet that is killed cancels its call.
+            result: Future[bytes | Error] = Future()
+            cancel = self.start(path, request, timeout, result.set_result)
+            try:
+                return result.result()
+            finally:
+                cancel()
         end_call = fork.begin_call(is_long=path.endswith("/Receive"))
         try:
             return self._method(path)(request, timeout=timeout, metadata=self._metadata)
