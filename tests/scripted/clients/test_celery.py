@@ -3,11 +3,15 @@
 import contextlib
 import json
 import os
+import random
 import signal
+import subprocess
 import sys
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import ftqueue
 import psutil
@@ -15,8 +19,9 @@ import pytest
 from celery import chain
 from cluster import DevCluster
 from ftqueue.celery._broker import Broker, Unreachable
-from kombu import Exchange, Queue
+from kombu import Connection, Exchange, Message, Queue, binding
 from kombu.exceptions import OperationalError
+from kombu.utils.json import loads
 from programs import celery_tasks
 from proxy import Proxies
 from support import Program, Replicas, wait_for
@@ -171,6 +176,117 @@ def test_a_retry_finds_its_way_through_a_topic_exchange(site):
     worker = site.worker("--queues", "feeds")
     site.send("flaky", exchange="topics", routing_key="feed.news")
     wait_for("the retries", lambda: worker.said("try") == ["0", "1", "2"])
+
+
+@pytest.mark.parametrize("protocol", [1, 2])
+def test_a_task_is_routed_by_the_app_that_sends_it_from_any_thread(site, protocol):
+    orders = Exchange("orders", "topic")
+    billing = Queue("billing", orders, routing_key="order.#")
+    audit = Queue("audit", [binding(orders, "#")])
+    site.configure(task_queues=[billing, audit], task_protocol=protocol, task_send_sent_event=True)
+    # This one becomes the current app.
+    other = celery_tasks.make_app(site.broker, task_queues=[Queue("other", orders, routing_key="#")])
+    site.cleanup.enter_context(other)
+
+    def send():
+        site.send("note", "paid", queue="billing", routing_key="order.paid")
+
+    with ThreadPoolExecutor() as threads:
+        threads.submit(send).result()
+    send()
+    site.app.amqp.queues.add(Queue("late", orders, routing_key="*.paid"))
+    send()
+    ready = {queue["name"].partition(".")[2]: queue["ready"] for queue in site.replicas.records("queues", site.name)}
+    assert ready == {"billing": 3, "audit": 3, "late": 1}
+    with pytest.raises(OperationalError, match="no queue of task_queues is bound"):
+        site.send("note", "lost", exchange="unknown", routing_key="any")
+
+
+def test_a_message_that_no_queue_gets_is_logged_once_unless_it_is_an_event(site, caplog):
+    with site.app.connection_for_write() as connection:
+        site.app.events.Dispatcher(connection).send("worker-heartbeat")
+        for _ in range(2):
+            connection.Producer().publish("lost", exchange="orders", routing_key="paid")
+    assert [message.partition("bound to ")[2] for message in caplog.messages] == ["'orders' with the key 'paid'"]
+
+
+def test_a_declaration_counts_unless_kombu_discards_the_count(site, monkeypatch):
+    site.send("note", "one")
+    with site.app.connection_for_read() as connection:
+        channel, counts = connection.default_channel, []
+        assert channel.queue_declare("celery").message_count == 1
+        assert Queue("celery")(channel).queue_declare().message_count == 1
+        Queue("celery", on_declared=lambda _, count, __: counts.append(count))(channel).declare()
+        assert counts == [1]
+        monkeypatch.delattr(Broker, "size")
+        Queue("celery")(channel).declare()
+
+
+def test_kombu_finds_the_transport_without_celery(site):
+    # An editable installation lacks the package's .pth file, so the program loads it.
+    program = f"""
+import site, sys
+site.addsitedir({str(Path(ftqueue.__file__).parents[1])!r})
+assert not {{"kombu", "ftqueue"}} & sys.modules.keys()
+sys.modules["celery"] = None
+from kombu import Connection
+with Connection({site.broker!r}) as connection:
+    connection.SimpleQueue("celery").put("hello")
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
+    assert site.counts() == {"ready": 1}
+
+
+@pytest.mark.parametrize("strategy", ["priority", "sorted"])
+def test_queues_are_emptied_in_the_order_of_the_strategy(site, strategy):
+    # More than one Receive can name.
+    names = list("jihgfedcba")
+    filled = [name for name in (sorted(names) if strategy == "sorted" else names) if name in "abeij"]
+    got = []
+
+    def take(body, message):
+        got.append(body)
+        message.ack()
+
+    with Connection(site.broker, transport_options={"queue_order_strategy": strategy}) as connection:
+        for name in 3 * filled:
+            connection.Producer().publish(name, routing_key=name)
+        with connection.Consumer(list(map(Queue, names)), callbacks=[take], prefetch_count=1):
+            for _ in 3 * filled:
+                # Less than the wait of a Receive, which an empty earlier queue must not cost.
+                connection.drain_events(timeout=15)
+    assert got == [name for name in filled for _ in range(3)]
+
+
+def test_the_agent_starts_in_a_server_that_embeds_python(site, monkeypatch):
+    monkeypatch.setattr(sys, "executable", "/usr/bin/false")
+    with Connection(site.broker) as connection, connection.SimpleQueue("celery") as queue:
+        queue.put("hello")
+        assert queue.get(timeout=60).payload == "hello"
+
+
+def test_a_worker_prefers_its_first_queue_and_reads_long_tasks(site):
+    # With the first protocol, Celery passes all headers of a task on to its retry.
+    site.configure(broker_transport_options={"queue_order_strategy": "priority"}, task_protocol=1)
+    for queue in 3 * ["a", "b"]:
+        site.send("note", queue, queue=queue)
+    site.send("shorten", "é" * 2**20, queue="a")
+    worker = site.worker("--queues", "b,a", "--prefetch-multiplier", "1")
+    wait_for("the retry", lambda: worker.said("length") == [str(2**20), "3"])
+    assert worker.said("finished") == list("bbbaaa")
+
+
+def test_only_what_does_not_fit_is_compressed_and_kombu_alone_undoes_it(site):
+    def stored(length):
+        with Connection(site.broker) as connection, ftqueue.Client(site.replicas.endpoints) as client:
+            connection.Producer().publish("x" * length, routing_key="celery", priority=5)
+            return client.receive(site.queue, lease=600)[0].body
+
+    longest = 2**20 - len(stored(0))
+    assert len(stored(longest)) == 2**20
+    # This is all that a worker of an earlier release does with an item.
+    message = loads(stored(longest + 1))
+    assert Message(message["body"], headers=message["headers"]).body == b"x" * (longest + 1)
 
 
 def test_higher_priorities_run_first(site):
@@ -343,8 +459,11 @@ def test_what_cannot_work_is_an_error(site):
         site.app.control.revoke("some-id")
     with pytest.raises(OperationalError, match="no queue of task_queues is bound"):
         site.send("note", "lost", exchange="topics", routing_key="other")
-    with pytest.raises(OperationalError, match="outcome not_executed"):
-        site.send("note", "x" * 2**20)
+    noise = random.randbytes(2**20).hex()
+    with pytest.raises(OperationalError, match=r"task note has 1,\d+,\d+ bytes when compressed, and 2,.*not_executed"):
+        site.send("note", noise)
+    with pytest.raises(OperationalError, match=r"task note has 1,\d+,\d+ bytes, but the limit is 1,048,576"):
+        site.send("note", noise, compression="zlib")
 
     for misspelt in ("tls_ca_file", "tsl_ca", "TLS-CA", "tokenfile"):
         with pytest.raises(ValueError, match=f"has no '{misspelt}'"):

@@ -30,6 +30,12 @@ def make_app(broker, **settings):
         say("sum", a + b)
         return a + b
 
+    @app.task(name="shorten", bind=True, shared=False)
+    def shorten(self, text):
+        say("length", len(text))
+        if not self.request.retries:
+            raise self.retry([text[:3]], countdown=0)
+
     @app.task(name="flaky", bind=True, shared=False)
     def flaky(self):
         say("try", self.request.retries)

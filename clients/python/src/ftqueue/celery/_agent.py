@@ -8,13 +8,11 @@ Two sockets connect the processes. On one, commands go to `Leases` and deliverie
 """
 
 import contextlib
-import json
 import logging
 import os
 import pickle
 import socket
 import subprocess
-import sys
 import threading
 import traceback
 import weakref
@@ -24,20 +22,12 @@ from typing import Any
 
 from kombu.exceptions import OperationalError
 
+from .._plain import child
 from ._broker import Broker, Unreachable
 from ._leases import Cancelled, Delivery, Leases
 from ._options import Options
 
 log = logging.getLogger("ftqueue")
-# It must outlast the signals that begin a worker's warm shutdown, also if they go to the whole process group.
-_PROGRAM = """
-import json, signal, sys
-for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
-    signal.signal(number, signal.SIG_IGN)
-sys.path[:] = json.loads(sys.argv[1])
-from ftqueue.celery._agent import main
-main(*map(int, sys.argv[2:]))
-"""
 _sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
 
 
@@ -56,10 +46,7 @@ class Agent:
             ours.setblocking(True)
             _sockets.add(ours)
         with stream, calls:
-            theirs = [stream.fileno(), calls.fileno()]
-            path = json.dumps([entry for entry in sys.path if isinstance(entry, str)])
-            command = [sys.executable, "-P", "-c", _PROGRAM, path, *map(str, theirs)]
-            self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, pass_fds=theirs)
+            self._process = child.start(__name__, stream.fileno(), calls.fileno(), stdin=subprocess.DEVNULL)
         self.command("start", options, f"{socket.gethostname()[:80]}:{self._parent}")
 
     @property
@@ -143,7 +130,7 @@ def main(stream_fd: int, calls_fd: int) -> None:
 
     # A consumer that is busy reads nothing, and renewals must not wait for it.
     warnings = ThreadPoolExecutor(1)
-    leases = Leases(broker, worker, write, lambda message: warnings.submit(write, [message]))
+    leases = Leases(broker, worker, options.queue_order, write, lambda message: warnings.submit(write, [message]))
     try:
         while (command := _read(stream))[0] != "close":
             getattr(leases, command[0])(*command[1])

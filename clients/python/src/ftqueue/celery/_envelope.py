@@ -1,11 +1,14 @@
 """A message of kombu as an item.
 
 The whole message is the item's body, as JSON, because Celery's headers can exceed the limits of an item's headers.
+A message that is too long for an item is compressed in kombu's own way, so that workers of every release can read it.
 """
 
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from kombu.compression import compress
+from kombu.exceptions import OperationalError
 from kombu.message import Message
 from kombu.utils import json
 
@@ -13,11 +16,22 @@ from ..values import NewItem
 
 # A day less than the replicas accept, in case clocks differ. A worker holds the task for the rest.
 _LONGEST_DELAY = timedelta(days=365)
+_MAX_BODY = 2**20
 
 
-def pack(message: dict[str, Any]) -> NewItem:
-    # Headers first, so that `ftqueue peek` shows the task's name.
-    body = json.dumps({"headers": message["headers"]} | message, separators=(",", ":"))
+def pack(message: dict[str, Any], what: str) -> NewItem:
+    """Raises `OperationalError` if the message is too long. `what` names it there."""
+    body = whole = _dump(message)
+    # Only then, so that operators can read and search all other tasks.
+    if len(body) > _MAX_BODY and not message["headers"].get("compression"):
+        data, method = compress(message["body"], "zlib")
+        body = _dump(message | {"headers": message["headers"] | {"compression": method}, "body": data, "shrunk": True})
+    if len(body) > _MAX_BODY:
+        sizes = f"{len(body):,} bytes" + ("" if body is whole else f" when compressed, and {len(whole):,} before")
+        raise OperationalError(
+            f"{what} has {sizes}, but the limit is {_MAX_BODY:,}: "
+            "store large data elsewhere, and pass a reference to it (outcome not_executed)"
+        )
     priority = min(max(int(message["properties"].get("priority") or 0), 0), 9)
     eta = message["headers"].get("eta")
     return NewItem(body, priority=priority, due_time=_due_time(eta) if eta else None)
@@ -28,7 +42,7 @@ def unpack(body: bytes, lease: int, attempts: int, channel: object) -> Any:
     try:
         message = json.loads(body)
         properties = message["properties"]
-        return Message(
+        opened = Message(
             body=message["body"],
             channel=channel,
             delivery_tag=lease,
@@ -39,8 +53,17 @@ def unpack(body: bytes, lease: int, attempts: int, channel: object) -> Any:
             delivery_info=properties["delivery_info"] | {"redelivered": attempts > 1},
             postencode="utf-8",
         )
+        if message.get("shrunk"):
+            # The sender did not set this header. A receiver could pass it on with a body that is not compressed.
+            del opened.headers["compression"]
+        return opened
     except Exception as error:
         raise ValueError(f"not a message of Celery: {error!r:.200}") from error
+
+
+def _dump(message: dict[str, Any]) -> str:
+    """The result is ASCII, so its length is its size. Headers come first, so that `ftqueue peek` shows the task."""
+    return str(json.dumps({"headers": message["headers"]} | message, separators=(",", ":")))
 
 
 def _due_time(eta: object) -> datetime | None:

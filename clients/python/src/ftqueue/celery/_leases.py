@@ -49,6 +49,8 @@ class Leases:
 
     Args:
         worker: The name that operators see.
+        order: Which queue comes first. With `priority` the one that was subscribed to first, with `sorted` the one
+            with the lowest name. Otherwise they take turns.
         deliver: Passes items to the consumer. It can block.
         tell: Passes a warning or a cancellation to the consumer. It must not block.
     """
@@ -57,10 +59,12 @@ class Leases:
         self,
         broker: Broker,
         worker: str,
+        order: str,
         deliver: Callable[[list[Delivery]], None],
         tell: Callable[[str | Cancelled], object],
     ) -> None:
         self._broker, self._worker, self._deliver, self._tell = broker, worker, deliver, tell
+        self._order = order
         self._lock = threading.RLock()
         self._has_capacity = threading.Condition(self._lock)
         self._is_half_free = threading.Condition(self._lock)
@@ -70,6 +74,8 @@ class Leases:
         self._subscriptions: dict[str, int] = {}
         self._with_receiver: set[str] = set()
         self._temporary: set[str] = set()
+        # The queues whose last Receive got nothing, and whose next one has followed at once.
+        self._empty: set[str] = set()
         # By lease: the items that the consumer has, and those of them whose lease is lost or cancelled.
         self._held: dict[int, Item] = {}
         self._lost: set[int] = set()
@@ -96,7 +102,7 @@ class Leases:
         with self._lock:
             self._subscriptions |= subscriptions
             self._temporary |= temporary
-            new = [queue for queue in subscriptions if queue not in self._with_receiver]
+            new = [queue for queue in self._ranking() or subscriptions if queue not in self._with_receiver]
             self._with_receiver.update(new)
         for at in range(0, len(new), _MAX_QUEUES):
             threading.Thread(target=self._receive_from, args=(new[at : at + _MAX_QUEUES],), daemon=True).start()
@@ -139,14 +145,23 @@ class Leases:
     def _receive_from(self, queues: list[str]) -> None:
         while True:
             with self._lock:
-                while self._capacity() < 1:
+                while self._capacity() < 1 or self._must_yield(queues):
+                    self._empty.difference_update(queues)
                     self._has_capacity.wait()
                     self._is_half_free.wait_for(lambda: 2 * self._capacity() >= self._prefetch, _GATHER)
                 self._with_receiver -= set(queues) - self._subscriptions.keys()
-                # A Receive prefers its first queue, so they take turns at being first.
-                queues = [queue for queue in queues[1:] + queues[:1] if queue in self._subscriptions]
+                self._empty &= self._subscriptions.keys()
+                # A Receive prefers its first queue. Without a ranking, they take turns at being first.
+                ranking = self._ranking()
+                queues = [
+                    queue
+                    for queue in ranking or queues[1:] + queues[:1]
+                    if queue in queues and queue in self._subscriptions
+                ]
                 if not queues:
                     return
+                # The receivers of later queues must learn at once that these are empty.
+                is_awaited = len(ranking) > len(queues) and not self._empty.issuperset(queues)
                 capacity = min(self._capacity(), _MAX_ITEMS)
                 acks = [lease for lease, (fate, _) in self._unsent().items() if fate == "done"]
                 self._sending.update(acks)
@@ -157,7 +172,7 @@ class Leases:
                     queues,
                     max_items=capacity,
                     lease=self._broker.lease,
-                    wait=0 if acks else 20,
+                    wait=0 if acks or is_awaited else 20,
                     acks=acks,
                     worker=self._worker,
                 )
@@ -166,12 +181,33 @@ class Leases:
                     self._receives_with_acks -= bool(acks)
                     self._sending.difference_update(acks)
                     self._has_ended.notify()
+                    self._note_empty(queues, True)
                 self._failed(f"cannot receive from {', '.join(queues)}", error)
             else:
                 with self._lock:
                     self._receives_with_acks -= bool(acks)
                     self._forget(acks)
+                    self._note_empty(queues, not items)
                 self._deliver(self._hold(items))
+
+    def _ranking(self) -> list[str]:
+        """The queues from first to last. None if they take turns."""
+        if self._order == "priority":
+            return sorted(self._subscriptions, key=self._subscriptions.__getitem__)
+        return sorted(self._subscriptions) if self._order == "sorted" else []
+
+    def _must_yield(self, queues: list[str]) -> bool:
+        """Whether an earlier queue, of another receiver, may have items."""
+        ranking = self._ranking()
+        first = next((at for at, queue in enumerate(ranking) if queue in queues), 0)
+        return not self._empty.issuperset(ranking[:first])
+
+    def _note_empty(self, queues: list[str], are_empty: bool) -> None:
+        if are_empty:
+            self._empty.update(queues)
+            self._has_capacity.notify_all()
+        else:
+            self._empty.difference_update(queues)
 
     def _hold(self, items: list[Item]) -> list[Delivery]:
         deliveries = []

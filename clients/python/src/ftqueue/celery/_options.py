@@ -12,6 +12,8 @@ from .._plain.settings import ClientOptions, Settings
 _URL = re.compile(r"ftqueue://(?P<endpoints>[^/?#@]*)(?:/(?P<name>[^?#@]*))?")
 _EXAMPLE = "ftqueue://q0:7001,q1:7001,q2:7001"
 _SECURITY_OPTIONS = ("tls_ca", "tls_name", "tls_cert", "tls_key", "token", "token_file")
+# The values of `queue_order_strategy`, as kombu's transport for Redis has them.
+QUEUE_ORDERS = ("round_robin", "priority", "sorted")
 
 
 @dataclass(frozen=True)
@@ -20,11 +22,13 @@ class Options:
     Attributes:
         prefix: What the name of each queue begins with.
         lease: In seconds.
+        queue_order: One of `QUEUE_ORDERS`. Any other counts as the first.
     """
 
     client: Settings
     prefix: str
     lease: float
+    queue_order: str
 
     @classmethod
     def of(cls, urls: list[str], given: dict[str, Any], wants_tls: bool) -> Self:
@@ -59,7 +63,7 @@ class Options:
         if not 1 <= lease <= 12 * 3600:
             raise ValueError("lease must be from 1 s to 12 h")
         name = names.pop()
-        return cls(client, f"{name}." if name else "", lease)
+        return cls(client, f"{name}." if name else "", lease, str(given.get("queue_order_strategy") or QUEUE_ORDERS[0]))
 
     @property
     def key(self) -> tuple[str, str | None]:

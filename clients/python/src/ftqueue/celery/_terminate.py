@@ -24,7 +24,6 @@ signals.worker_ready.connect(_note_consumer)
 
 
 def cancelled(channel: object, item: Cancelled) -> None:
-    log.warning("item %d of queue %r was cancelled", item.id, item.queue)
     for request in list(state.requests.values()):
         if request.message.channel is channel and request.message.delivery_tag == item.lease:
             try:

@@ -1,6 +1,7 @@
 """The transport for kombu. It takes exchanges and bindings from kombu's virtual transport, and moves messages itself."""
 
 import functools
+import importlib.util
 import itertools
 import logging
 import re
@@ -11,21 +12,28 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from amqp.protocol import queue_declare_ok_t
-from celery import current_app
 from kombu.exceptions import OperationalError
 from kombu.transport import virtual
 from kombu.utils.uuid import uuid
 
-from . import _envelope, _terminate
+from . import _envelope
 from ._agent import Agent
 from ._broker import Broker, Fate, Unreachable
+from ._callers import variables_of
 from ._leases import Cancelled
-from ._options import Options
+from ._options import QUEUE_ORDERS, Options
+from ._routing import SentTask, route
+
+# A program can use kombu alone.
+if _HAS_CELERY := importlib.util.find_spec("celery") is not None:
+    from . import _terminate
 
 log = logging.getLogger("ftqueue")
 # By Options.key. All connections of a process share a client, so only one of them has to find out that a replica hangs.
 _brokers: dict[object, Broker] = {}
 _agents: dict[object, Agent] = {}
+# A delivery mode of AMQP.
+_TRANSIENT = 1
 
 
 class _Subscription(NamedTuple):
@@ -49,17 +57,22 @@ class Channel(virtual.Channel):
         self._subscriptions: dict[int, _Subscription] = {}
         self._unannounced: list[int] = []
         self._auto_delete: set[str] = set()
-        self._routed_exchanges: set[str] = set()
+        self._unbound_exchanges: set[str] = set()
         # Leases that are not settled yet: those from the agent, and those of basic_get.
         self._delivered: set[int] = set()
         self._fetched: set[int] = set()
 
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str, **_: Any) -> None:
-        queues = self._route(exchange, routing_key, "task" in message["headers"]) if exchange else [routing_key]
+        task = SentTask.of(message)
+        queues = route(self, exchange, routing_key, task) if exchange else [routing_key]
+        if not queues:
+            self._dropped(message, exchange, routing_key)
+            return
         message["properties"]["delivery_info"].update(exchange=exchange, routing_key=routing_key)
+        item = _envelope.pack(message, f"the task {task.name}" if task else f"the message to {', '.join(queues)}")
         for stored, queue in enumerate(queues):
             try:
-                self._call("push", self._name(queue), _envelope.pack(message))
+                self._call("push", self._name(queue), item)
             except Unreachable as error:
                 if not stored:
                     raise
@@ -68,26 +81,29 @@ class Channel(virtual.Channel):
                     f"the message is stored only in {', '.join(queues[:stored])}: {error}"
                 ) from error
 
-    def _route(self, exchange: str, routing_key: str, is_task: bool) -> list[str]:
-        if is_task and exchange not in self._routed_exchanges:
-            # The replicas keep no bindings, and Celery declares only one queue before it publishes.
-            for queue in list(current_app.amqp.queues.values()):
-                queue(self).declare()
-            self._routed_exchanges.add(exchange)
-        if self.typeof(exchange).type == "fanout":
-            raise OperationalError(f"FTQueue has no fan-out, so remote control and broadcasts do not work: {exchange}")
-        queues = sorted(self._lookup(exchange, routing_key))
-        # Other messages are dropped, as AMQP does it. Celery's events end here.
-        if is_task and not queues:
-            raise OperationalError(f"no queue of task_queues is bound to {exchange!r} with the key {routing_key!r}")
-        return queues
+    def _dropped(self, message: dict[str, Any], exchange: str, routing_key: str) -> None:
+        """AMQP drops such a message too. But here its queue may be bound in another process, so this warns once."""
+        # Celery's events are transient, and all of them end here.
+        if message["properties"].get("delivery_mode") != _TRANSIENT and exchange not in self._unbound_exchanges:
+            self._unbound_exchanges.add(exchange)
+            log.warning(
+                "a message is dropped: this connection has declared no queue that is bound to %r with the key %r",
+                exchange,
+                routing_key,
+            )
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **kwargs: Any) -> Any:
-        """The first push creates a queue. Only a passive declaration calls the replicas, for the count."""
+        """The first push creates a queue, so this calls the replicas only for the count."""
         queue = queue or f"amq.gen-{uuid()}"
         if kwargs.get("auto_delete"):
             self._auto_delete.add(self._name(queue))
-        return queue_declare_ok_t(queue, self._call("size", self._name(queue)) if passive else 0, 0)
+        # `Queue.declare` discards the count. It runs before sends, and in a worker's main process before the agent.
+        declaring = variables_of("kombu.entity", "_create_queue")
+        is_unused = declaring and not declaring["self"].on_declared
+        return queue_declare_ok_t(queue, 0 if is_unused else self._size(queue), 0)
+
+    def _size(self, queue: str) -> Any:
+        return self._call("size", self._name(queue))
 
     def queue_purge(self, queue: str, **_: Any) -> Any:
         return self._call("purge", self._name(queue))
@@ -106,6 +122,8 @@ class Channel(virtual.Channel):
         self, queue: str, no_ack: bool, callback: Callable[[Any], object], consumer_tag: str, **_: Any
     ) -> None:
         if not self.agent:
+            if self._options.queue_order not in QUEUE_ORDERS:
+                log.warning("queues take turns, because queue_order_strategy is none of %s", ", ".join(QUEUE_ORDERS))
             self.agent = Agent(self._options)
             self.agent.command("prefetch", self._prefetch)
             if hub := self.connection.hub:
@@ -140,7 +158,9 @@ class Channel(virtual.Channel):
         assert self.agent
         delivery = self.agent.next()
         if isinstance(delivery, Cancelled):
-            _terminate.cancelled(self, delivery)
+            log.warning("item %d of queue %r was cancelled", delivery.id, delivery.queue)
+            if _HAS_CELERY:
+                _terminate.cancelled(self, delivery)
             return False
         # The agent has given back the items of a cancelled subscription.
         if not delivery or not (subscription := self._subscriptions.get(delivery.subscription)):
