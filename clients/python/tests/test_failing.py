@@ -20,6 +20,8 @@ def test_a_failing_task_holds_up_no_other(client, monkeypatch, queue):
     monkeypatch.setattr(pace, "_FIRST_PAUSE", 600)
     app, failed, mailed = ftqueue.App(), [], threading.Event()
     app.queue(queue, retry_delay=600)
+    receive, receives = ftqueue.AsyncClient.receive, []
+    monkeypatch.setattr(ftqueue.AsyncClient, "receive", lambda *a, **k: receives.append(1) or receive(*a, **k))
     mail = app.task(lambda job: mailed.set(), name="mail")
 
     @app.task(queue=queue)
@@ -31,13 +33,14 @@ def test_a_failing_task_holds_up_no_other(client, monkeypatch, queue):
         until(lambda: len(failed) >= 3)
         mail.send()
         assert mailed.wait(TIMEOUT)
+        assert len(receives) < 200
 
-    webhook.send_many([{}] * 30)
+    webhook.send_many([{}] * 1003)
     work_during(app, scenario, concurrency=1, max_backoff=600)
     assert failed == [1, 2, 3]
-    assert [item.attempts for item in client.list_items(queue)] == [1] * 3 + [0] * 27
+    assert [item.attempts for item in client.list_items(queue, limit=None)] == [1] * 3 + [0] * 1000
     # A queue with only that task is left to other workers.
-    assert counts(client, queue)[0] == (27 if queue == "hooks" else 0)
+    assert counts(client, queue)[0] == (1000 if queue == "hooks" else 0)
 
 
 def test_a_backlog_that_is_given_back_returns_slowly():

@@ -1,12 +1,18 @@
 """The flags for development and for orchestrators."""
 
+import functools
 import http.client
 import re
 import socket
 import subprocess
+import threading
 
 import pytest
 from support import TIMEOUT, running, until
+from test_tasks import work_during
+
+import ftqueue
+from ftqueue._tasks import runner
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 APP = """
@@ -37,6 +43,13 @@ def logged(process, pattern):
     return next(found for line in process.stderr if (found := re.search(pattern, line)))
 
 
+def probe(port, path):
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT)
+    connection.request("GET", path)
+    with connection.getresponse() as response:
+        return response.status, response.read().decode().strip()
+
+
 def test_reload_lets_jobs_finish_and_outlives_a_syntax_error(client, worker, tmp_path):
     client.send("default", "", headers={"task": "wait"})
     with worker("--reload") as process:
@@ -58,13 +71,7 @@ def test_the_health_probe(cluster, client, worker, tmp_path):
     (tmp_path / "shop.py").write_text(APP.replace("App()", "App(timeout=1)"))
     with worker("--health", "127.0.0.1:0") as process:
         port = int(logged(process, r"health probe at http://127.0.0.1:(\d+)")[1])
-
-        def get(path):
-            connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT)
-            connection.request("GET", path)
-            with connection.getresponse() as response:
-                return response.status, response.read().decode().strip()
-
+        get = functools.partial(probe, port)
         until(lambda: get("/readyz") == (200, "ok"))
         with socket.create_connection(("127.0.0.1", port)) as garbage:
             garbage.sendall(b"\xff" * 20_000)
@@ -80,6 +87,22 @@ def test_the_health_probe(cluster, client, worker, tmp_path):
         until(lambda: get("/readyz") == (503, "it is stopping"))
         (tmp_path / "go").touch()
         assert process.wait(TIMEOUT) == 0
+
+
+def test_a_worker_whose_jobs_all_hang_is_not_live(cluster, caplog, monkeypatch):
+    monkeypatch.setattr(runner, "GRACE", 0.1)
+    caplog.set_level("INFO", "ftqueue")
+    app, free = ftqueue.App(), threading.Event()
+    app.queue("default", max_attempts=1)
+    app.task(lambda job: free.wait(), name="hang", time_limit=0.5).send()
+
+    def scenario():
+        port = int(until(lambda: re.search(r"http://127.0.0.1:(\d+)", caplog.text))[1])
+        until(lambda: probe(port, "/livez")[0] == 503)
+        free.set()
+        until(lambda: probe(port, "/livez")[0] == 200)
+
+    work_during(app, scenario, concurrency=1, health="127.0.0.1:0")
 
 
 def test_max_backoff_reaches_the_worker(worker):

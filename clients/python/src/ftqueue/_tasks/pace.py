@@ -48,13 +48,13 @@ class Pace:
         """Whether all tasks of the queue are slowed down."""
         return all(map(self._pause, self._of(queue).values()))
 
-    def spread(self, delay: float) -> float:
-        """Lengthens the delay of an item that is given back, if many others are.
+    def spread(self, delay: float, items: int = 1) -> float:
+        """Lengthens the delay of items that are given back, if many others are.
 
         Such items keep their place. If a backlog of them returned at once, the worker would never get past it.
         """
         now = time.monotonic()
-        self._last_return = min(max(self._last_return, now) + _SPACING, now + _LONGEST_DELAY)
+        self._last_return = min(max(self._last_return, now) + items * _SPACING, now + _LONGEST_DELAY)
         return max(delay, self._last_return - now)
 
     def started(self, job: Job) -> None:

@@ -53,15 +53,14 @@ class Runner:
     def __len__(self) -> int:
         return len(self.running) + len(self.stuck)
 
+    def rest(self, item: Item) -> float:
+        """Seconds until the item's task can start a job."""
+        task = self._task_of(item)
+        return self._pace.rest(item.queue, task.name) if task else 0
+
     def start(self, item: Item) -> None:
-        """Starts the item's job, or gives the item back if its task is slowed down."""
         task = self._task_of(item)
         job = Job(item, task=task.name if task else "")
-        if rest := self._pace.rest(item.queue, job.task):
-            # If the worker goes on receiving from this queue, only a delay lets it get past the item.
-            delay = 0 if self._pace.rest_of_queue(item.queue) else self._pace.spread(rest)
-            self._count(asyncio.create_task(self._give_back(job, delay)), self.running)
-            return
         if task:
             self._pace.started(job)
         self._stops[item.lease] = asyncio.get_running_loop().create_future()
@@ -90,12 +89,6 @@ class Runner:
         among.add(task)
         task.add_done_callback(among.discard)
         task.add_done_callback(lambda _: self.changed.set())
-
-    async def _give_back(self, job: Job, delay: float) -> None:
-        try:
-            await self._settler.release(job, "", untried=True, delay=delay)
-        finally:
-            self._keeper.drop([job.item])
 
     async def _run(self, job: Job, task: Task[Any] | None) -> None:
         try:

@@ -13,7 +13,7 @@ from typing import Any, TypedDict
 from .._plain.convert import MAX_ITEMS, seconds
 from .._plain.steps import run_async
 from ..client import AsyncClient
-from ..errors import Error, NotFound
+from ..errors import Error, NotFound, Unavailable
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
 from .declared import Declared
@@ -95,6 +95,8 @@ class Worker:
         self._has_started = False
         # When the Receive in flight began.
         self._asked = 0.0
+        # How many items of the last Receive went back with a delay.
+        self._skipped = 0
 
     def drain(self) -> None:
         """Receives no more items, and ends when the jobs have."""
@@ -186,9 +188,11 @@ class Worker:
                     await self._changed(min(rests.values()) or _POLL)
                 continue
             was_idle = not self._runner.running
-            items = await self._settler.persist(functools.partial(self._receive, queues, free))
+            # A backlog of a slowed task is passed in growing steps.
+            most, self._skipped = min(max(free, 2 * self._skipped), MAX_ITEMS), 0
+            items = await self._settler.persist(functools.partial(self._receive, queues, most))
             if items:
-                await self._start(items)
+                await self._start(items, free)
             elif self._options.get("until_empty"):
                 if was_idle and not any(rests.values()):
                     return
@@ -205,7 +209,7 @@ class Worker:
         if not queues or len(waiting) < len(self._runner.running):
             return False
         if items := await self._settler.persist(lambda: self._receive_from(queues, 1, 0)):
-            await self._start(items)
+            await self._start(items, 1)
         return bool(items)
 
     async def _changed(self, timeout: float) -> None:
@@ -230,21 +234,46 @@ class Worker:
         lease = self._options.get("lease")
         return await self._client.receive(queues, max_items=most, lease=lease, wait=wait, worker=self._name)
 
-    async def _start(self, items: list[Item]) -> None:
+    async def _start(self, items: list[Item], free: int) -> None:
+        """Starts up to `free` jobs, and gives the other items back."""
         self._keeper.hold(items)
+        slowed: list[Item] = []
         try:
             # The answer can be old: this process may have been paused or blocked while it waited.
             if time.monotonic() - self._asked > min(item.time_left for item in items) / 6:
                 lost = await self._settler.persist(lambda: self._client.renew(items))
                 self._keeper.drop(lost)
                 items = [item for item in items if item.lease not in lost]
-            while items and not self._draining.is_set():
-                self._runner.start(items.pop(0))
+            for item in [] if self._draining.is_set() else items.copy():
+                if not self._runner.rest(item):
+                    if free > 0:
+                        free -= 1
+                        self._runner.start(item)
+                        items.remove(item)
+                elif not self._pace.rest_of_queue(item.queue):
+                    # The worker goes on receiving from this queue, so only a delay lets it get past the item.
+                    slowed.append(item)
+                    items.remove(item)
         finally:
-            if items:
-                self._keeper.drop(items)
-                # If this fails, the leases end by themselves.
-                await _complete(self._client.with_timeout(2 * _LAST_CALL).release(items, untried=True))
+            self._skipped = len(slowed)
+            delay = self._pace.spread(min(map(self._runner.rest, slowed), default=0), len(slowed))
+            await _complete(asyncio.gather(self._give_back(items, 0), self._give_back(slowed, delay)))
+
+    async def _give_back(self, items: list[Item], delay: float) -> None:
+        if not items:
+            return
+        try:
+            # A lease that ended instead would cost an attempt. But a worker that is stopping does not wait for long.
+            while True:
+                try:
+                    await self._client.with_timeout(2 * _LAST_CALL).release(items, untried=True, delay=delay)
+                    return
+                except Unavailable:
+                    self._settler.is_cut_off = True
+                    if self._draining.is_set():
+                        return
+        finally:
+            self._keeper.drop(items)
 
     def _job_failed(self, job: Job, error: BaseException) -> None:
         if self._options.get("raise_errors") and self._first_error is None:
