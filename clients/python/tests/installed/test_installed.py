@@ -12,7 +12,7 @@ import ftqueue
 
 def test_the_shop_sends_an_invoice(ftqueue_cluster, capsys):
     shop.invoice.send(order=7, customer="ada@example.com")
-    shop.app.run(until_empty=True)
+    ftqueue_cluster.run(shop.app)
     assert capsys.readouterr().out == "invoice for order 7\nmail to ada@example.com: your invoice 7.pdf\n"
 
 
