@@ -8,16 +8,39 @@ import importlib
 import os
 import sys
 import time
-from typing import Any
+from collections.abc import Callable
 
 import grpc.experimental.gevent
 
 # One for each connection that has a call in flight. They start on demand.
 _MAX_THREADS = 1000
 # How many seconds a fork waits at most.
-_TIMEOUT = 0.25
+_TIMEOUT = 5.0
+
+
+class _Threads:
+    """What gRPC gets in place of the hub's pool. That has only 10 threads, and DNS lookups need them."""
+
+    def __init__(self) -> None:
+        pool = importlib.import_module("gevent.threadpool").ThreadPool
+        self._for_calls, self._for_callbacks = pool(_MAX_THREADS), pool(_MAX_THREADS)
+
+    def apply(self, wait: Callable[..., object], arguments: tuple[object, ...] = ()) -> object:
+        # Only the wait for callbacks has no arguments.
+        return (self._for_calls if arguments else self._for_callbacks).apply(wait, arguments)
+
+    def wake(self) -> None:
+        """Ends the wait for callbacks. It begins again when other greenlets next run, so this lets none run."""
+        for _ in range(len(self._for_callbacks)):
+            sys.modules["grpc._cython.cygrpc"].async_callback_func(lambda: None, ())
+        sleep = sys.modules["gevent.monkey"].get_original("time", "sleep")
+        deadline = time.monotonic() + _TIMEOUT
+        while len(self._for_callbacks) and time.monotonic() < deadline:
+            sleep(0.001)
+
+
 # By process id, because threads do not survive a fork.
-_pools: dict[int, Any] = {}
+_threads: dict[int, _Threads] = {}
 
 
 def is_patched() -> bool:
@@ -30,10 +53,9 @@ def cooperate() -> bool:
     if not is_patched():
         return False
     hub = sys.modules["gevent"].get_hub()
-    if hub.main_hub and os.getpid() not in _pools:
-        pool = _pools[os.getpid()] = importlib.import_module("gevent.threadpool").ThreadPool(_MAX_THREADS)
-        # gRPC keeps the pool that the hub has at this moment. The hub's own has 10 threads, and DNS lookups need it.
-        own, hub.threadpool = hub.threadpool, pool
+    if hub.main_hub and os.getpid() not in _threads:
+        # gRPC keeps the pool that the hub has at this moment.
+        own, hub.threadpool = hub.threadpool, _threads.setdefault(os.getpid(), _Threads())
         try:
             grpc.experimental.gevent.init_gevent()
         finally:
@@ -42,11 +64,6 @@ def cooperate() -> bool:
 
 
 def before_fork() -> None:
-    """Wakes the thread on which gRPC waits for callbacks. If it waits during a fork, the child hangs at its exit."""
-    if busy := len(pool := _pools.get(os.getpid(), ())):
-        sys.modules["grpc._cython.cygrpc"].async_callback_func(lambda: None, ())
-        # No greenlet may run now, because one of them would make the thread wait again.
-        sleep = sys.modules["gevent.monkey"].get_original("time", "sleep")
-        deadline = time.monotonic() + _TIMEOUT
-        while len(pool) >= busy and time.monotonic() < deadline:
-            sleep(0.001)
+    """If gRPC waits for callbacks during a fork, the child hangs at its exit."""
+    if threads := _threads.get(os.getpid()):
+        threads.wake()
