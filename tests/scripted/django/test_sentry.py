@@ -94,6 +94,7 @@ if django.VERSION >= (6,):
         fail_async.enqueue()
         work()
         assert sorted(event["transaction"] for event in events) == ["test_sentry.fail", "test_sentry.fail_async"]
+        assert [event["exception"]["values"][-1]["type"] for event in events] == ["KeyError"] * 2
 
 
 @pytest.mark.parametrize("concurrency", [1, 4])

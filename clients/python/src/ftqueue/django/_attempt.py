@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
+from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.tasks import Task, TaskContext, TaskResult, TaskResultStatus
 from django.tasks.backends.base import BaseTaskBackend
@@ -42,7 +43,8 @@ def function_for(task: Task, backend: BaseTaskBackend) -> Callable[..., object]:
             _failed(result, error)
             raise
         finally:
-            await task_finished.asend_robust(sender, task_result=result)
+            # Receivers read `sys.exc_info`, which `asend_robust` can lose.
+            await sync_to_async(task_finished.send_robust)(sender, task_result=result)
 
     return run_async if inspect.iscoroutinefunction(task.func) else run
 
