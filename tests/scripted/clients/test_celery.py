@@ -19,6 +19,7 @@ import pytest
 from celery import chain
 from cluster import DevCluster
 from ftqueue.celery._broker import Broker, Unreachable
+from ftqueue.celery._envelope import unpack
 from kombu import Connection, Exchange, Message, Queue, binding
 from kombu.exceptions import OperationalError
 from kombu.utils.json import loads
@@ -266,8 +267,7 @@ def test_the_agent_starts_in_a_server_that_embeds_python(site, monkeypatch):
 
 
 def test_a_worker_prefers_its_first_queue_and_reads_long_tasks(site):
-    # With the first protocol, Celery passes all headers of a task on to its retry.
-    site.configure(broker_transport_options={"queue_order_strategy": "priority"}, task_protocol=1)
+    site.configure(broker_transport_options={"queue_order_strategy": "priority"})
     for queue in 3 * ["a", "b"]:
         site.send("note", queue, queue=queue)
     site.send("shorten", "é" * 2**20, queue="a")
@@ -285,8 +285,10 @@ def test_only_what_does_not_fit_is_compressed_and_kombu_alone_undoes_it(site):
     longest = 2**20 - len(stored(0))
     assert len(stored(longest)) == 2**20
     # This is all that a worker of an earlier release does with an item.
-    message = loads(stored(longest + 1))
+    message = loads(body := stored(longest + 1))
     assert Message(message["body"], headers=message["headers"]).body == b"x" * (longest + 1)
+    # A receiver that passes the headers on must not call its own body compressed.
+    assert unpack(body, 1, 1, None).headers == {}
 
 
 def test_higher_priorities_run_first(site):
