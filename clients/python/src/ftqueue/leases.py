@@ -6,26 +6,17 @@ import json
 import logging
 import os
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterable
 from typing import NamedTuple, Self
 
+from ._plain.child import start as start_child
 from ._plain.convert import seconds
 from .client import BaseClient
 from .values import Item, Seconds
 
 log = logging.getLogger("ftqueue")
-# The child finds the same modules as this process, and imports nothing of the program.
-_PROGRAM = """
-import json, signal, sys
-for number in (signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGHUP", signal.SIGTERM)):
-    signal.signal(number, signal.SIG_IGN)
-sys.path[:] = json.loads(sys.argv[1])
-from ftqueue._renewer import main
-main()
-"""
 
 
 class _Held(NamedTuple):
@@ -107,17 +98,14 @@ class LeaseKeeper:
         self.close()
 
     def _spawn(self) -> None:
-        path = json.dumps([entry for entry in sys.path if isinstance(entry, str)])
-        child = subprocess.Popen(
-            [sys.executable, "-P", "-c", _PROGRAM, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE
-        )
+        child = start_child("ftqueue._renewer", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert child.stdout
         before, self._child = self._child, child
         # The token goes through the pipe, because anyone may list a process's arguments.
         self._write({"settings": dataclasses.asdict(self._settings), "parent": os.getpid()})
         self._write_held(self._held.copy())
-        # Start-up code of the installation may print before the ready message.
-        if not any(line.endswith(b'{"ready": true}\n') for line in child.stdout):
+        # Start-up code of the installation may print before the ready message. On Windows, lines end with CR LF.
+        if not any(line.rstrip().endswith(b'{"ready": true}') for line in child.stdout):
             self._child = before
             child.communicate()
             raise RuntimeError(f"the process that renews leases ended at its start, with code {child.returncode}")
