@@ -15,7 +15,7 @@ from uuid import UUID
 import pydantic
 import pytest
 
-from ftqueue._tasks.arguments import Codec
+from ftqueue._tasks.arguments import TYPED, Codec
 
 ID = UUID(int=7)
 NOON = datetime(2030, 1, 2, 12, 0, 0, 5, tzinfo=UTC)
@@ -75,7 +75,8 @@ def codec(hint):
 
 
 def arrives(hint, value):
-    return codec(hint).decode(json.loads(codec(hint).encode({"x": value})))["x"]
+    body, headers = codec(hint).encode({"x": value})
+    return codec(hint).decode(json.loads(body), headers)["x"]
 
 
 @pytest.mark.parametrize(
@@ -95,11 +96,11 @@ def arrives(hint, value):
         (Color, Color.RED, "red"),
         (set[int], {8, 1}, [1, 8]),
         (Sequence[Color], [Color.RED], ["red"]),
-        (tuple[Size, str], (Size.LARGE, "a"), [3, "a"]),
-        (tuple[Size, ...], (Size.LARGE, Size.LARGE), [3, 3]),
+        (tuple[Size, Color], (Size.LARGE, Color.RED), [3, "red"]),
+        (tuple[Color, ...], (Color.RED, Color.RED), ["red", "red"]),
         (dict[UUID, Decimal], {ID: Decimal(1)}, {str(ID): "1"}),
         (Mapping[int, Color], {1: Color.RED}, {"1": "red"}),
-        (dict[Size, int], {Size.LARGE: 1}, {"3": 1}),
+        (dict[Size, Color], {Size.LARGE: Color.RED}, {"3": "red"}),
         (Line | None, Line(Decimal(2), (1, 2)), {"price": "2", "place": [1, 2]}),
         (Line | Discount, Discount(Decimal(2)), {"price": "2", "place": [0, 0], "code": ""}),
         (Tree, Tree(ID, [Tree(ID, [])]), {"id": str(ID), "children": [{"id": str(ID), "children": []}]}),
@@ -111,21 +112,31 @@ def arrives(hint, value):
     ],
 )
 def test_a_value_arrives_as_it_was_sent(hint, value, plain):
-    assert json.loads(codec(hint).encode({"x": value})) == {"x": plain}
+    assert json.loads(codec(hint).encode({"x": value})[0]) == {"x": plain}
     assert (arrives(hint, value), type(arrives(hint, value))) == (value, type(value))
 
 
 @pytest.mark.parametrize("hint", [Any, int, str | None, tuple[int, int], dict[int, str], "Unknown", "a note", [1], 5])
 def test_plain_arguments_keep_their_bytes_and_are_not_checked(hint):
-    body = codec(hint).encode({"x": {1: ("ä\udc80", 1.5, None)}})
+    body, headers = codec(hint).encode({"x": {1: ("ä\udc80", 1.5, None)}})
     assert body == '{"x":{"1":["ä\\udc80",1.5,null]}}'.encode()
-    assert codec(hint).decode(json.loads(body)) == json.loads(body)
+    assert codec(hint).decode(json.loads(body), headers) == json.loads(body)
 
 
-def test_the_json_of_a_value_can_be_sent_in_its_place():
-    assert arrives(UUID, str(ID)) == ID
-    assert arrives(Decimal, 0.1) == Decimal("0.1")
-    assert arrives(Line | None, {"price": 3}) == Line(Decimal(3))
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [(UUID, str(ID)), (UUID, "seven"), (Decimal, 0.1), (Order, {"any": 1}), (set[int], [1, 1]), (Size, Size.LARGE)],
+)
+def test_json_arrives_as_json_whatever_the_annotation_says(hint, value):
+    plain = json.loads(json.dumps(value))
+    assert codec(hint).encode({"x": value})[1] == {}
+    assert (arrives(hint, value), type(arrives(hint, value))) == (plain, type(plain))
+
+
+@pytest.mark.parametrize("header", ["x", '"x"', "{}", "[" * 4000], ids=lambda header: header[:3])
+def test_a_malformed_header_is_named(header):
+    with pytest.raises(ValueError, match=TYPED):
+        codec(UUID).decode({"x": str(ID)}, {TYPED: header})
 
 
 @pytest.mark.parametrize(
@@ -134,7 +145,7 @@ def test_the_json_of_a_value_can_be_sent_in_its_place():
         (Any, ID, "UUID is not JSON"),
         (str, NOON, "datetime is not JSON"),
         (float, float("nan"), "Out of range"),
-        (UUID, "seven", "argument 'x'"),
+        (list[UUID], [ID, "seven"], "argument 'x'"),
         (UUID | None, NOON, "fits no type"),
         (date, NOON, "argument 'x'"),
         (tuple[UUID, UUID], (ID,), "expected 2 values"),
@@ -168,15 +179,16 @@ def test_what_would_not_arrive_is_not_sent(hint, value, message):
 )
 def test_a_body_that_does_not_fit_names_the_argument(hint, plain):
     with pytest.raises(ValueError, match="argument 'x'"):
-        codec(hint).decode({"x": plain})
+        codec(hint).decode({"x": plain}, {TYPED: '["x"]'})
 
 
 def test_each_annotation_counts_by_itself_also_behind_wrappers():
     def task(job: "Unknown", id: "UUID", note: "Unknown", **prices: Decimal): ...  # noqa: F821
 
     for function in (task, functools.cache(task), functools.partial(task)):
-        decoded = Codec(function).decode({"id": str(ID), "note": "1", "tea": "1"})
-        assert decoded == {"id": ID, "note": "1", "tea": Decimal(1)}
+        plain = {"id": str(ID), "note": "1", "tea": "1", "milk": "1"}
+        decoded = Codec(function).decode(plain, {TYPED: '["id", "note", "tea", "absent", []]'})
+        assert decoded == {"id": ID, "note": "1", "tea": Decimal(1), "milk": "1"}
 
 
 def test_pydantic_is_not_imported():

@@ -4,28 +4,28 @@ import asyncio
 import contextlib
 import hashlib
 import threading
-from datetime import timedelta
+from datetime import date, timedelta
 
 import pytest
-from support import TIMEOUT, counts, python, until
+from support import TIMEOUT, counts, until
 
 import ftqueue
 from ftqueue._plain.steps import run
 from ftqueue._tasks import misfit, register, release
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
-REGISTER = "ftqueue.releases.test_deploys"
+REGISTER = "ftqueue.releases.shop"
 
 
 def old():
-    app = ftqueue.App()
+    app = ftqueue.App(name="shop")
     app.queue("default", max_attempts=3, lease=30)
     app.task(lambda job: None, name="report", cron="0 3 29 2 *")
     return app
 
 
 def new():
-    app = ftqueue.App()
+    app = ftqueue.App(name="shop")
     app.queue("default", max_attempts=5, max_items=99, max_per_hour=36_000)
     app.task(lambda job: None, name="daily", cron="0 4 29 2 *")
     app.task(lambda job: None, name="sweep", queue="extra", cron="0 5 29 2 *")
@@ -147,7 +147,7 @@ def test_a_rollback_undoes_a_deploy_step_but_no_call_of_declare(client):
 def test_other_apps_keep_their_schedules(client):
     named = ftqueue.App(name="billing")
     named.task(lambda job: None, name="bill", cron="0 0 29 2 *")
-    namesake = ftqueue.App(queue="other")
+    namesake = ftqueue.App(name="shop", queue="other")
     namesake.task(lambda job: None, name="crawl", cron="0 0 29 2 *")
     Worker(named).leave()
     Worker(namesake).leave()
@@ -205,7 +205,12 @@ def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatc
         pass
 
     after.task(lambda job, to, cc: done.append("mail"), name="mail").send("ada", "bob")
-    after.task(lambda job, when: done.append("ship"), name="ship").send("soon")
+
+    @after.task(name="ship")
+    def ship_on(job, when: date):
+        done.append("ship")
+
+    ship_on.send(date(2030, 1, 2))
     newer = after.task(lambda job: done.append("newer"), name="newer")
     newer.send()
     monkeypatch.setattr(misfit, "_SHORTEST", 60)
@@ -221,7 +226,12 @@ def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatc
     assert counts(client, "default") == (0, 0, 0, 1)
 
 
-def test_an_app_has_the_same_name_whether_its_module_is_run_or_imported(tmp_path):
-    (tmp_path / "shop.py").write_text("import ftqueue\nprint(ftqueue.App()._declared.app)")
-    program = "import runpy, shop; runpy.run_path('shop.py', run_name='__main__'); runpy._run_module_as_main('shop')"
-    assert python(program, cwd=tmp_path) == "shop\n" * 3
+def test_apps_without_a_name_undo_nothing_and_keep_no_notes(client):
+    first, second = ftqueue.App(), ftqueue.App()
+    first.queue("default", max_attempts=3)
+    first.task(lambda job: None, name="bill", cron="0 0 29 2 *")
+    second.task(lambda job: None, name="crawl", cron="0 0 29 2 *")
+    for app in (first, second):
+        app.run(until_empty=True)
+    assert state(client)[:2] == (["bill", "crawl"], 3)
+    assert [queue.name for queue in client.list_queues()] == ["default"]

@@ -1,6 +1,7 @@
 """Tasks that fail: what is slowed down, what is tried again, and what a test sees."""
 
 import asyncio
+import functools
 import threading
 from datetime import UTC, datetime, timedelta
 
@@ -83,6 +84,17 @@ def test_in_a_test_an_exception_is_raised_and_a_retry_is_not(cluster, client):
     client.send("default", "{}", headers={"task": "py"})
     with pytest.raises(Exception, match="no task 'py'"):
         asyncio.run(cluster.work(app))
+
+
+def test_a_type_error_behind_a_decorator_that_adds_an_argument_costs_an_attempt(client):
+    def charge(job, database):
+        raise TypeError("a bug")
+
+    app = ftqueue.App()
+    app.task(functools.wraps(charge)(lambda job: charge(job, "database")), max_attempts=1)
+    client.send("default", "{}")
+    app.run(until_empty=True)
+    assert counts(client, "default") == (0, 0, 0, 1)
 
 
 def test_long_keys_and_groups_are_hashed(cluster, client):

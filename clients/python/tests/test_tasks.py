@@ -54,8 +54,6 @@ def test_arguments_become_json_by_name(app):
 
 
 def test_mistakes_in_a_declaration_raise_at_once(app):
-    def annotated(job_id: int): ...
-
     app.task(lambda job: None, name="taken")
     for function, options in [
         (lambda: None, {}),
@@ -66,26 +64,35 @@ def test_mistakes_in_a_declaration_raise_at_once(app):
         (lambda job, number: None, {"cron": "* * * * *"}),
         (lambda job: None, {"timelimit": 1}),
         (lambda job: None, {"cron": "0 25 * * *"}),
-        (lambda job: None, {"priority": 10}),
-        (lambda job: None, {"queue": "q" * 101}),
         (lambda job: None, {"max_attempts": -1}),
-        (lambda to: print(to), {}),
-        (lambda to, job: None, {}),
-        (annotated, {}),
     ]:
         with pytest.raises((TypeError, ValueError)):
             app.task(function, **options)
     assert list(app.tasks) == ["taken"]
 
 
-def test_the_job_can_have_another_name():
+def test_what_may_be_a_mistake_gets_a_warning_and_runs(cluster, app, caplog):
+    def annotated(job_id: int): ...
+
+    seen = []
+    app.task(annotated).send()
+    app.task(lambda to, job: seen.append(job), name="unusual").send("cook")
+    app.task(lambda job: seen.append("urgent"), name="urgent", priority=10).using(priority=9).send()
+    for word, message in zip(["'job_id'", "'to'", "priority"], caplog.messages, strict=True):
+        assert word in message
+    cluster.run(app)
+    assert sorted(seen) == ["cook", "urgent"]
+
+
+def test_the_job_can_have_another_name(caplog):
     def typed(run: "ftqueue.Job"): ...
 
     for function in (typed, lambda _: None, lambda ctx, to: None, lambda run: run.attempts):
         ftqueue.App().task(function)
+    assert caplog.messages == []
 
 
-def test_arguments_arrive_as_their_annotations_say(cluster, app):
+def test_arguments_arrive_as_they_were_sent(cluster, app):
     seen = []
 
     @dataclasses.dataclass
@@ -100,13 +107,14 @@ def test_arguments_arrive_as_their_annotations_say(cluster, app):
     @app.task
     def first(job, order: uuid.UUID, line: Line):
         job.then(second, order, [line])
+        job.then(second.using(headers=job.item.headers), "7", [])
 
     order, line = uuid.uuid4(), Line(Decimal("0.10"), datetime.now(UTC))
     first.send(order, line)
-    with pytest.raises(TypeError, match="cannot send first: argument 'order'"):
-        first.send("7", line)
-    cluster.run(app)
-    assert seen == [(str(order), order, [line])]
+    with pytest.raises(TypeError, match="cannot send first: argument 'line'"):
+        first.send(order, order)
+    cluster.run(app, concurrency=1)
+    assert seen == [(str(order), order, [line]), ("7", "7", [])]
 
 
 def test_plain_async_and_wrapped_functions_run_in_a_pipeline(app, client):

@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -33,10 +34,13 @@ def test_a_job_that_stops_its_process_keeps_its_lease(client, task):
 
 def test_a_renewer_that_dies_is_replaced(client, tmp_path):
     slow_app.wait_for.send(str(tmp_path / "never"))
-    with worker("--lease", "4", "--concurrency", "1") as process:
+    # The lease leaves a busy machine time to start the new process.
+    with worker("--lease", "30", "--concurrency", "1") as process:
         process.stdout.readline()
         os.kill(renewer_of(process), signal.SIGKILL)
-        assert client.receive("default", wait=6.5) == []
+        end = client.list_items("default")[0].time_left + time.monotonic()
+        until(lambda: time.monotonic() + client.list_items("default")[0].time_left > end + 5)
+        assert [(item.state, item.attempts) for item in client.list_items("default")] == [("leased", 1)]
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=lambda number: number.name)

@@ -22,3 +22,9 @@ def test_it_is_installed_with_its_types_and_the_programs_version(ftqueue_cluster
     assert (folder / "py.typed").exists() and (folder / "_plain" / "pb.pyi").exists()
     shown = subprocess.check_output([ftqueue_cluster.program, "--version"], text=True)
     assert shown.split()[1] == importlib.metadata.version("ftqueue")
+
+
+def test_the_finder_for_kombu_is_installed_and_lets_other_imports_pass():
+    finder = next(each for each in sys.meta_path if getattr(each, "__name__", "") == "FTQueueForKombu")
+    assert finder.find_spec("json", path=None, target=None) is None
+    assert "ftqueue_kombu" not in sys.modules

@@ -1,3 +1,3 @@
 import ftqueue
 
-app = ftqueue.App()
+app = ftqueue.App(name="shop")

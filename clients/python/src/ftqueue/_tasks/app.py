@@ -2,9 +2,7 @@
 
 import asyncio
 import contextlib
-import sys
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any, ClassVar, Concatenate, ParamSpec, Unpack, overload
 
 from .._plain.settings import ClientOptions, Endpoints
@@ -28,7 +26,8 @@ class App:
     Args:
         endpoints: As for `Client`, like the other options.
         queue: The queue of tasks that name none.
-        name: Tells the app's releases from other apps in a deploy. By default the name of the module that makes the app.
+        name: Lets workers undo the schedules and settings that other releases with this name have declared. No other app
+            of the cluster may have it. Without a name, workers only add and overwrite.
 
     Attributes:
         tasks: By name.
@@ -46,7 +45,7 @@ class App:
     ):
         self.default_queue = queue
         self.tasks: dict[str, Task[Any]] = {}
-        self._declared = Declared(name or _module_name(sys._getframe(1).f_globals))
+        self._declared = Declared(name or "")
         self._hooks: list[Hook] = []
         self._clients = _both(Client(endpoints, **options))
 
@@ -99,7 +98,7 @@ class App:
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
         """
-        if prune:
+        if prune and self._declared.app:
             run(remember_all(self.client._session, self._declared))
         run(self._declared.store_all(self.client._session))
         for queue in self._queues() if prune else ():
@@ -138,13 +137,6 @@ def redirect_apps(client: Client) -> Iterator[None]:
         yield
     finally:
         App._redirected = before
-
-
-def _module_name(names: dict[str, Any]) -> str:
-    """The same whether the module is imported or run."""
-    if spec := names.get("__spec__"):
-        return str(spec.name)
-    return Path(names.get("__file__") or "app").stem
 
 
 def _both(client: Client) -> tuple[Client, AsyncClient]:

@@ -11,8 +11,10 @@ A body names no class, so it cannot make a worker import or build anything that 
 | a dataclass, a model of Pydantic 2 | an object |
 | `set`, `frozenset` | an array |
 
-These can be nested in `list`, `tuple`, `dict` and unions. An argument whose annotation has none of them is plain JSON:
-it is neither converted nor checked.
+These can be nested in `list`, `tuple`, `dict` and unions.
+
+An argument that is JSON already is neither converted nor checked, whatever its annotation says: programs that send a
+UUID as text expect text. So a header names the arguments that were converted, and a worker converts only those.
 """
 
 import dataclasses
@@ -30,6 +32,8 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
+# The header with the names of the converted arguments, as a JSON array.
+TYPED = "ftqueue-typed"
 # By class: how to write a value, how to read it, and from which types of JSON. A datetime is also a date.
 _SCALARS: dict[type, tuple[Callable[[Any], object], Callable[[Any], object], tuple[type, ...]]] = {
     UUID: (str, UUID, (str,)),
@@ -51,36 +55,46 @@ class Codec:
     def __init__(self, function: Callable[..., object]) -> None:
         self._function = function
 
-    def encode(self, arguments: Mapping[str, Any]) -> bytes:
-        """The body for these arguments, which are given by name and without the job.
+    def encode(self, arguments: Mapping[str, Any]) -> tuple[bytes, dict[str, str]]:
+        """The body and the headers for these arguments, which are given by name and without the job.
 
         Raises:
             TypeError: An argument is neither JSON nor what its annotation says, or would arrive as something else.
         """
         try:
-            plain = self._convert(arguments, _dump_checked)
-            # A lone surrogate, as in a file name that is not UTF-8, becomes JSON's escape for it.
-            return _json(plain).encode(errors="backslashreplace")
+            try:
+                text, typed = _json(arguments), []
+            except TypeError:
+                typed = sorted(name for name, value in arguments.items() if not _is_json(value))
+                text = _json(self._convert(arguments, typed, _dump_checked))
         except ValueError as error:
             raise TypeError(str(error)) from None
+        # A lone surrogate, as in a file name that is not UTF-8, becomes JSON's escape for it.
+        return text.encode(errors="backslashreplace"), {TYPED: json.dumps(typed)} if typed else {}
 
-    def decode(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
+    def decode(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
         """The keyword arguments for the function, from a parsed body. Missing and unknown names are left to the call.
 
         It runs the constructors and validators of the arguments' classes.
 
         Raises:
-            ValueError: A value does not fit its annotation. The message names the argument.
+            ValueError: The header is malformed, or a value does not fit its annotation. The message names which.
         """
-        return self._convert(arguments, _load)
+        try:
+            typed = _expect(json.loads(headers.get(TYPED, "[]")), list, list)
+        except _MISFITS:
+            raise ValueError(f"the header {TYPED} is not a JSON array") from None
+        return self._convert(arguments, typed, _load)
 
-    def _convert(self, arguments: Mapping[str, Any], convert: Callable[[Any, Any], Any]) -> dict[str, Any]:
-        named, others = self._hints
+    def _convert(
+        self, arguments: Mapping[str, Any], typed: list[str], convert: Callable[[Any, Any], Any]
+    ) -> dict[str, Any]:
         converted = dict(arguments)
-        for name, value in arguments.items():
+        for name in filter(typed.__contains__, arguments):
+            named, others = self._hints
             if (hint := named.get(name, others)) is not Any:
                 try:
-                    converted[name] = convert(value, hint)
+                    converted[name] = convert(arguments[name], hint)
                 except _MISFITS as error:
                     raise ValueError(f"argument {name!r}: {error}") from error
         return converted
@@ -104,6 +118,14 @@ class Codec:
 
 def _json(value: object) -> str:
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+
+
+def _is_json(value: object) -> bool:
+    try:
+        _json(value)
+    except TypeError:
+        return False
+    return True
 
 
 def _dump_checked(value: Any, hint: Any) -> Any:

@@ -5,6 +5,7 @@ import contextlib
 import contextvars
 import inspect
 import json
+import traceback
 from collections.abc import Iterator
 from typing import Any
 
@@ -57,13 +58,17 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[dict[str, Any]]:
     if not isinstance(plain, dict):
         raise Reject("the body is not a JSON object")
     try:
-        arguments = task._codec.decode(plain)
+        arguments = task._codec.decode(plain, job.item.headers)
     except ValueError as error:
         raise misfit(job.item, error) from error.__cause__
     try:
         yield arguments
-    except TypeError:
-        # Only now, because a decorator can take other arguments than the signature shows.
+    except TypeError as raised:
+        # Only now, because a decorator can take other arguments than the signature shows. If the function has begun,
+        # the attempt counts.
+        code = getattr(inspect.unwrap(task.function), "__code__", None)
+        if any(frame.f_code is code for frame, _ in traceback.walk_tb(raised.__traceback__)):
+            raise
         try:
             task._signature.bind(**arguments)
         except TypeError as error:

@@ -20,7 +20,7 @@ _MARK = "declared-in-code"
 
 
 class Declared:
-    """The declarations of the app with the name `app`. `settings` has those of its queues."""
+    """The declarations of the app with the name `app`, which can be empty. `settings` has those of its queues."""
 
     def __init__(self, app: str) -> None:
         self.app = app

@@ -64,13 +64,19 @@ class Release:
             log.log(level, message, self._register.queue, error)
 
     async def keep(self) -> None:
-        """Does further rounds until it is cancelled."""
+        """Does further rounds until it is cancelled. It finishes writing its notes, unless it is cancelled again."""
         reason = ""
         while not self._is_alone:
             await asyncio.sleep(ROUND)
+            announcing = asyncio.create_task(run_async(self._announce()))
             try:
-                await run_async(self._apply(await run_async(self._announce())))
+                await run_async(self._apply(await asyncio.shield(announcing)))
                 reason = ""
+            except asyncio.CancelledError:
+                # A note that arrived after `leave` would count as a running worker.
+                with contextlib.suppress(Error):
+                    await announcing
+                raise
             except Error as error:
                 if error.reason != reason:
                     log.warning("cannot keep schedules and settings up to date: %s; trying again", error)

@@ -1,32 +1,35 @@
 """Which functions can be tasks."""
 
 import inspect
+import logging
 import re
 from collections.abc import Callable
 
 from .job import Job
 
+log = logging.getLogger("ftqueue")
 _NAMES_OF_A_JOB = re.compile(r".*job.*|_.*|j|t|self|task|ctx|context|attempt|unused", re.IGNORECASE)
 _ONLY_OF_A_JOB = {"then", "attempts", "item", "cancelled", "follow_ups"}
 _TYPES_OF_ARGUMENTS = re.compile(r"(str|int|float|bool|bytes|list|dict|tuple|set|UUID|Decimal|date|datetime)\b")
 
 
 def signature_without_job(function: Callable[..., object], name: str) -> inspect.Signature:
-    """Raises `TypeError` if the function cannot be a task."""
+    """Raises `TypeError` if the function cannot be a task. Warns if it seems to lack the job."""
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"the task {name} cannot be a generator")
     parameters = list(inspect.signature(function).parameters.values())
-    if not parameters or not _takes_job(parameters[0], function):
+    if not parameters or parameters[0].kind > inspect.Parameter.POSITIONAL_OR_KEYWORD:
         raise TypeError(f"the first parameter of the task {name} must take the job, as in def {name}(job, ...)")
     if any(each.kind in (each.POSITIONAL_ONLY, each.VAR_POSITIONAL) for each in parameters[1:]):
         raise TypeError(f"arguments travel by name, so the task {name} cannot have *args or positional-only ones")
+    if not _looks_like_job(parameters[0], function):
+        message = "the parameter %r of the task %s gets the job: add `job` before it, or annotate it with ftqueue.Job"
+        log.warning(message, parameters[0].name, name)
     return inspect.Signature(parameters[1:])
 
 
-def _takes_job(first: inspect.Parameter, function: Callable[..., object]) -> bool:
-    """Any name was once allowed, so one sign of a job is enough: the annotation, the name or the use."""
-    if first.kind > first.POSITIONAL_OR_KEYWORD:
-        return False
+def _looks_like_job(first: inspect.Parameter, function: Callable[..., object]) -> bool:
+    """Any name is allowed, so this is a guess. One sign is enough: the annotation, the name or the use."""
     hint = first.annotation
     text = "" if hint is first.empty else getattr(hint, "__name__", str(hint))
     if hint in (Job, object) or re.search(r"Job|\bAny\b", f"{hint}"):

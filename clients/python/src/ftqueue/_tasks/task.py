@@ -3,6 +3,7 @@
 import contextlib
 import copy
 import inspect
+import logging
 import re
 import string
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -12,12 +13,13 @@ from .._plain import convert
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Seconds
 from . import limits
-from .arguments import Codec
+from .arguments import TYPED, Codec
 from .declared import Declared
 from .hooks import Hook, Send, around_send, with_headers
 from .job import Job
 from .signature import signature_without_job
 
+log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 # The header that names an item's task.
 HEADER = "task"
@@ -166,25 +168,28 @@ class Task(Generic[P]):
     def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem:
         try:
             bound = self._signature.bind(*args, **kwargs)
-            body = self._codec.encode(_by_name(bound))
+            body, typed = self._codec.encode(_by_name(bound))
         except (TypeError, ValueError) as error:
             raise TypeError(f"cannot send {self.name}: {error}") from None
         bound.apply_defaults()
         options: dict[str, Any] = {key: text.format_map(_by_name(bound)) for key, text in self._templates.items()}
         options |= self._options
-        options["headers"] = {**options.get("headers", {}), HEADER: self.name}
+        # A job may pass on the headers of its own item.
+        given = {name: value for name, value in options.get("headers", {}).items() if name != TYPED}
+        options["headers"] = {**given, **typed, HEADER: self.name}
         options |= {name: limits.shortened(options[name]) for name in ("key", "group") if options.get(name)}
         return NewItem(body, **options)
 
     def _check_defaults(self) -> None:
-        limits.check_name("queue", self.queue)
+        """Only warns, because `using` can replace each of them."""
         # The key may be a template, or come with `using`.
         options: dict[str, Any] = {**self._options, "key": "any"}
         options["headers"] = {**options.get("headers", {}), HEADER: self.name}
         try:
+            limits.check_name("queue", self.queue)
             limits.check_item(NewItem(b"", **options))
-        except ValueError as error:
-            raise ValueError(f"the task {self.name} could not be sent: {error}") from None
+        except (TypeError, ValueError) as error:
+            log.warning("the task %s cannot be sent with its own options: %s", self.name, error)
 
     def _check_templates(self) -> None:
         parameters = self._signature.parameters

@@ -86,7 +86,9 @@ class Worker:
             raise ValueError("max_backoff cannot be negative")
         self._tasks = tasks
         self._pace = Pace(max_backoff, tasks)
-        self._release = Release(client._session, declared, self._queues) if options.get("declare", True) else None
+        self._declared = declared if options.get("declare", True) else None
+        # Only a name tells an earlier release from another app, whose schedules must stay.
+        self._release = Release(client._session, declared, self._queues) if self._declared and declared.app else None
         self._rounds: asyncio.Task[None] | None = None
         self._keeper = LeaseKeeper(client, self._lost, on_cancelled=self._cancelled)
         self._settler = Settler(client, self._draining, retry_at_once=options.get("retry_at_once", False))
@@ -152,6 +154,8 @@ class Worker:
         if release := self._release:
             await self._settler.persist(lambda: run_async(release.begin()))
             self._rounds = asyncio.create_task(release.keep())
+        elif declared := self._declared:
+            await self._settler.persist(lambda: run_async(declared.store_all(self._client._session)))
         await self._settler.persist(self._check_attempts)
         self._has_started = True
         log.info("worker %s runs up to %d jobs of %s", self._name, self._concurrency, ", ".join(self._queues))
@@ -172,6 +176,8 @@ class Worker:
         """A worker that only finishes its jobs no longer speaks for its release."""
         release, self._release = self._release, None
         if self._rounds:
+            self._rounds.cancel()
+            await asyncio.wait([self._rounds], timeout=_LAST_CALL)
             self._rounds.cancel()
         if release:
             await _complete(run_async(release.leave(self._client.with_timeout(2 * _LAST_CALL)._session)))

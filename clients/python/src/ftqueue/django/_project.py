@@ -1,7 +1,6 @@
 """The project's `App`."""
 
 import functools
-import os
 
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
@@ -29,5 +28,4 @@ def get_app() -> App:
 
 @functools.cache
 def _default_app() -> App:
-    # Named after the project, so that a deploy does not take the schedules of another project for its own.
-    return App(name=os.environ.get("DJANGO_SETTINGS_MODULE", "django").partition(".")[0])
+    return App()
