@@ -28,3 +28,11 @@ def test_the_finder_for_kombu_is_installed_and_lets_other_imports_pass():
     finder = next(each for each in sys.meta_path if getattr(each, "__name__", "") == "FTQueueForKombu")
     assert finder.find_spec("json", path=None, target=None) is None
     assert "ftqueue_kombu" not in sys.modules
+
+
+def test_kombu_learns_the_scheme_outside_the_import_lock(tmp_path):
+    (tmp_path / "kombu").mkdir()
+    (tmp_path / "kombu/transport.py").write_text("import _imp\nassert not _imp.lock_held()\nTRANSPORT_ALIASES = {}")
+    (tmp_path / "kombu/connection.py").write_text("from .transport import TRANSPORT_ALIASES\nprint(*TRANSPORT_ALIASES)")
+    shown = subprocess.check_output([sys.executable, "-c", "import kombu.connection"], cwd=tmp_path, text=True)
+    assert shown == "ftqueue\n"
