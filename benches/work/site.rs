@@ -1,6 +1,5 @@
 //! A cluster under measurement, and the calls that the cases make.
 
-use std::fs;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -70,12 +69,7 @@ impl Site {
 
     /// The processor time that replica 0 has used.
     pub(crate) fn processor_time(&self) -> Duration {
-        let threads = format!("/proc/{}/task", self.cluster.replicas[0].process_id());
-        let nanoseconds = fs::read_dir(threads).unwrap().filter_map(|thread| {
-            let counts = fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
-            counts.split(' ').next()?.parse::<u64>().ok()
-        });
-        Duration::from_nanos(nanoseconds.sum())
+        self.cluster.replicas[0].processor_time()
     }
 }
 

@@ -142,6 +142,16 @@ impl Replica {
         line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() << 10
     }
 
+    /// The processor time that its present threads have used.
+    pub(crate) fn processor_time(&self) -> Duration {
+        let threads = format!("/proc/{}/task", self.process_id());
+        let nanoseconds = fs::read_dir(threads).unwrap().filter_map(|thread| {
+            let counts = fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
+            counts.split(' ').next()?.parse::<u64>().ok()
+        });
+        Duration::from_nanos(nanoseconds.sum())
+    }
+
     /// Sends the process a signal.
     pub(crate) fn signal(&self, signal: Signal) {
         let process = self.process.as_ref().expect("it runs");

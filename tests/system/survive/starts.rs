@@ -1,13 +1,15 @@
 //! Starts: of clusters that were down as a whole and come back in any order, with one missing; and of one that has much to
 //! read.
 
+use std::time::{Duration, Instant};
+
 use bytes::Bytes;
 use ftqueue::testing::proto::QCreateRequest;
 use rustix::process::Signal;
 use tonic_health::pb::health_check_response::ServingStatus;
 
 use super::others;
-use crate::cluster::{Cluster, Replica};
+use crate::cluster::{Cluster, LIMIT, Replica};
 use crate::load::{Load, now};
 use crate::long_log::{LongLog, pushes_and_pops, stop};
 use crate::tool::until;
@@ -58,5 +60,19 @@ async fn one_that_is_told_to_stop_while_it_reads_its_log_stops() {
     assert!(replica.log().contains("stopped before the log was read"), "it was too late");
     // Nothing came of it.
     replica.start();
-    replica.until(ServingStatus::Serving).await;
+    until_long_log_is_read(replica).await;
+}
+
+/// Waits until the replica serves. The limit is on its processor time, because other tests can take most of the machine.
+async fn until_long_log_is_read(replica: &Replica) {
+    let (mut used, mut used_at) = (Duration::ZERO, Instant::now());
+    while replica.health("").await != Some(ServingStatus::Serving) {
+        let so_far = replica.processor_time();
+        if so_far > used {
+            (used, used_at) = (so_far, Instant::now());
+        }
+        assert!(used < LIMIT, "the start takes too much work");
+        assert!(used_at.elapsed() < LIMIT, "the start hangs");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
 }
