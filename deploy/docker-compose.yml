@@ -52,6 +52,7 @@ x-replica: &replica
     FTQUEUE_HTTP: ${FTQUEUE_HTTP-0.0.0.0:7081}
     FTQUEUE_HTTP_HOST: ${FTQUEUE_HTTP_HOST:-replica-0,replica-1,replica-2,replica-3,replica-4}
     # A setting without a value here is passed on if it is set.
+    FTQUEUE_API_THREADS:
     FTQUEUE_CLUSTER_KEY:
     FTQUEUE_DISK_QUOTA:
     FTQUEUE_DURABILITY:

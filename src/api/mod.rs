@@ -66,11 +66,12 @@ const MAX_RESETS: (usize, usize) = (1_024, 1_024);
 const KEEPALIVE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(20));
 
 /// What the edge must know of how the replica was started.
-#[derive(Clone, Copy)]
 pub(crate) struct Settings {
     pub(crate) durability: Durability,
     /// The replica's memory, in bytes.
     pub(crate) memory: u64,
+    /// The runtime of the replication thread. The edge can run on it, or on other threads.
+    pub(crate) replication: tokio::runtime::Handle,
 }
 
 /// Where callers connect.
@@ -101,7 +102,7 @@ pub(crate) async fn serve(
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let capacity = Capacity::of(settings.memory);
-    let health = HealthServer::new(health::Health::new(replica.readiness()));
+    let health = HealthServer::new(health::Health::new(replica.readiness(), settings.replication));
     let gate = security.gate.clone();
     let monitor = monitor::Service::new(monitor, replica.clone(), security.clone(), &capacity);
     let monitor = MonitorServer::new(monitor);

@@ -1,6 +1,7 @@
 //! What the API holds of a running replica.
 
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -115,7 +116,7 @@ pub(super) struct Departures(Arc<AtomicBool>);
 impl Departures {
     /// Whether one has gone since this was last called.
     pub(super) fn take(&self) -> bool {
-        self.0.swap(false, Relaxed)
+        self.0.swap(false, Acquire)
     }
 }
 
@@ -124,7 +125,8 @@ struct Departure<'a>(&'a Departures);
 
 impl Drop for Departure<'_> {
     fn drop(&mut self) {
-        self.0.0.store(true, Relaxed);
+        // The event loop must see the closed answer once it sees this.
+        self.0.0.store(true, Release);
     }
 }
 

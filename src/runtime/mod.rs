@@ -1,8 +1,7 @@
 //! The tokio shell around a replica: socket, clock, event loop.
 //!
-//! All of a replica runs on one thread: the event loop, the ring's socket and the callers' connections are tasks of
-//! one current-thread runtime. So no operation is ever handed from one thread to another: waking another core costs
-//! more than all the work on an operation.
+//! The event loop and the ring's socket are tasks of one current-thread runtime: the **replication thread**. Callers reach it
+//! only through a [`Handle`], so their connections can run on that thread or on others.
 
 mod address;
 mod backups;

@@ -51,8 +51,9 @@ impl Acceptor {
 
 /// Lets one handshake take one step in each round of the runtime.
 ///
-/// The ring shares this thread. A thousand handshakes in a row would keep it silent for so long that the other replicas change
-/// the view. Every step waits, not only the first: the caller decides which step is the costly one, by when it sends its bytes.
+/// Connected callers share these threads, and without a pool the ring does too. A thousand handshakes in a row would keep
+/// them waiting, and the ring silent for so long that the other replicas change the view. Every step waits, not only the
+/// first: the caller decides which step is the costly one, by when it sends its bytes.
 async fn paced<F: Future + Unpin>(turn: &Semaphore, mut handshake: F) -> F::Output {
     loop {
         let mut permit = Some(turn.acquire().await);

@@ -74,8 +74,8 @@ impl Budget {
     }
 }
 
-/// Inflates a body in gzip to at most `limit` bytes. A crafted one can take over 100 ms, and the replica runs on this thread
-/// too. So this yields between steps.
+/// Inflates a body in gzip to at most `limit` bytes. A crafted one can take over 100 ms, and other work shares this
+/// thread. So this yields between steps.
 async fn inflate(mut body: &[u8], limit: usize) -> Result<Vec<u8>, Failure> {
     let wrong = |why: &dyn std::fmt::Display| {
         malformed(&format_args!(

@@ -1,8 +1,10 @@
 //! The gRPC health service (grpc.health.v1): whether the replica can answer calls, and whether its process is alive.
 
 use std::pin::Pin;
+use std::sync::Arc;
 
-use tokio::sync::watch;
+use tokio::runtime::Handle;
+use tokio::sync::{Mutex, watch};
 use tokio_stream::wrappers::WatchStream;
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{Request, Response, Status};
@@ -31,6 +33,9 @@ const LIVENESS: [&str; 6] = [
 /// The health service. tonic-health's own ends the watch of an unknown name, where the protocol keeps it open.
 pub(in crate::api) struct Health {
     readiness: watch::Receiver<Readiness>,
+    replication: Handle,
+    /// Lets one probe at a time wait for the replication thread, so that those of callers who gave up cannot pile up.
+    turn: Arc<Mutex<()>>,
 }
 
 /// What a service name asks about.
@@ -43,9 +48,16 @@ enum Question {
 }
 
 impl Health {
-    /// The service for the replica with this readiness.
-    pub(in crate::api) fn new(readiness: watch::Receiver<Readiness>) -> Self {
-        Self { readiness }
+    /// The service for the replica with this readiness, whose event loop runs on `replication`.
+    pub(in crate::api) fn new(readiness: watch::Receiver<Readiness>, replication: Handle) -> Self {
+        Self { readiness, replication, turn: Arc::default() }
+    }
+
+    /// Waits until the replication thread runs. If it hangs, probes time out, whichever thread serves them.
+    async fn reach_replication(&self) {
+        let turn = Arc::clone(&self.turn).lock_owned().await;
+        // An error means that the process is ending.
+        self.replication.spawn(async move { drop(turn) }).await.ok();
     }
 }
 
@@ -58,9 +70,8 @@ impl Question {
         }
     }
 
-    /// A replica that answers at all is alive: its calls, its ring and this service share one thread. So a replica that
-    /// catches up, lacks a majority, waits for its disk or is stopping is not restarted for that: it would only have to
-    /// start over.
+    /// A replica whose threads run is alive. So a replica that catches up, lacks a majority, waits for its disk or is
+    /// stopping is not restarted for that: it would only have to start over.
     fn answer(self, readiness: &Readiness) -> ServingStatus {
         match (self, readiness) {
             (Self::Liveness, _) | (Self::Readiness, Readiness::Ready) => ServingStatus::Serving,
@@ -76,6 +87,7 @@ impl health_server::Health for Health {
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
+        self.reach_replication().await;
         match Question::named(&request.get_ref().service).answer(&self.readiness.borrow()) {
             ServingStatus::ServiceUnknown => Err(Status::not_found("no service has this name")),
             status => Ok(Response::new(response(status))),
@@ -105,6 +117,8 @@ fn response(status: ServingStatus) -> HealthCheckResponse {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use tonic::Code;
 
     use super::health_server::Health as _;
@@ -119,7 +133,8 @@ mod tests {
     async fn watched(name: &str) -> Vec<ServingStatus> {
         let not_ready = |why: &str| Readiness::NotReady(Reason::Starting, why.to_owned());
         let (readiness, watched) = watch::channel(not_ready("starting"));
-        let mut changes = Health::new(watched).watch(ask(name)).await.unwrap().into_inner();
+        let mut changes =
+            Health::new(watched, Handle::current()).watch(ask(name)).await.unwrap().into_inner();
         let told = tokio::spawn(async move {
             let mut told = Vec::new();
             while let Some(response) = changes.next().await {
@@ -147,11 +162,26 @@ mod tests {
         assert_eq!(watched("another").await, [ServiceUnknown]);
     }
 
+    #[test]
+    fn a_probe_is_answered_only_while_the_replication_thread_runs() {
+        let runtime = || tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let (api, replication) = (runtime().unwrap(), runtime().unwrap());
+        let health = Health::new(watch::channel(Readiness::Ready).1, replication.handle().clone());
+        let probe = || health.check(ask("liveness"));
+        for _ in 0..3 {
+            let limited = async { tokio::time::timeout(Duration::from_millis(20), probe()).await };
+            assert!(api.block_on(limited).is_err());
+        }
+        assert_eq!(replication.metrics().num_alive_tasks(), 1, "probes pile up");
+        let answer = replication.block_on(probe()).unwrap();
+        assert_eq!(answer.into_inner().status(), ServingStatus::Serving);
+    }
+
     #[tokio::test]
     async fn a_replica_that_cannot_answer_calls_is_alive() {
         let (_readiness, watched) =
             watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
-        let health = Health::new(watched);
+        let health = Health::new(watched, Handle::current());
         let status =
             async |name| health.check(ask(name)).await.map(|told| told.into_inner().status());
         assert_eq!(status("liveness").await.unwrap(), ServingStatus::Serving);

@@ -71,7 +71,11 @@ impl Edge {
                 super::Observers { calls, monitor },
                 handle,
                 backups,
-                super::Settings { durability: Durability::Fsync, memory: u64::MAX },
+                super::Settings {
+                    durability: Durability::Fsync,
+                    memory: u64::MAX,
+                    replication: tokio::runtime::Handle::current(),
+                },
                 Default::default(),
                 stop,
             )

@@ -31,8 +31,8 @@ const BEGINNING: usize = 24 + 9;
 ///
 /// Callers cancel calls whose deadlines passed. After this thread stood still, thousands of cancelled calls can arrive at
 /// once. h2 reads all that is there before it hands out the first call. Without this limit it would mistake the caller for
-/// an attacker and close the connection (see [`crate::api::MAX_RESETS`]), and the ring, which shares the thread, would wait
-/// for all of them.
+/// an attacker and close the connection (see [`crate::api::MAX_RESETS`]), and all other work on the thread would wait
+/// for them.
 const TURN: usize = 16 << 10;
 /// What tokio lets a task do in a turn, in its own unit: a read counts as one, however long it is.
 const TURN_BUDGET: usize = 128;

@@ -112,6 +112,14 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_MEMORY", value_name = "SIZE", value_parser = memory::size)]
     pub(super) memory: Option<u64>,
 
+    /// How many threads serve callers, 0 to 64. With 0, the replication thread does [default: by cores and memory]
+    ///
+    /// The default is 0 on up to two cores. On more, it is one less than the cores, but at most 8, and at most one for each
+    /// 256 MiB of --memory.
+    #[arg(long, env = "FTQUEUE_API_THREADS", value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u8).range(0..=64))]
+    pub(super) api_threads: Option<u8>,
+
     /// The space that the data directory may take, such as 20GiB [default: what the file system has free]
     ///
     /// Set it if a limit does not show in `df`, such as a user's quota. The replica then refuses pushes before it reaches

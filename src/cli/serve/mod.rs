@@ -1,6 +1,7 @@
 //! `ftqueue serve`: one replica.
 
 mod advertise;
+mod api_threads;
 mod arguments;
 mod failure;
 mod http;
@@ -16,6 +17,7 @@ mod sockets;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tracing::{info, warn};
@@ -71,16 +73,20 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let cluster = ClusterId::from_name(&arguments.cluster_name);
     let (security, key) = secure(&arguments.security, cluster)?;
 
-    let tokio = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| Failure::Start(format!("no runtime: {error}")))?;
+    let no_runtime = |error| Failure::Start(format!("no runtime: {error}"));
+    let tokio =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(no_runtime)?;
+    let api_threads =
+        arguments.api_threads.map_or_else(|| api_threads::by_default(memory.bytes), usize::from);
+    let pool = api_threads::pool(api_threads).map_err(no_runtime)?;
     let result = tokio.block_on(async {
         let hangups = signal(SignalKind::hangup()).map_err(no_signals)?;
         tokio::spawn(read_at_hangups(hangups, security.files.clone()));
         let sockets = Sockets {
             cluster: arguments.cluster_name.clone(),
             history_step: arguments.http.history_step,
+            runtime: pool.as_ref().unwrap_or(&tokio).handle().clone(),
+            api_threads,
             grpc: bind("gRPC", &arguments.listen).await?,
             http: match &arguments.http.http {
                 Some(address) => Some((bind("HTTP", address).await?, arguments.http.hosts())),
@@ -152,7 +158,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         ended
     });
     // A look-up of a name may still hang; nobody waits for it.
-    tokio.shutdown_background();
+    pool.into_iter().chain([tokio]).for_each(Runtime::shutdown_background);
     result
 }
 

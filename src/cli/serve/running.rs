@@ -41,11 +41,13 @@ pub(super) async fn run_until_told(
         grpc = %sockets.grpc.local(), metrics = sockets.metrics.as_ref().map(|metrics| display(metrics.local())),
         http = http.map(|http| display(http.local())),
         data = %start.directory.display(), memory = ByteSize(memory.bytes).to_string(), memory_from = memory.source,
+        api_threads = sockets.api_threads,
         "replica starting"
     );
     let (stop, stopping) = watch::channel(false);
     let durability = start.durability;
-    let settings = api::Settings { durability, memory: memory.bytes };
+    let replication = tokio::runtime::Handle::current();
+    let settings = api::Settings { durability, memory: memory.bytes, replication };
     let started = tokio::select! {
         started = runtime::start(start, stopping.clone()) => started,
         signal = signals.next() => {
@@ -66,6 +68,8 @@ pub(super) async fn run_until_told(
         sockets.metrics.iter().chain(http).chain([&sockets.grpc]).any(Socket::is_exposed);
     security.exposures().for_each(|warning| warn!("{warning}"));
     tokio::spawn(handle.clone().follow(key));
+    let callers = sockets.runtime;
+    let listen = |socket| listen(socket, &callers);
     let http = sockets
         .http
         .map(|(it, hosts)| listen(it).map(|listener| api::HttpPort { listener, hosts }));
@@ -75,10 +79,10 @@ pub(super) async fn run_until_told(
     let calls = api::CallStats::new();
     let monitor =
         Monitor::new(handle.clone(), calls.slowest.clone(), sockets.cluster, sockets.history_step);
-    tokio::spawn(monitor.clone().run());
+    callers.spawn(monitor.clone().run());
     let observers = api::Observers { calls, monitor };
     if let Some(listener) = metrics {
-        tokio::spawn(metrics::serve(
+        callers.spawn(metrics::serve(
             listener,
             handle.clone(),
             observers.clone(),
@@ -88,7 +92,7 @@ pub(super) async fn run_until_told(
     }
     let api =
         api::serve(ports, observers, handle, backups, settings, security, told_to_stop(stopping));
-    let mut api = tokio::spawn(api);
+    let mut api = callers.spawn(api);
 
     tokio::select! {
         signal = signals.next() => info!(signal, "stopping"),

@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use tokio::net::{TcpListener, TcpSocket};
+use tokio::runtime::Handle;
 
 use super::failure::Failure;
 use crate::runtime::Address;
@@ -16,6 +17,9 @@ pub(super) struct Sockets {
     /// For the monitor: the cluster's name, and the seconds between two values of a history.
     pub(super) cluster: String,
     pub(super) history_step: u32,
+    /// What serves the sockets: a pool of `api_threads` threads, or for 0 the replication thread.
+    pub(super) runtime: Handle,
+    pub(super) api_threads: usize,
     pub(super) grpc: Socket,
     /// With the names by which it is called.
     pub(super) http: Option<(Socket, Vec<String>)>,
@@ -68,7 +72,10 @@ fn cannot_serve(what: &str, address: &Address, error: &io::Error) -> Failure {
     Failure::Start(format!("{what} cannot be served on {address}: {error}"))
 }
 
-/// Starts listening. This can fail if another process has begun to listen on the same address meanwhile.
-pub(super) fn listen(Socket { what, address, bound }: Socket) -> Result<TcpListener, Failure> {
+/// Starts listening, for tasks of `runtime`. This can fail if another process has begun to listen on the same address
+/// meanwhile.
+pub(super) fn listen(socket: Socket, runtime: &Handle) -> Result<TcpListener, Failure> {
+    let Socket { what, address, bound } = socket;
+    let _entered = runtime.enter();
     bound.listen(BACKLOG).map_err(|error| cannot_serve(what, &address, &error))
 }

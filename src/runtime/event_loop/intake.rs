@@ -13,7 +13,7 @@ use crate::runtime::socket::Received;
 use crate::types::{Instant, ReplicaId};
 
 /// How many datagrams are taken in one turn at most. Enough for one turn to answer many, few enough that callers'
-/// connections, which share the thread, get their turn within a fraction of a millisecond.
+/// connections, if they share the thread, get their turn within a fraction of a millisecond.
 const DATAGRAMS_PER_TURN: usize = 256;
 /// How many calls are taken in one turn at most.
 const CALLS_PER_TURN: usize = 1_024;

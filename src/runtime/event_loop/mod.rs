@@ -119,7 +119,7 @@ impl EventLoop {
                 self.begin();
             }
             if more || self.replica.has_work_left() {
-                // The callers' connections share this thread.
+                // The callers' connections can share this thread.
                 tokio::task::yield_now().await;
             }
         }

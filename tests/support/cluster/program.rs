@@ -20,10 +20,11 @@ fn program() -> PathBuf {
     env::var_os("FTQUEUE_BINARY").map_or_else(built, PathBuf::from)
 }
 
-/// Any program, without the settings in the tests' own environment.
+/// Any program, without the settings in the tests' own environment. `FTQ_API_THREADS` gives replicas their `--api-threads`.
 pub(crate) fn bare_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("RUST_BACKTRACE", "1");
+    command.envs(env::var_os("FTQ_API_THREADS").map(|threads| ("FTQUEUE_API_THREADS", threads)));
     command.stdin(Stdio::null()).stdout(Stdio::null());
     command
 }

@@ -1,6 +1,7 @@
 //! `serve --http`: calls as JSON, what is refused, and what the page reads.
 
 mod calls;
+mod floods;
 mod monitor;
 pub(crate) mod port;
 mod refusals;

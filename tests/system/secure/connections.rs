@@ -51,10 +51,16 @@ async fn a_handshake_that_stalls_holds_up_nobody() {
 
 #[tokio::test]
 async fn a_thousand_handshakes_at_once_cost_no_change_of_view() {
+    for api_threads in ["0", "2"] {
+        flood_with_handshakes(api_threads).await;
+    }
+}
+
+async fn flood_with_handshakes(api_threads: &str) {
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
     let site = Site::new();
-    let cluster = site.start(3, &[]).await;
+    let cluster = site.start(3, &[("FTQUEUE_API_THREADS", api_threads)]).await;
     // A client is slower than the replica. So all connect first, and then send one prepared greeting.
     let mut greeting = Vec::new();
     let session = ClientConnection::new(tls(&site).unwrap(), "ftqueue".try_into().unwrap());
