@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -24,7 +24,8 @@ pub(crate) struct RingSocket {
     /// Watched for datagrams only.
     socket: AsyncFd<UdpSocket>,
     local: SocketAddr,
-    buffer: Box<[u8]>,
+    /// What the last read went into. Datagrams share it, and the next read uses it again if they are gone.
+    buffer: Bytes,
     max_datagram: usize,
     /// What is left of the last read: the sender, the length of each datagram, and their bytes.
     unread: (IpAddr, usize, Bytes),
@@ -79,11 +80,10 @@ impl RingSocket {
             reason = "its successor is unsafe; a UdpSocket keeps what that asks for"
         )]
         let socket = AsyncFd::with_interest(socket, Interest::READABLE)?;
-        let buffer = vec![0; LARGEST_DATAGRAM].into_boxed_slice();
         Ok(Self {
             socket,
             local,
-            buffer,
+            buffer: BytesMut::zeroed(LARGEST_DATAGRAM).freeze(),
             max_datagram,
             unread: (local.ip(), 0, Bytes::new()),
             capacity,
@@ -126,12 +126,14 @@ impl RingSocket {
     /// Takes the next datagram out of the kernel.
     pub(crate) fn receive(&mut self) -> Received {
         if self.unread.2.is_empty() {
-            let buffer = &mut self.buffer;
-            match self.socket.try_io(Interest::READABLE, |socket| offload::receive(socket, buffer))
-            {
+            let unshared = std::mem::take(&mut self.buffer).try_into_mut();
+            let mut buffer = unshared.unwrap_or_else(|_| BytesMut::zeroed(LARGEST_DATAGRAM));
+            let read =
+                self.socket.try_io(Interest::READABLE, |it| offload::receive(it, &mut buffer));
+            self.buffer = buffer.freeze();
+            match read {
                 Ok(Read { from, length, each }) => {
-                    self.unread =
-                        (from.to_canonical(), each, Bytes::copy_from_slice(&buffer[..length]));
+                    self.unread = (from.to_canonical(), each, self.buffer.slice(..length));
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     return Received::Nothing;
