@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::leases::Asked;
+use super::pace::Turn;
 use super::{PAUSE, Trouble, Worker};
 use crate::client::{CallError, Commit, Item, Job, Outcome, Release};
 
@@ -17,10 +18,14 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 
 impl Worker {
     /// Acks an item. The same call gives the next one if it is ready, with the beginning of its lease.
-    pub(super) async fn ack_and_receive(&self, item: &Item) -> Option<(Job, Asked)> {
+    pub(super) async fn ack_and_receive(
+        &self,
+        turn: Turn<'_>,
+        item: &Item,
+    ) -> Option<(Job, Asked)> {
         let asked = Asked::now();
         let mut receiving =
-            pin!(self.receive(self.options(1).acks([item.lease]).wait(Duration::ZERO)));
+            pin!(self.receive(turn, self.options(1).acks([item.lease]).wait(Duration::ZERO)));
         let ack = || self.settle(item, None);
         let (received, ack_found_none) = match timeout(ACK_BY_RECEIVE_WITHIN, &mut receiving).await
         {

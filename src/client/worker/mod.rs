@@ -17,7 +17,7 @@ use tokio::time::sleep;
 
 use self::cancellations::Cancellations;
 use self::leases::{Asked, Unkept};
-use self::pace::Pace;
+use self::pace::{Pace, Turn};
 use super::{CallError, Client, Commit, Item, Job, Receive, ReceiveOptions, Received, Release};
 
 /// The most items of one receive.
@@ -31,8 +31,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 ///
 /// Each item is done at least once: acked if its job ends well, given back if it fails or panics. While a job runs, its
 /// lease is renewed. If the lease is lost all the same, since the item was removed or no replica could be reached for long, the
-/// job is dropped. So is a job that is cancelled, within about 2 s. The worker outlives outages of the cluster. It starts no job whose lease has ended, and slows down while its jobs
-/// keep failing: see [`max_backoff`](Self::max_backoff).
+/// job is dropped. So is a job that is cancelled, within about 2 s. The worker outlives outages of the cluster. It starts no job whose lease has ended, and slows down on a queue whose
+/// jobs keep failing: see [`max_backoff`](Self::max_backoff).
 ///
 /// Renewals are tasks on the caller's runtime, so a job must not block its thread: use [`tokio::task::spawn_blocking`].
 ///
@@ -82,7 +82,7 @@ pub enum Trouble<'a> {
     Unrenewed(&'a Item),
     /// The same with [`Worker::stop_unrenewed`]: the job was dropped.
     Abandoned(&'a Item),
-    /// Jobs keep failing. Until one succeeds, the worker pauses this long before each item.
+    /// The jobs of a queue keep failing. Until one succeeds, the worker pauses this long before each item of that queue.
     Slowed(Duration),
     /// A queue has had no capacity for the item's follow-ups for over a second. The worker keeps the lease, and keeps
     /// trying.
@@ -133,8 +133,9 @@ impl Worker {
 
     /// The longest pause after failures: 10 s by default, zero for no pauses.
     ///
-    /// After three different items have failed in a row, the worker pauses for 0.5 s before each item. The pause doubles with
-    /// each further item that fails, and ends when a job succeeds. [`Release::untried`] is neither a failure nor a success.
+    /// After three different items of a queue have failed in a row, the worker pauses for 0.5 s before each item of that queue.
+    /// The pause doubles with each further item that fails, and ends when a job of that queue succeeds. The worker's other
+    /// queues keep their speed. [`Release::untried`] is neither a failure nor a success.
     #[must_use]
     pub fn max_backoff(self, longest: Duration) -> Self {
         Self { max_backoff: longest, ..self }
@@ -222,13 +223,13 @@ impl Worker {
         Running: Future<Output = Result<Commit, Release>> + Send + 'static,
     {
         let mut stop = pin!(stop);
-        let (pace, is_stopping) = (Pace::new(self.max_backoff), Arc::new(AtomicBool::new(false)));
+        let pace = Pace::new(&self.queues, self.max_backoff);
+        let is_stopping = Arc::new(AtomicBool::new(false));
         let (cancellations, mut watching) = (Cancellations::new(&self.client), JoinSet::new());
         watching.spawn(cancellations.clone().watch());
         // Owns `job`, which need not be `Sync`.
         let shared = (pace.clone(), is_stopping.clone(), cancellations);
         let start = move |jobs: &mut JoinSet<_>, (item, since): (Job, Asked)| {
-            shared.0.started();
             let running = job(item.clone());
             jobs.spawn(self.clone().see_through(item.into(), since, running, shared.clone()));
         };
@@ -245,9 +246,9 @@ impl Worker {
             let confirmed = {
                 // A receive is not cancelled when a job ends: an answer in flight would be lost, and its items delayed.
                 let mut filling = pin!(async {
-                    let most = pace.turn(free).await;
+                    let turn = pace.turn().await;
                     let asked = Asked::now();
-                    items = self.next_items(most, &mut was_answered).await?;
+                    items = self.next_items(turn, free, &mut was_answered).await?;
                     self.confirm(&mut items, asked).await
                 });
                 loop {
@@ -285,23 +286,31 @@ impl Worker {
         ReceiveOptions::from(options).worker(&self.name)
     }
 
-    async fn receive(&self, options: ReceiveOptions) -> Result<Received, CallError> {
-        let queues: Vec<_> = self.queues.iter().map(String::as_str).collect();
-        Ok(self.client.receive_jobs(&queues, options).await?.answer)
+    async fn receive(
+        &self,
+        turn: Turn<'_>,
+        options: ReceiveOptions,
+    ) -> Result<Received, CallError> {
+        let queues: Vec<_> = turn.queues.iter().map(String::as_str).collect();
+        let received = self.client.receive_jobs(&queues, options).await?.answer;
+        received.jobs.iter().for_each(|job| turn.pace.received(&job.queue));
+        Ok(received)
     }
 
     /// The next items; none after a failure that may pass.
     async fn next_items(
         &self,
+        turn: Turn<'_>,
         free: usize,
         was_answered: &mut bool,
     ) -> Result<Vec<Job>, CallError> {
-        let mut options = self.options(free);
+        let options = self.options(turn.most(free));
+        let mut options = turn.longest_wait().into_iter().fold(options, ReceiveOptions::wait);
         if !*was_answered {
             // A call that waits for items also tries to connect for that long, and a wrong setting would show late.
             options = options.wait(Duration::ZERO);
         }
-        match self.receive(options).await {
+        match self.receive(turn, options).await {
             Ok(received) => {
                 *was_answered = true;
                 Ok(received.jobs)
@@ -355,9 +364,10 @@ impl Worker {
         };
         let result = match result {
             Ok(follow_ups) if follow_ups.is_empty() => {
-                pace.succeeded();
-                if !is_stopping.load(Ordering::Relaxed) {
-                    return self.ack_and_receive(&item).await;
+                pace.succeeded(&item.queue);
+                let turn = (!is_stopping.load(Ordering::Relaxed)).then(|| pace.turn_now());
+                if let Some(turn) = turn.filter(|turn| !turn.queues.is_empty()) {
+                    return self.ack_and_receive(turn, &item).await;
                 }
                 if self.settle(&item, None).await {
                     self.tell(Trouble::Lost(&item));
@@ -376,7 +386,7 @@ impl Worker {
             Err(release) => Err(release),
         };
         match result {
-            Ok(()) => pace.succeeded(),
+            Ok(()) => pace.succeeded(&item.queue),
             Err(release) => {
                 if !release.is_untried()
                     && let Some(pause) = pace.failed(&item.queue, item.id)

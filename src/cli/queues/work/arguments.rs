@@ -82,7 +82,7 @@ pub(crate) struct WorkArguments {
     #[arg(long, env = "FTQUEUE_STOP_UNRENEWED")]
     pub(super) stop_unrenewed: bool,
 
-    /// The longest pause before the next item, once three items have failed in a row; 0s for no pauses
+    /// The longest pause before a queue's next item, once three of its items have failed in a row; 0s for no pauses
     #[arg(long, env = "FTQUEUE_MAX_BACKOFF", value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub(super) max_backoff: Duration,
 

@@ -167,7 +167,7 @@ fn tell_trouble(trouble: Trouble<'_>, log: &Log) {
             format!("cannot renew the lease of {} in time: stopping its job", which(item))
         }
         Trouble::Slowed(pause) => {
-            format!("jobs keep failing: pausing for {pause:?} before each item until one succeeds")
+            format!("jobs keep failing: pausing for {pause:?} before each item of their queue until one succeeds")
         }
         Trouble::Blocked(item, error) => format!(
             "the output of {} waits for room: {} ({})",

@@ -28,6 +28,22 @@ async fn a_broken_worker_slows_down() {
 }
 
 #[tokio::test]
+async fn a_queue_that_fails_does_not_stall_the_others() {
+    let cluster = with_items(100).await;
+    let script = r#"[ "$FTQUEUE_ITEM_QUEUE" = mail ] && echo "$(cat)""#;
+    let worker = Running::work(&cluster, &["q", "mail"], script);
+    worker.complains("jobs keep failing");
+    // The failing queue comes first, and its items would take a quarter of an hour.
+    for body in ["one", "two", "three"] {
+        ok(&cluster, &["send", "mail", body]);
+        worker.says(body);
+    }
+    // It is still tried while the other queue is idle.
+    worker.complains("jobs keep failing: pausing for 2s");
+    assert_eq!(worker.end(Signal::TERM), Some(0));
+}
+
+#[tokio::test]
 async fn a_worker_ends_when_its_output_is_closed() {
     let cluster = with_items(1).await;
     for (queue, redirection) in [("q", ""), ("q", "2>&1 >/dev/null"), ("idle", "")] {
