@@ -15,8 +15,19 @@ use crate::operation::IntegerOp;
 pub(super) struct Measurements {
     /// Times of the answered calls, in nanoseconds, by operation.
     times: BTreeMap<&'static str, Histogram<u64>>,
-    /// Numbers of the failed ones by reason.
-    errors: BTreeMap<String, u64>,
+    errors: Errors,
+}
+
+/// How many calls failed, by reason.
+#[derive(Serialize, Clone, Default, Debug)]
+pub(super) struct Errors(pub BTreeMap<String, u64>);
+
+impl Errors {
+    pub(super) fn add(&mut self, failure: &Failure) {
+        let known = self.0.len() < MAX_REASONS || self.0.contains_key(&failure.reason);
+        let reason = if known { failure.reason.as_str() } else { "OTHER" };
+        *self.0.entry(reason.to_owned()).or_default() += 1;
+    }
 }
 
 /// The longest time that is told apart from longer ones.
@@ -36,12 +47,7 @@ impl Measurements {
                 .entry(op_name(action))
                 .or_insert_with(histogram)
                 .saturating_record(nanoseconds),
-            Err(failure) => {
-                let has_space = self.errors.len() < MAX_REASONS;
-                let known = has_space || self.errors.contains_key(&failure.reason);
-                let reason = if known { failure.reason.as_str() } else { "OTHER" };
-                *self.errors.entry(reason.to_owned()).or_default() += 1;
-            }
+            Err(failure) => self.errors.add(failure),
         }
     }
 
@@ -64,7 +70,7 @@ impl Measurements {
         Summary {
             all: summary(&all),
             by_operation: self.times.iter().map(|(&op, times)| (op, summary(times))).collect(),
-            errors: self.errors.clone(),
+            errors: self.errors.0.clone(),
             measured_seconds: measured.as_secs_f64(),
         }
     }
@@ -73,7 +79,8 @@ impl Measurements {
 /// How many different reasons are counted one by one; what a replica sends must not fill the memory.
 const MAX_REASONS: usize = 64;
 
-fn histogram() -> Histogram<u64> {
+/// For times in nanoseconds.
+pub(super) fn histogram() -> Histogram<u64> {
     let longest = u64::try_from(LONGEST.as_nanos()).expect("an hour is not that long");
     Histogram::new_with_bounds(1, longest, 3).expect("the bounds are sound")
 }
@@ -104,7 +111,7 @@ pub(super) struct OperationSummary {
     pub latency: Latency,
 }
 
-/// Percentiles of the time from a call to its answer, in microseconds.
+/// Percentiles of a time, in microseconds.
 #[derive(Serialize, Clone, Copy, Debug)]
 pub(super) struct Latency {
     pub p50_us: f64,
@@ -115,7 +122,7 @@ pub(super) struct Latency {
 }
 
 impl Latency {
-    fn of(times: &Histogram<u64>) -> Self {
+    pub(super) fn of(times: &Histogram<u64>) -> Self {
         let microseconds = |nanoseconds: u64| tenths(nanoseconds as f64 / 1_000.0);
         let at = |quantile| microseconds(times.value_at_quantile(quantile));
         Self {
@@ -128,7 +135,7 @@ impl Latency {
     }
 }
 
-fn per_second(operations: u64, time: Duration) -> f64 {
+pub(super) fn per_second(operations: u64, time: Duration) -> f64 {
     if time.is_zero() { 0.0 } else { tenths(operations as f64 / time.as_secs_f64()) }
 }
 

@@ -5,6 +5,7 @@ mod drain;
 mod echo;
 mod history;
 mod interrupt;
+mod jobs;
 mod load;
 mod measure;
 mod mix;
@@ -23,6 +24,7 @@ use clap::Args;
 use self::echo::EchoServers;
 use self::history::History;
 use self::interrupt::Interrupt;
+use self::jobs::JobArguments;
 use self::load::Loaded;
 use self::measure::Summary;
 use self::mix::Mix;
@@ -40,7 +42,7 @@ use crate::client::Failure;
 /// The arguments of `bench`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Each client calls, waits for the answer, and calls again, always at the same replica (a closed loop). If a call fails, its \
+Without --jobs, the load is on queues of integers. Each client calls, waits for the answer, and calls again, always at the same replica (a closed loop). If a call fails, its \
 client pauses for 1 ms, then 2 ms and so on up to 100 ms, and makes its next call. No call is repeated, and none has a request \
 name. The command creates queues for the run and deletes them afterwards. Every pushed item is different. Only calls that \
 end within --duration count, and only answered calls count for the times. Ctrl-C ends the load early.
@@ -52,7 +54,14 @@ If the call failed, it has \"error\":{\"code\",\"reason\",\"outcome\"} instead o
 \"outcome\" is executed, not_executed or unknown, and \"returned_ns\" is null if no answer came. \
 The exit code is 1 if the history is not complete, or if --drain could not empty a queue.
 
+With --jobs, producers push jobs to a new queue, and workers receive and ack them. The report has the finished jobs a second, \
+and the time from push to worker. With --rate, that time begins when the push was due, so stalls count. After the load, also \
+after Ctrl-C, the workers finish what is left, and the queue is deleted. The exit code is 1 if a job whose push was \
+answered was lost or changed, or if that could not be checked.
+
 Examples:
+  ftqueue bench --jobs --size 2kB --batch 10
+  ftqueue bench --jobs --rate 1000 --groups 100 --keys --json
   ftqueue bench
   ftqueue bench --clients 256 --duration 30s --mix push=45,pop=45,size=10
   ftqueue bench --echo --json
@@ -120,6 +129,9 @@ pub(crate) struct BenchArguments {
     /// Write every call to this file as JSON lines; `-` is standard output, and the report then goes to standard error
     #[arg(long, env = "FTQUEUE_HISTORY", value_name = "FILE")]
     history: Option<PathBuf>,
+
+    #[command(flatten)]
+    jobs: JobArguments,
 }
 
 impl BenchArguments {
@@ -151,6 +163,9 @@ impl BenchArguments {
 /// # Errors
 /// When the history cannot be begun or the output not be written.
 pub(crate) async fn run(arguments: BenchArguments) -> io::Result<Exit> {
+    if arguments.jobs.are_wanted() {
+        return jobs::run(&arguments).await;
+    }
     let load = arguments.load();
     let load = Load { endpoints: spread(load.endpoints).await, ..load };
     let mut interrupt = Interrupt::new()?;

@@ -48,7 +48,7 @@ impl Progress {
                 self.bar.set_position(before + milliseconds(passed.min(time)));
                 let per_second = answered() as f64 / passed.as_secs_f64().max(f64::MIN_POSITIVE);
                 if answered() > 0 {
-                    self.bar.set_message(format!("{per_second:.0} operations/s"));
+                    self.bar.set_message(format!("{per_second:.0} a second"));
                 }
             }
         };

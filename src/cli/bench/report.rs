@@ -1,12 +1,13 @@
 //! A load's figures, for people and for machines.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use comfy_table::presets::UTF8_BORDERS_ONLY;
 use comfy_table::{CellAlignment, Table};
 use serde::Serialize;
 
-use super::measure::{OperationSummary, Summary};
+use super::measure::{Latency, OperationSummary, Summary};
 use super::mix::Mix;
 use super::plan::Load;
 
@@ -82,10 +83,10 @@ impl Report<'_> {
             self.summary.measured_seconds,
             if self.interrupted { " (interrupted)" } else { "" }
         )];
-        lines.push(table(self.summary));
+        lines.push(operations(self.summary));
         if let (Some(echo), Some(ratio)) = (self.echo, self.ratio_to_echo) {
             lines.push("the same load on a bare gRPC echo".to_owned());
-            lines.push(table(echo));
+            lines.push(operations(echo));
             lines.push(format!("{ratio:.3} of the echo's operations per second"));
         }
         if let Some(HistoryReport { file, calls, complete: true }) = &self.history {
@@ -95,30 +96,36 @@ impl Report<'_> {
     }
 }
 
-fn table(summary: &Summary) -> String {
+fn operations(summary: &Summary) -> String {
+    let row = |op: &str, figures: &OperationSummary| {
+        let per_second = format!("{:.0}", figures.ops_per_second);
+        (vec![op.to_owned(), figures.operations.to_string(), per_second], figures.latency)
+    };
+    let mut rows = vec![row("all", &summary.all)];
+    if summary.by_operation.len() > 1 {
+        rows.extend(summary.by_operation.iter().map(|(op, figures)| row(op, figures)));
+    }
+    table(&["operation", "calls", "per second"], rows, &summary.errors)
+}
+
+/// A table whose rows have these first columns and then percentiles. The calls that failed follow it.
+pub(super) fn table(
+    columns: &[&str],
+    rows: Vec<(Vec<String>, Latency)>,
+    errors: &BTreeMap<String, u64>,
+) -> String {
     let mut table = Table::new();
     table.load_style(UTF8_BORDERS_ONLY);
-    table.set_header(["operation", "calls", "per second", "p50", "p90", "p99", "p99.9", "max"]);
-    table.add_row(row("all", &summary.all));
-    if summary.by_operation.len() > 1 {
-        summary.by_operation.iter().for_each(|(op, figures)| {
-            table.add_row(row(op, figures));
-        });
+    table.set_header([columns, &["p50", "p90", "p99", "p99.9", "max"]].concat());
+    for (mut cells, Latency { p50_us, p90_us, p99_us, p999_us, max_us }) in rows {
+        let times = [p50_us, p90_us, p99_us, p999_us, max_us];
+        cells.extend(times.map(|microseconds| format!("{:.3} ms", microseconds / 1_000.0)));
+        table.add_row(cells);
     }
     table
         .column_iter_mut()
         .skip(1)
         .for_each(|column| column.set_cell_alignment(CellAlignment::Right));
-    let errors =
-        summary.errors.iter().map(|(reason, count)| format!("\nfailed: {count} calls, {reason}"));
+    let errors = errors.iter().map(|(reason, count)| format!("\nfailed: {count} calls, {reason}"));
     format!("{table}{}", errors.collect::<String>())
-}
-
-fn row(op: &str, figures: &OperationSummary) -> [String; 8] {
-    let latency = figures.latency;
-    let times = [latency.p50_us, latency.p90_us, latency.p99_us, latency.p999_us, latency.max_us];
-    let [p50, p90, p99, p999, max] =
-        times.map(|microseconds| format!("{:.3} ms", microseconds / 1_000.0));
-    let per_second = format!("{:.0}", figures.ops_per_second);
-    [op.to_owned(), figures.operations.to_string(), per_second, p50, p90, p99, p999, max]
 }

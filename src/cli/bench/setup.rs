@@ -95,7 +95,7 @@ impl Setup {
 }
 
 /// A random label. The chance of a collision is about one in 2^64.
-fn random_label() -> Result<i64, Failure> {
+pub(super) fn random_label() -> Result<i64, Failure> {
     let mut bytes = [0; 8];
     let filled = SystemRandom::new().fill(&mut bytes);
     filled.map_err(|_| {

@@ -48,6 +48,11 @@ fn help_is_no_failure_and_nonsense_is() {
         &["cluster", "--replicas", "2"],
         &["cluster", "--base-port", "65500"],
         &["bench", "--mix", "push=0"],
+        &["bench", "--rate", "100"],
+        &["bench", "--rate", "100", "--clients", "3"],
+        &["bench", "--jobs", "--echo"],
+        &["bench", "--jobs", "--size", "7B"],
+        &["bench", "--jobs", "--size", "20kB", "--batch", "100"],
     ] {
         let (exit, out, err) = run(nonsense);
         assert_eq!((exit, out.as_str()), (2, ""), "{nonsense:?}: {err}");

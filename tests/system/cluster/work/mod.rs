@@ -1,5 +1,6 @@
 //! The commands for work queues on real replicas, as scripts and people use them.
 
+mod bench;
 mod client;
 mod failures;
 mod imports;
