@@ -50,8 +50,17 @@ impl Caller {
 impl FtQueue {
     /// A load on a new queue, with clients at all replicas.
     pub(crate) async fn load(cluster: &Cluster<'_>, mix: Mix) -> Result<Load<Self>> {
+        Self::load_at(cluster, mix, NODES).await
+    }
+
+    /// The same with clients at only the first so many replicas.
+    pub(crate) async fn load_at(
+        cluster: &Cluster<'_>,
+        mix: Mix,
+        nodes: usize,
+    ) -> Result<Load<Self>> {
         let count = CONNECTIONS + mix.workers;
-        let queue = Self::at(unique_name(), (0..count).map(|it| cluster.connect(it % NODES)));
+        let queue = Self::at(unique_name(), (0..count).map(|it| cluster.connect(it % nodes)));
         // This opens the connections before the clock runs.
         for connection in 0..count {
             queue.count_jobs(connection).await?;

@@ -27,6 +27,8 @@ pub(crate) enum Outcome {
 #[derive(Clone)]
 struct Job {
     push: Outcome,
+    /// When a worker first got it.
+    arrival: Option<Instant>,
     finished: bool,
 }
 
@@ -54,7 +56,9 @@ impl Ledger {
     /// The numbers of so many new jobs.
     pub(crate) fn issue(&self, count: usize) -> Range<usize> {
         let numbers = self.issued()..self.issued() + count;
-        self.jobs.borrow_mut().resize(numbers.end, Job { push: Outcome::Unknown, finished: false });
+        self.jobs
+            .borrow_mut()
+            .resize(numbers.end, Job { push: Outcome::Unknown, arrival: None, finished: false });
         numbers
     }
 
@@ -76,14 +80,20 @@ impl Ledger {
         }
     }
 
-    /// Checks every byte of a received body, and returns its job.
+    /// Checks every byte of a received body, notes its arrival, and returns its job.
     pub(crate) fn identify(&self, body: &[u8]) -> Result<usize> {
         let (number, rest) = body.split_first_chunk().ok_or("a body is too short")?;
         let job = u64::from_le_bytes(*number) as usize;
         if job >= self.issued() || rest != self.random_part(job) {
             return Err(format!("job {job} has a body that was never pushed").into());
         }
+        self.jobs.borrow_mut()[job].arrival.get_or_insert_with(Instant::now);
         Ok(job)
+    }
+
+    /// When a worker first got a job.
+    pub(crate) fn arrival(&self, job: usize) -> Option<Instant> {
+        self.jobs.borrow()[job].arrival
     }
 
     pub(crate) fn finish(&self, number: usize) -> Result {

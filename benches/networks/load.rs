@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use crate::error::Result;
 use crate::ledger::{Ledger, Outcome};
+use crate::metronome::Metronome;
 use crate::options::{Options, Pushes};
 use crate::wait::wait_for;
 
@@ -109,6 +110,24 @@ impl<Q: Queue> Load<Q> {
                         continue;
                     }
                     let jobs = ledger.issue(mix.batch);
+                    queue.push(&mut producer, jobs.clone(), &ledger).await?;
+                    ledger.pushed(jobs, Outcome::Confirmed);
+                }
+                Ok(())
+            });
+        }
+    }
+
+    /// Starts workers, and producers that push one job at each beat. A job's number is that of its beat.
+    pub(crate) fn start_paced(&mut self, metronome: &Rc<Metronome>) {
+        self.work();
+        for number in 0..self.mix.producers {
+            let (queue, ledger, metronome) =
+                (self.queue.clone(), self.ledger.clone(), metronome.clone());
+            self.producers.spawn_local(async move {
+                let mut producer = queue.producer(number);
+                while metronome.next().await.is_some() {
+                    let jobs = ledger.issue(1);
                     queue.push(&mut producer, jobs.clone(), &ledger).await?;
                     ledger.pushed(jobs, Outcome::Confirmed);
                 }

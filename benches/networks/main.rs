@@ -11,6 +11,9 @@ mod grpc;
 mod isolation;
 mod ledger;
 mod load;
+#[allow(dead_code, reason = "shared with `ftqueue bench`")]
+#[path = "../../src/cli/bench/jobs/metronome.rs"]
+mod metronome;
 mod network;
 mod options;
 mod process;

@@ -12,7 +12,7 @@ use crate::network::Network;
 /// Measure three replicas on emulated networks. Needs root; see benches/README.md
 #[derive(Parser)]
 pub(crate) struct Options {
-    /// What to measure. By default, all but `cell` for which the programs are given
+    /// What to measure. By default, all but `latency` and `cell` for which the programs are given
     scenarios: Vec<Scenario>,
     /// The server to measure
     #[arg(long, env = "FTQ_NEW", default_value = env!("CARGO_BIN_EXE_ftqueue"))]
@@ -35,14 +35,14 @@ pub(crate) struct Options {
     /// How long the load of a round lasts. Each scenario has its own default
     #[arg(long, value_parser = seconds)]
     seconds: Option<Duration>,
-    /// The lengths of bodies, in bytes (table, cell)
+    /// The lengths of bodies, in bytes (table, cell). `latency` takes the first
     #[arg(long, value_delimiter = ',', default_value = "100,2000,20000,200000")]
     #[arg(value_parser = between(8, 1 << 20))]
     pub(crate) sizes: Vec<usize>,
     /// Whether a push has one job or a batch (table, cell)
     #[arg(long, value_delimiter = ',')]
     pushes: Vec<Pushes>,
-    /// The networks (table, cell, beside, copy, rejoin, links, overload)
+    /// The networks (table, latency, cell, beside, copy, rejoin, links, overload)
     #[arg(long, value_delimiter = ',')]
     networks: Vec<Network>,
     /// How many pushes are in flight
@@ -69,6 +69,8 @@ pub(crate) struct Options {
 pub(crate) enum Scenario {
     /// Finished jobs a second, beside RabbitMQ
     Table,
+    /// The time from push to worker at 1,000 jobs a second, beside RabbitMQ, also with a killed node
+    Latency,
     /// Jobs of 20 kB with 1 % loss, against loopback
     Loss,
     /// Small calls, old against new
@@ -101,7 +103,7 @@ impl Options {
     pub(crate) fn scenarios(&self) -> Vec<Scenario> {
         let mut possible = Scenario::value_variants().to_vec();
         possible.retain(|scenario| match scenario {
-            Scenario::Cell => false,
+            Scenario::Latency | Scenario::Cell => false,
             Scenario::Table => self.rabbitmq.is_some(),
             Scenario::Small | Scenario::Pauses | Scenario::Copy | Scenario::Upgrade => {
                 self.old.is_some()

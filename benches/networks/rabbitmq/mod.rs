@@ -31,6 +31,15 @@ pub(crate) struct RabbitMq<'a> {
 
 impl<'a> RabbitMq<'a> {
     pub(crate) async fn start(options: &'a Options, network: Network) -> Result<Self> {
+        Self::start_at(options, network, NODES).await
+    }
+
+    /// The same with clients at only the first so many nodes.
+    pub(crate) async fn start_at(
+        options: &'a Options,
+        network: Network,
+        nodes: usize,
+    ) -> Result<Self> {
         let programs =
             options.rabbitmq.as_ref().ok_or("set FTQ_RABBITMQ: see benches/README.md")?;
         let files = tempfile::tempdir()?;
@@ -51,13 +60,16 @@ impl<'a> RabbitMq<'a> {
         }
         for number in 0..CONNECTIONS + options.workers {
             // A queue's leader is the node at which it was declared: node 0.
-            let node = if options.at_leader { 0 } else { number % NODES };
-            let (host, port) = (network.address(node).to_string(), FIRST_PORT + node as u16);
-            let arguments = OpenConnectionArguments::new(&host, port, "guest", "guest");
-            broker.connections.push(Connection::open(&arguments).await?);
+            let node = if options.at_leader { 0 } else { number % nodes };
+            broker.connections.push(broker.connect(node).await?);
         }
         broker.check_replication(Mix::new(options, 100, Pushes::Single)).await?;
         Ok(broker)
+    }
+
+    async fn connect(&self, node: usize) -> Result<Connection> {
+        let (host, port) = (self.network.address(node).to_string(), FIRST_PORT + node as u16);
+        Ok(Connection::open(&OpenConnectionArguments::new(&host, port, "guest", "guest")).await?)
     }
 
     pub(crate) fn version(&self) -> &str {
@@ -66,14 +78,30 @@ impl<'a> RabbitMq<'a> {
 
     /// A load on a new quorum queue.
     pub(crate) async fn load(&self, mix: Mix) -> Result<Load<QuorumQueue>> {
-        Ok(Load::new(QuorumQueue::declare(&self.connections).await?, mix))
+        Ok(Load::new(QuorumQueue::declare(&self.connections[0], &self.connections).await?, mix))
+    }
+
+    /// The same with this node as the queue's leader.
+    pub(crate) async fn load_led_by(&self, node: usize, mix: Mix) -> Result<Load<QuorumQueue>> {
+        let leader = self.connect(node).await?;
+        let queue = QuorumQueue::declare(&leader, &self.connections).await?;
+        leader.close().await?;
+        let status = self.status(&queue)?;
+        if !status.lines().any(|line| line.contains(&self.name(node)) && line.contains("leader")) {
+            return Err(format!("node {node} does not lead the quorum queue:\n{status}").into());
+        }
+        Ok(Load::new(queue, mix))
+    }
+
+    /// A table with the role of each node.
+    fn status(&self, queue: &QuorumQueue) -> Result<String> {
+        output(self.command(0, "rabbitmq-queues")?.args(["quorum_status", &queue.name]))
     }
 
     /// A node that failed to join would serve alone, and much faster.
     async fn check_replication(&self, mix: Mix) -> Result {
         let mut load = self.load(mix).await?;
-        let mut ask = self.command(0, "rabbitmq-queues")?;
-        let status = output(ask.args(["quorum_status", &load.queue.name]))?;
+        let status = self.status(&load.queue)?;
         if status.matches("follower").count() != NODES - 1 {
             return Err(format!("the quorum queue is not on all nodes:\n{status}").into());
         }

@@ -37,12 +37,15 @@ struct Publisher {
 }
 
 impl QuorumQueue {
-    pub(super) async fn declare(connections: &[Connection]) -> Result<Self> {
+    /// The node of `leader` becomes the queue's leader.
+    pub(super) async fn declare(leader: &Connection, connections: &[Connection]) -> Result<Self> {
         let (name, control) = (unique_name(), connections[0].open_channel(None).await?);
         let mut quorum = FieldTable::new();
         quorum.insert("x-queue-type".try_into()?, "quorum".into());
         let declare = QueueDeclareArguments::durable_client_named(&name).arguments(quorum).finish();
-        control.queue_declare(declare.clone()).await?;
+        let first = leader.open_channel(None).await?;
+        first.queue_declare(declare.clone()).await?;
+        first.close().await?;
         let (mut publishers, mut consumers) = (Vec::new(), Vec::new());
         for connection in connections {
             let channel = connection.open_channel(None).await?;

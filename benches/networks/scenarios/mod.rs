@@ -1,6 +1,7 @@
 //! What can be measured. Each scenario starts its own servers, and prints a Markdown table.
 
 mod copies;
+mod latency;
 mod overload;
 mod rates;
 mod small;
@@ -14,6 +15,7 @@ use crate::options::{Options, Scenario};
 pub(crate) async fn run(scenario: Scenario, options: &Options, zones: &Zones) -> Result {
     match scenario {
         Scenario::Table => table::measure(options, zones).await,
+        Scenario::Latency => latency::measure(options, zones).await,
         Scenario::Loss => rates::loss(options, zones).await,
         Scenario::Small => small::alone(options).await,
         Scenario::Pauses => small::pauses(options).await,
