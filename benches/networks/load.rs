@@ -166,7 +166,7 @@ impl<Q: Queue> Load<Q> {
     pub(crate) async fn drain(&mut self) -> Result<usize> {
         self.quota.set(0);
         self.work();
-        let drained = wait_for("the last jobs", 40, async || {
+        let drained = wait_for("the last jobs", 150, async || {
             self.finished()?;
             Ok(self.producers.is_empty() && self.ledger.backlog.get() == 0)
         });
