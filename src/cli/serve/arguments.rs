@@ -114,8 +114,8 @@ pub(crate) struct ServeArguments {
 
     /// How many threads serve callers, 0 to 64. With 0, the replication thread does [default: by cores and memory]
     ///
-    /// The default is 0 on up to two cores. On more, it is one less than the cores, but at most 8, and at most one for each
-    /// 256 MiB of --memory.
+    /// The default is 0 on up to two cores. On more, it is one less than the cores, but at most 8. There is never more than one
+    /// thread for each 256 MiB of --memory.
     #[arg(long, env = "FTQUEUE_API_THREADS", value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u8).range(0..=64))]
     pub(super) api_threads: Option<u8>,

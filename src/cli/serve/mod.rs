@@ -76,8 +76,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let no_runtime = |error| Failure::Start(format!("no runtime: {error}"));
     let tokio =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(no_runtime)?;
-    let api_threads =
-        arguments.api_threads.map_or_else(|| api_threads::by_default(memory.bytes), usize::from);
+    let api_threads = api_threads::count(arguments.api_threads, memory.bytes);
     let pool = api_threads::pool(api_threads).map_err(no_runtime)?;
     let result = tokio.block_on(async {
         let hangups = signal(SignalKind::hangup()).map_err(no_signals)?;
