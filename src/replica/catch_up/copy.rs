@@ -198,6 +198,8 @@ impl Replica {
     pub fn take_over(&mut self, now: Instant, copy: Snapshot, effects: &mut Vec<Effect>) {
         self.copies.copied = Some(copy);
         self.take_over_copied(now, effects);
+        // The copy can have a later configuration.
+        self.follow_configuration(now);
     }
 
     /// Does that as soon as the status allows. During a change of view it waits: a promise must report the log that it was
