@@ -166,9 +166,7 @@ impl EventLoop {
             biased;
             () = stopped(&mut self.stop), if running => self.begin_to_stop(),
             look_up = self.peers.looked_up() => self.peers.take(look_up),
-            query = self.queries.recv(), if running => self.answer_query(query),
             peer = self.links.refused() => self.refused(peer),
-            () = self.disk.progressed() => {}
             stored = self.bodies.stored() => {
                 let stored = stored.map_err(|error| Failure::Storage(error.to_string()))?;
                 // Healing fills the disk without a write to the log, and must stop at the reserve.
@@ -176,6 +174,9 @@ impl EventLoop {
                 let event = Event::BodiesStored(stored == Append::Written);
                 self.replica.handle(self.clock.now(), event, &mut self.effects);
             }
+            // Callers on other threads can have a query waiting in every turn. So only what `take_in` reads can follow.
+            query = self.queries.recv(), if running => self.answer_query(query),
+            () = self.disk.progressed() => {}
             done = self.copies.done() => self.take_copy(done),
             expired = self.timer.expired() => expired?,
             readable = self.socket.readable() => readable?,
