@@ -5,12 +5,14 @@ use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 
 use super::counters::Counters;
 use super::journaling::Journaling;
+use super::push_budget::PushBudget;
 use super::shared::Shared;
 use crate::callers::{AccessCheck, Blocked};
+use crate::config::UNSENT_BYTES;
 use crate::operation::{Executed, Operation};
 use crate::queue::{Activity, QueueStats, Queues};
 use crate::replica::{BodyStatus, Image, Readiness, Refusal, Report, Unavailable};
@@ -29,6 +31,8 @@ pub(crate) struct Submission {
     pub access_check: Option<AccessCheck>,
     /// Where the answer goes.
     pub answer: oneshot::Sender<Result<Executed, Stopped>>,
+    /// Its part of the [`PushBudget`].
+    _reserved: Option<OwnedSemaphorePermit>,
 }
 
 /// Why a submission has no result.
@@ -137,6 +141,7 @@ pub(crate) struct Handle {
     queries: mpsc::Sender<Query>,
     readiness: watch::Receiver<Readiness>,
     pub(super) departures: Departures,
+    pub(super) push_budget: PushBudget,
     pub(super) shared: Shared,
     pub(crate) journal: Journaling,
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -154,6 +159,7 @@ impl Handle {
             queries,
             readiness,
             departures: Departures::default(),
+            push_budget: PushBudget::new(UNSENT_BYTES),
             shared: Shared::default(),
             journal: Journaling::default(),
             turn: Arc::default(),
@@ -287,7 +293,8 @@ impl Handle {
         access_check: Option<AccessCheck>,
     ) -> Result<Executed, Stopped> {
         let (answer, answered) = oneshot::channel();
-        let submission = Submission { operation, timeout, wait, access_check, answer };
+        let _reserved = self.push_budget.reserve(&operation)?;
+        let submission = Submission { operation, timeout, wait, access_check, answer, _reserved };
         self.submissions.try_send(submission).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => {
                 Refusal::Overloaded { limit: self.submissions.max_capacity() }

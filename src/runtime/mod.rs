@@ -25,6 +25,7 @@ mod log_store;
 mod offload;
 mod peers;
 mod progress;
+mod push_budget;
 mod scrubber;
 mod service_log;
 mod shared;
@@ -198,6 +199,7 @@ pub(crate) async fn start(
     let (readiness, watched) =
         watch::channel(Readiness::NotReady(Reason::Starting, "starting".to_owned()));
     let mut handle = Handle::new(submit, ask, watched);
+    handle.push_budget = push_budget::PushBudget::new(recipe.config.unsent_bytes);
     let journal = Journaling::start(&shared, journal, recipe.config.memory)?;
     (handle.shared, handle.journal) = (shared.clone(), journal.clone());
     let event_loop = EventLoop {

@@ -205,7 +205,7 @@ impl EventLoop {
 
     /// Gives a call to the replica. An `access_check` is a check of rights that needs to see the queues.
     fn take_call(&mut self, now: Instant, submission: Submission) {
-        let Submission { operation, timeout, wait, access_check, answer } = submission;
+        let Submission { operation, timeout, wait, access_check, answer, .. } = submission;
         if answer.is_closed() {
             // Its caller is gone: nothing of it was multicast, and nothing will be.
             self.counters.answers_unheard += 1;
