@@ -82,6 +82,10 @@ impl Monitor {
         let mut watch = Arc::clone(&self.0).lock_owned().await;
         // In a task, because a caller that gives up must not take the replica's counts with it.
         let caught_up = tokio::spawn(async move { watch.catch_up().await.map(|()| watch) });
-        caught_up.await.expect("it does not panic")
+        match caught_up.await {
+            // Another thread has begun to shut the runtime down, which drops this task too.
+            Err(ended) if ended.is_cancelled() => std::future::pending().await,
+            ended => ended.expect("it does not panic"),
+        }
     }
 }
