@@ -19,7 +19,7 @@ const KEPT_FOR: Duration = Duration::from_secs(60);
 const MAX_KEPT: usize = 8_192;
 /// The most certificates in a chain. The number of paths through them grows with its factorial.
 const MAX_CHAIN: usize = 5;
-/// How long verifying may take in each [`PERIOD`], because the ring shares the thread.
+/// How long verifying may take in each [`PERIOD`], because all other calls with a certificate wait meanwhile.
 const MAX_SPENT: Duration = Duration::from_millis(100);
 /// The time of a refusal is multiplied by this, because anybody can make bad certificates.
 const BAD_COUNTS: u32 = 5;
