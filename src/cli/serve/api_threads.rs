@@ -37,6 +37,9 @@ fn on_machine(wanted: Option<u8>, cores: usize, memory: u64) -> usize {
 ///
 /// # Errors
 /// If the system has no descriptors for it.
+///
+/// # Panics
+/// If the system has no thread for it.
 pub(super) fn pool(threads: usize) -> io::Result<Option<Runtime>> {
     let mut pool = Builder::new_multi_thread();
     let build = || pool.worker_threads(threads).thread_name("api").enable_all().build();

@@ -38,6 +38,9 @@ use crate::types::Instant;
 pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
 /// How much of that is for leaving.
 const LEAVE_TIME: Duration = Duration::from_secs(2);
+/// How often the loop yields at least. Tokio learns of new datagrams only while the task yields or waits, and callers on other
+/// threads can keep it from ever waiting.
+const YIELD_INTERVAL: Duration = Duration::from_millis(1);
 
 /// All that the task owns.
 pub(crate) struct EventLoop {
@@ -101,6 +104,7 @@ impl EventLoop {
     /// See [`Failure`]. All of them are fatal.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         self.begin();
+        let mut yield_by = self.clock.now();
         while !self.done() {
             if let Some(unreadable) = self.replica.unreadable() {
                 self.disk.end().await.map_err(Failure::Storage)?;
@@ -118,9 +122,10 @@ impl EventLoop {
                 self = Box::pin(self.meet(exit_reason)).await?;
                 self.begin();
             }
-            if more || self.replica.has_work_left() {
+            if more || self.replica.has_work_left() || self.clock.now() >= yield_by {
                 // The callers' connections can share this thread.
                 tokio::task::yield_now().await;
+                yield_by = self.clock.now() + YIELD_INTERVAL;
             }
         }
         self.journal.end().await;
