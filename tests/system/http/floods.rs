@@ -2,12 +2,13 @@
 
 use std::thread;
 
+use ftqueue::{Client, ClientOptions};
 use serde_json::{Value, json};
 
 use super::port::{Port, start};
-use crate::cluster::Cluster;
-use crate::load::Load;
-use crate::tool::{endpoints, run};
+use crate::cluster::{Cluster, LIMIT};
+use crate::secure::load::Load;
+use crate::tool::{endpoints, run, until};
 
 /// How many callers flood at a time, and how many requests of each kind each sends.
 const FLOODERS: usize = 8;
@@ -36,17 +37,22 @@ async fn long_json_and_listings_change_no_view() {
     assert!(cluster.replicas[0].log().contains("api_threads=2"));
     let items = vec![json!({"text": "\"".repeat(2_000)}); 100];
     ports[0].call("Queues/Push", json!({"queue": "full", "items": items}));
-    let mut load = Load::start(&cluster).await;
-    load.goes_on(&cluster.all()).await;
-    let before = views(&cluster);
+    let flooded = [cluster.replicas[0].grpc.into()];
+    let load = Load::start(Client::new(flooded, ClientOptions::default().timeout(LIMIT)), 1).await;
+    let mut before = Vec::new();
+    until("one view", || {
+        before = views(&cluster);
+        before.iter().all(|view| *view == before[0] && !view.is_null())
+    })
+    .await;
 
     let flooders = Vec::from_iter(
         (0..FLOODERS).map(|_| ports[0].clone()).map(|port| thread::spawn(move || flood(&port))),
     );
     while !flooders.iter().all(thread::JoinHandle::is_finished) {
-        load.goes_on(&[0]).await;
+        load.goes_on().await;
     }
     flooders.into_iter().for_each(|flooder| flooder.join().unwrap());
     assert_eq!(views(&cluster), before);
-    load.end(&cluster).await;
+    load.finish().await;
 }

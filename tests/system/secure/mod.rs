@@ -9,7 +9,7 @@ mod forgotten;
 mod holder;
 mod incidents;
 mod line;
-mod load;
+pub(crate) mod load;
 #[cfg(linux_calls)]
 mod mounts;
 mod pki;
