@@ -93,7 +93,7 @@ impl Executor {
         if timeout.is_zero() {
             return Err(Failure::Refused(no_time()));
         }
-        let mut operation = Operation { terms, ..Operation::new(command, request) };
+        let mut operation = Operation::new(command, request).with_terms(terms);
         let access_check = self.authorize(pass.as_ref(), method, &mut operation)?;
         let audited = pass.as_ref().filter(|_| audit::tells_result(&operation.command));
         let audited = audited.map(|pass| (pass, operation.command.clone()));

@@ -135,11 +135,21 @@ pub struct Operation {
     pub command: Command,
     /// The request's name.
     pub request: Option<RequestName>,
-    /// For a client's first request: the sequence through which the called replica had executed when it found the client
-    /// unknown. 0 if it knew the client, and for all other requests. The replica sets it.
-    pub unknown_at: u64,
-    /// What else it requires.
-    pub terms: Terms,
+    /// None if it would be the default. It is boxed, because a message can hold thousands of operations.
+    rare: Option<Box<Rare>>,
+}
+
+/// What few operations have.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+struct Rare {
+    unknown_at: u64,
+    terms: Terms,
+}
+
+impl Rare {
+    fn boxed(self) -> Option<Box<Self>> {
+        (self != Self::default()).then(|| Box::new(self))
+    }
 }
 
 /// The reply to a call that succeeded.
@@ -301,14 +311,42 @@ const NAMED: u8 = 0x80;
 impl Operation {
     /// An operation as a caller asks for it.
     pub fn new(command: impl Into<Command>, request: Option<RequestName>) -> Self {
-        Self { command: command.into(), request, unknown_at: 0, terms: Terms::default() }
+        Self { command: command.into(), request, rare: None }
+    }
+
+    /// What it requires besides its own work.
+    pub fn terms(&self) -> Terms {
+        self.rare.as_ref().map(|it| it.terms).unwrap_or_default()
+    }
+
+    /// The same with these terms.
+    #[must_use]
+    pub fn with_terms(self, terms: Terms) -> Self {
+        Self { rare: Rare { unknown_at: self.unknown_at(), terms }.boxed(), ..self }
+    }
+
+    /// For a client's first request: the sequence through which the called replica had executed when it found the client
+    /// unknown. 0 if it knew the client, and for all other requests. The replica sets it.
+    pub fn unknown_at(&self) -> u64 {
+        self.rare.as_ref().map_or(0, |it| it.unknown_at)
+    }
+
+    /// The same with this [`Self::unknown_at`].
+    #[must_use]
+    pub fn with_unknown_at(mut self, sequence: u64) -> Self {
+        self.set_unknown_at(sequence);
+        self
+    }
+
+    pub(crate) fn set_unknown_at(&mut self, sequence: u64) {
+        self.rare = Rare { unknown_at: sequence, terms: self.terms() }.boxed();
     }
 
     /// The level that a replica must know to execute it.
     pub fn level(&self) -> Level {
         match &self.command {
             Command::Integer(_) => Level::INTEGERS,
-            Command::Job(work) if !self.terms.is_empty() => work.level().max(Level::RATES),
+            Command::Job(work) if !self.terms().is_empty() => work.level().max(Level::RATES),
             Command::Job(work) => work.level(),
             Command::Internal(internal) => internal.level(),
             Command::Configure(_) | Command::InForce(_) => Level::WIDE,
@@ -328,7 +366,7 @@ impl Operation {
             Command::Configure(_) => Configure::TAG,
             Command::InForce(_) => IN_FORCE,
         };
-        self.terms.encode(&mut writer);
+        self.terms().encode(&mut writer);
         writer.u8(if self.request.is_some() { tag | NAMED } else { tag });
         match &self.command {
             Command::Integer(action) => action.encode_integers(&mut writer),
@@ -342,7 +380,7 @@ impl Operation {
             writer.varint(request.number);
             writer.count(request.client.len());
             writer.bytes(request.client.as_bytes());
-            writer.varint(self.unknown_at);
+            writer.varint(self.unknown_at());
         }
     }
 
@@ -358,9 +396,9 @@ impl Operation {
             Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => return None,
         };
         let name = self.request.as_ref().map_or(0, |request| {
-            varint_len(request.number) + 1 + request.client.len() + varint_len(self.unknown_at)
+            varint_len(request.number) + 1 + request.client.len() + varint_len(self.unknown_at())
         });
-        Some(self.terms.encoded_len() + 1 + fields + name)
+        Some(self.terms().encoded_len() + 1 + fields + name)
     }
 
     fn decode(reader: &mut Reader<'_>, message: Option<&Bytes>) -> Result<Self, Malformed> {
@@ -379,10 +417,14 @@ impl Operation {
             return Err(Malformed("an operation has terms that do not suit it"));
         }
         if !is_named {
-            return Ok(Self { command, request: None, unknown_at: 0, terms });
+            return Ok(Self {
+                command,
+                request: None,
+                rare: Rare { unknown_at: 0, terms }.boxed(),
+            });
         }
         let request = Some(RequestName::decode(reader)?);
-        Ok(Self { command, request, unknown_at: reader.varint()?, terms })
+        Ok(Self { command, request, rare: Rare { unknown_at: reader.varint()?, terms }.boxed() })
     }
 }
 
@@ -501,7 +543,7 @@ mod tests {
             _ => named(&"c".repeat(letters), random.of_any_length(64).max(1)),
         };
         let unknown_at = request.as_ref().map_or(0, |_| random.of_any_length(64));
-        Operation { unknown_at, ..Operation::new(action, request) }
+        Operation::new(action, request).with_unknown_at(unknown_at)
     }
 
     /// These bytes are in logs on disks and in messages between replicas of two versions.
@@ -519,7 +561,7 @@ mod tests {
             (plain(IntegerOp::Top { queue: 0 }), "06 00"),
             (plain(IntegerOp::Size { queue: i64::MAX }), "07 feffffffffffffffff01"),
             (
-                Operation { unknown_at: 299, ..Operation::new(pop, named("bob", 300)) },
+                Operation::new(pop, named("bob", 300)).with_unknown_at(299),
                 "85 04 ac02 03 626f62 ab02",
             ),
         ] {

@@ -32,7 +32,7 @@ impl Queues {
     pub fn apply(&mut self, operation: &Operation) -> Executed {
         self.sequence += 1;
         self.taken.clear();
-        if let Some(name) = operation.terms.one_time_name {
+        if let Some(name) = operation.terms().one_time_name {
             return self.apply_once(name, operation);
         }
         let named = operation
@@ -43,7 +43,7 @@ impl Queues {
             return self.execute(operation);
         };
         let mut judge =
-            |asked| self.requests.judge(name, asked, operation.unknown_at, self.sequence);
+            |asked| self.requests.judge(name, asked, operation.unknown_at(), self.sequence);
         let judgement = match judge(asked) {
             // The first try may have come before the level rose, when pushes had another hash.
             reused @ Judgement::Refuse(Rejection::RequestReused) => {
@@ -86,7 +86,7 @@ impl Queues {
                     self.begin_work();
                 }
                 self.steps += self.listed_by(work);
-                self.check(operation.terms.condition, work)
+                self.check(operation.terms().condition, work)
                     .and_then(|()| self.work(work))
                     .map(Reply::Job)
             }

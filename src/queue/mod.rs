@@ -248,7 +248,7 @@ impl Queues {
     pub fn mark(&self, operation: &mut Operation) {
         let begins = |name: &RequestName| name.number == 1 && !self.requests.knows(&name.client);
         let begins = operation.request.as_ref().is_some_and(begins);
-        operation.unknown_at = if begins { self.sequence } else { 0 };
+        operation.set_unknown_at(if begins { self.sequence } else { 0 });
     }
 
     /// The first call of `Queues` is executed: from here on callers see items' ids. Snapshots of format 2 have none, so

@@ -42,7 +42,7 @@ fn random_state(random: &mut Random, operations: u64) -> Queues {
             number: 1 + random.below(50),
         });
         let unknown_at = queues.sequence();
-        queues.apply(&Operation { unknown_at, ..Operation::new(action, request) });
+        queues.apply(&Operation::new(action, request).with_unknown_at(unknown_at));
     }
     queues
 }

@@ -12,7 +12,7 @@ const TINY: Limits = Limits { queues: 3, items: 5, bytes: 100, answers: 7, answe
 fn named(client: &str, number: u64, action: IntegerOp) -> Operation {
     let request = RequestName { client: client.into(), number };
     // Asked so late that nobody was forgotten since.
-    Operation { unknown_at: u64::MAX, ..Operation::new(action, Some(request)) }
+    Operation::new(action, Some(request)).with_unknown_at(u64::MAX)
 }
 
 fn first(sequence: u64, result: Result<Answer, Rejection>) -> Executed {
@@ -119,12 +119,12 @@ fn the_client_that_was_not_used_for_longest_is_forgotten_first() {
 #[test]
 fn a_first_request_that_comes_late_is_not_executed_again() {
     let mut queues = Queues::new(TINY);
-    let late = Operation { unknown_at: 0, ..named("a", 1, CREATE) };
+    let late = named("a", 1, CREATE).with_unknown_at(0);
     queues.apply(&late);
     // Those that come in time are executed, however many others are forgotten.
     for client in 0..9 {
         let sequence = queues.sequence();
-        let other = Operation { unknown_at: sequence, ..named(&client.to_string(), 1, CREATE) };
+        let other = named(&client.to_string(), 1, CREATE).with_unknown_at(sequence);
         assert_eq!(queues.apply(&other), first(sequence + 1, Ok(Answer::Queue(1))));
     }
     assert_eq!(queues.apply(&late), forgotten(11, None));
@@ -136,7 +136,7 @@ fn a_first_request_says_when_its_client_was_unknown() {
     let marked = |queues: &Queues, client, number| {
         let mut operation = named(client, number, CREATE);
         queues.mark(&mut operation);
-        operation.unknown_at
+        operation.unknown_at()
     };
     queues.apply(&Operation::new(CREATE, None));
     assert_eq!((marked(&queues, "a", 1), marked(&queues, "a", 2)), (1, 0));
@@ -178,7 +178,7 @@ impl Model {
         sequence: u64,
     ) -> Option<Executed> {
         let Some(place) = self.clients.iter().position(|client| client.name == *name.client) else {
-            let begins = name.number == 1 && operation.unknown_at >= self.forgotten;
+            let begins = name.number == 1 && operation.unknown_at() >= self.forgotten;
             return (!begins).then(|| forgotten(sequence, None));
         };
         let ModelClient { through, answers, .. } = &self.clients[place];
@@ -266,7 +266,7 @@ fn named_requests_are_executed_as_the_model_says() {
         let mut next = vec![0; 1 + random.index(8)];
         for _ in 0..600 {
             let mut operation = random_operation(&mut random, &mut next);
-            operation.unknown_at = queues.sequence().saturating_sub(random.below(40));
+            operation.set_unknown_at(queues.sequence().saturating_sub(random.below(40)));
             let sequence = queues.sequence() + 1;
             let answer = queues.apply(&operation);
             assert_eq!(queues.sequence(), sequence, "every operation takes one");
@@ -312,7 +312,7 @@ fn a_table_can_be_built_again_from_its_records() {
         let apply = |table: &mut Requests, sequence, operation: &Operation| {
             let name = operation.request.as_ref().unwrap();
             let asked = Asked::of(&operation.command, Level::WIDE).unwrap();
-            match table.judge(name, asked, operation.unknown_at, sequence) {
+            match table.judge(name, asked, operation.unknown_at(), sequence) {
                 Judgement::Execute => {
                     let executed = first(sequence, Ok(Answer::Pushed));
                     table.keep(name, asked, &executed);

@@ -128,7 +128,7 @@ impl Service {
                     worker: extras.worker.clone(),
                     ..*extras
                 },
-                terms: operation.terms,
+                terms: operation.terms(),
                 has_acked: false,
                 until,
                 empty: None,
@@ -284,7 +284,7 @@ impl Service {
             extras.time = cluster.time_of_call(now).unwrap_or(extras.time);
         }
         let again = Operation::new(JobOp::Receive { queues, most, lease, extras }, None);
-        let again = Operation { terms: receive.terms, ..again };
+        let again = again.with_terms(receive.terms);
         self.send_or_hold(cluster, now, call, again);
         claimed.into()
     }

@@ -88,7 +88,7 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
                 Some(first) => (places[*first as usize - 1].result.clone(), Some(*first)),
                 None => {
                     named.extend(name.clone().map(|name| (name, sequence)));
-                    let (result, repeats) = model.call(work, operation.terms, sequence);
+                    let (result, repeats) = model.call(work, operation.terms(), sequence);
                     (result.map(Reply::Job), repeats)
                 }
             },

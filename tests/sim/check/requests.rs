@@ -70,7 +70,7 @@ impl Table {
     pub(super) fn due(&mut self, name: &RequestName, operation: &Operation, sequence: u64) -> Due {
         let Command::Integer(action) = operation.command else { panic!("{operation:?}") };
         let Some(client) = self.clients.get_mut(&name.client) else {
-            let late = name.number == 1 && operation.unknown_at < self.forgotten_use;
+            let late = name.number == 1 && operation.unknown_at() < self.forgotten_use;
             if name.number == 1 && !late {
                 return Due::Execute;
             }
@@ -101,7 +101,7 @@ impl Table {
         if name.number == 1
             && let Some(forgotten_at) = self.forgotten.get(&name.client)
         {
-            let unknown_at = operation.unknown_at;
+            let unknown_at = operation.unknown_at();
             assert!(
                 unknown_at >= *forgotten_at,
                 "{name:?} is executed again at {sequence}; its client was unknown at {unknown_at}, and forgotten at {forgotten_at}"

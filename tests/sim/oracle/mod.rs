@@ -363,7 +363,7 @@ impl Run {
             RequestName { client: "me".into(), number: self.requests }
         });
         let (operation, mut bytes) =
-            (Operation { terms, ..Operation::new(command, request) }, Vec::new());
+            (Operation::new(command, request).with_terms(terms), Vec::new());
         operation.encode(&mut bytes);
         assert_eq!(decode_operations(&bytes), Ok(vec![operation.clone()]));
         assert!(operation.known_len().is_none_or(|length| length == bytes.len()));

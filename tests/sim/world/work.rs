@@ -70,7 +70,7 @@ impl World {
         self.nodes[node].working.insert(index);
         self.nodes[node].inbox.push(Event::Call {
             call: CallId(FIRST_CALL + index as u64),
-            operation: Operation { terms: call.terms, ..Operation::new(call.work, call.name) },
+            operation: Operation::new(call.work, call.name).with_terms(call.terms),
             deadline: Instant(now + call.timeout),
             wait_until: call.wait.map(|wait| Instant(now + wait)),
         });

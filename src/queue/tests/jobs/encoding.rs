@@ -176,7 +176,7 @@ fn what_is_written_is_read_and_junk_never_panics() {
         if matches!(work, JobOp::Push { .. }) && random.below(2) == 0 {
             terms.one_time_name = Some([random.below(99), u64::MAX]);
         }
-        let operation = Operation { terms, ..Operation::new(work, None) };
+        let operation = Operation::new(work, None).with_terms(terms);
         let mut bytes = Vec::new();
         operation.encode(&mut bytes);
         assert!(operation.known_len().is_none_or(|length| length == bytes.len()));

@@ -276,7 +276,7 @@ fn what_sqs_needs_takes_no_more_memory_than_it_counts_for() {
                 let terms =
                     Terms { one_time_name: Some([random.next(), random.next()]), condition: None };
                 let push = JobOp::Push { queue: "q".into(), items: vec![content("")] };
-                queues.deliver(ORIGIN, &Operation { terms, ..Operation::new(push, None) });
+                queues.deliver(ORIGIN, &Operation::new(push, None).with_terms(terms));
                 call(
                     queues,
                     JobOp::Remove { queue: "q".into(), which: Which::State(State::Ready) },

@@ -6,7 +6,7 @@ use crate::operation::work::limits::{MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS};
 use crate::operation::{Condition, Executed, Terms};
 
 fn ask(queues: &mut Queues, work: JobOp, terms: Terms, request: Option<RequestName>) -> Executed {
-    let mut operation = Operation { terms, ..Operation::new(work, request) };
+    let mut operation = Operation::new(work, request).with_terms(terms);
     queues.mark(&mut operation);
     queues.deliver(ORIGIN, &operation).unwrap()
 }
