@@ -1,6 +1,7 @@
 //! Executes one operation. A push goes through `deliver`, `apply`, `execute` and `work`, and then to `store.rs`.
 
 use super::Queues;
+use super::digest::Digest;
 use super::requests::{Asked, Judgement};
 use crate::operation::work::{JobOp, JobReply};
 use crate::operation::{
@@ -64,12 +65,16 @@ impl Queues {
         }
     }
 
-    /// Executes a push, unless one with the same one-time name and the same items is still known to have been stored.
+    /// Executes a push, unless one with the same one-time name, queue and bodies is still known to have been stored.
+    ///
+    /// Headers and options do not count: a proxy or a tracer can give each try a trace header of its own.
     fn apply_once(&mut self, name: [u64; 2], operation: &Operation) -> Executed {
-        let Some(Asked::Push(hash)) = Asked::of(&operation.command, Level::RATES) else {
-            return self.execute(operation);
-        };
-        let key = (name[0], name[1] ^ hash);
+        let Command::Job(work) = &operation.command else { return self.execute(operation) };
+        let JobOp::Push { queue, items } = &**work else { return self.execute(operation) };
+        let mut digest = Digest::new();
+        digest.add_bytes(queue.as_bytes());
+        items.iter().for_each(|item| digest.add_long(item.body(), Level::WIDE));
+        let key = (name[0], name[1] ^ digest.finish());
         self.requests.one_time_answer(key).unwrap_or_else(|| {
             let executed = self.execute(operation);
             self.requests.keep_one_time(key, &executed);

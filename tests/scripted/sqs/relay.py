@@ -2,6 +2,7 @@
 
 import http.client
 import threading
+import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 
@@ -47,8 +48,10 @@ class Handler(BaseHTTPRequestHandler):
         call = self.headers["amz-sdk-invocation-id"]
         request = self.rfile.read(int(self.headers["Content-Length"]))
         target = http.client.HTTPConnection(self.server.target(call), timeout=60)
+        # As some load balancers do, the relay gives each attempt a trace of its own.
+        headers = dict(self.headers) | {"X-Amzn-Trace-Id": f"Root={uuid.uuid4()}"}
         try:
-            target.request("POST", self.path, request, dict(self.headers))
+            target.request("POST", self.path, request, headers)
             answer = target.getresponse()
             body = answer.read()
         except (OSError, http.client.HTTPException):

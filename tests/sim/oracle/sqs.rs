@@ -65,9 +65,11 @@ impl Run {
                 _ => {}
             }
         }
-        let now = self.now;
-        let later =
-            |it: &Content| Content::with_options(now, &it.options(), it.headers(), it.body());
+        let (now, trace) = (self.now, self.maybe(300, &[("trace", "of this try")]));
+        let later = |it: &Content| {
+            let headers = trace.map_or_else(|| it.headers(), |header| vec![header]);
+            Content::with_options(now, &it.options(), headers, it.body())
+        };
         let items = items.iter().map(later).collect();
         self.execute_with(JobOp::Push { queue, items }.into(), terms);
     }

@@ -1,6 +1,6 @@
 //! The conditions and one-time names of the model. It forgets no name.
 
-use ftqueue::testing::work::{Content, JobOp, JobReply};
+use ftqueue::testing::work::{JobOp, JobReply};
 use ftqueue::testing::{Condition, Rejection, Terms};
 
 use super::Model;
@@ -9,8 +9,7 @@ use super::Model;
 pub(super) struct Stored {
     name: [u64; 2],
     queue: Box<str>,
-    /// Without their push times: each try has its own.
-    items: Vec<Content>,
+    bodies: Vec<Vec<u8>>,
     sequence: u64,
     reply: JobReply,
 }
@@ -26,10 +25,8 @@ impl Model {
         let (Some(name), JobOp::Push { queue, items }) = (terms.one_time_name, work) else {
             return (self.work(work, terms.condition), None);
         };
-        let timeless =
-            |it: &Content| Content::with_options(0, &it.options(), it.headers(), it.body());
-        let items: Vec<_> = items.iter().map(timeless).collect();
-        let is_same = |it: &&Stored| it.name == name && it.queue == *queue && it.items == items;
+        let bodies: Vec<_> = items.iter().map(|it| it.body().to_vec()).collect();
+        let is_same = |it: &&Stored| it.name == name && it.queue == *queue && it.bodies == bodies;
         if let Some(first) = self.stored.iter().find(is_same) {
             let answer = (Ok(first.reply.clone()), Some(first.sequence));
             self.hit("one_time_push_repeated", true);
@@ -37,7 +34,7 @@ impl Model {
         }
         let result = self.work(work, terms.condition);
         if let Ok(reply) = result.clone() {
-            self.stored.push(Stored { name, queue: queue.clone(), items, sequence, reply });
+            self.stored.push(Stored { name, queue: queue.clone(), bodies, sequence, reply });
         }
         (result, None)
     }
