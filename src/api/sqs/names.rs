@@ -78,6 +78,11 @@ pub(super) fn is_plain(text: &str) -> bool {
     (1..=LONGEST_NAME).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 
+/// Whether SQS allows this name, for a queue of either kind.
+pub(super) fn is_of_sqs(name: &str) -> bool {
+    is_plain(name.strip_suffix(FIFO).unwrap_or(name))
+}
+
 /// Checks the name of a new queue.
 pub(super) fn check_new(name: &str, is_fifo: bool) -> Result<(), Fault> {
     let stem = if is_fifo { name.strip_suffix(FIFO) } else { Some(name) };

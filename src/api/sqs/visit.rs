@@ -74,7 +74,8 @@ impl<'a> Visit<'a> {
     /// The name of the queue that the request is about. The caller has this right on it.
     pub(super) fn queue_name(&self, right: Right) -> Result<String, Fault> {
         let name = names::in_url(self.queue_url.as_deref().unwrap_or_else(|| self.head.uri.path()));
-        if name.is_empty() && self.queue_url.is_none() {
+        // Two paths with dots or escapes can have one signature, so only a name that SQS allows is taken from the path.
+        if self.queue_url.is_none() && !names::is_of_sqs(&name) {
             return Err(Fault::missing("QueueUrl"));
         }
         self.require(right, &name).map(|()| name)

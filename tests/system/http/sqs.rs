@@ -80,6 +80,9 @@ async fn malformed_requests_are_refused() {
         assert_eq!(refusal(&Said::read(begin(&sqs, headers, body))), expected, "{body}");
     }
     assert_eq!(refusal(&sqs.get("/mail?Action=PurgeQueue")), "405 MethodNotAllowed");
+    let dots =
+        sqs.begin("POST /mail/..", &format!("{FORM}Content-Length: 17\r\n"), "Action=PurgeQueue");
+    assert_eq!(refusal(&Said::read(dots)), "400 MissingParameter");
     let unknown = Said::read(begin(&sqs, FORM, "Action=<b>"));
     assert!(unknown.body.contains("The action &lt;b&gt; is not valid"), "{unknown:?}");
 }

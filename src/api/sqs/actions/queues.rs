@@ -121,12 +121,13 @@ pub(super) async fn set(visit: &Visit<'_>, SetAttributes { attributes }: SetAttr
     Ok(None)
 }
 
-/// Removes about as many items as there were at the start, so it ends however fast others send.
+/// In each state, it removes about as many items as the queue had at the start. So it ends however fast others send, and
+/// their new items cannot use up the turns of old ones in another state.
 pub(super) async fn purge(visit: &Visit<'_>) -> Outcome {
     use item::State::{Dead, Delayed, Leased, Ready};
     let queue = visit.latest(visit.queue_name(Right::Manage)?).await?;
     let states = [State::Ready, State::Leased, State::Delayed, State::Dead];
-    let mut left: u64 = states.into_iter().map(|state| queue.count(state)).sum();
+    let at_start: u64 = states.into_iter().map(|state| queue.count(state)).sum();
     // Items change their states meanwhile: any can become ready, and a ready one can be handed out.
     for state in [Dead, Delayed, Leased, Ready, Leased] {
         let request = RemoveItemsRequest {
@@ -134,6 +135,7 @@ pub(super) async fn purge(visit: &Visit<'_>) -> Outcome {
             state: state.into(),
             ..Default::default()
         };
+        let mut left = at_start;
         while left > 0 {
             let removed = visit.call(&request).await?.removed;
             left = left.saturating_sub(removed.into());

@@ -153,6 +153,8 @@ impl Changes {
                     number == 0
                 }
                 "FifoQueue" => false,
+                // AWS shows the default only for a queue that has a key.
+                "KmsDataKeyReusePeriodSeconds" => number != 300,
                 _ => !text.is_empty(),
             };
             match is_kept {

@@ -35,7 +35,7 @@ pub(super) fn heads(head: &Parts, signed: &[HeaderName]) -> Result<Vec<Context>,
 /// What a client can have signed for a path. For a queue's usual URL, all three ways give the same.
 ///
 /// The standard resolves dots and empty segments, and then escapes the escaped path again. Some SDKs only escape it, and
-/// signers that were written for S3 do neither. No way changes a queue's name at the end of the path.
+/// signers that were written for S3 do neither. No way changes a name that SQS allows at the end of the path.
 fn paths(sent: &str) -> Vec<String> {
     let escaped = |path: &str| percent_encode(path.as_bytes(), ESCAPED_IN_PATH).to_string();
     let mut paths = vec![escaped(&resolved(sent)), escaped(sent), sent.to_owned()];
