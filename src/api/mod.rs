@@ -35,6 +35,7 @@ use tower::util::{BoxCloneService, BoxCloneSyncService, MapRequestLayer, MapResp
 use self::access::identify;
 use self::bounds::capacity::Capacity;
 use self::bounds::{admission, long_answers};
+pub(crate) use self::services::last_backup::LastBackup;
 use self::services::{admin, health, integers, monitor, reflection};
 use self::transport::connections::Permits;
 use self::transport::{compression, connections, refusals};
@@ -88,6 +89,7 @@ pub(crate) struct Ports {
 pub(crate) struct Observers {
     pub calls: CallStats,
     pub monitor: Monitor,
+    pub last_backup: LastBackup,
 }
 
 /// Serves calls and counts them in `calls`, until `stop` completes and all connections have closed. Idle connections are
@@ -97,7 +99,7 @@ pub(crate) struct Observers {
 /// When the server cannot be built or fails as a whole.
 pub(crate) async fn serve(
     ports: Ports,
-    Observers { calls, monitor }: Observers,
+    Observers { calls, monitor, last_backup }: Observers,
     replica: Handle,
     backups: Backups,
     settings: Settings,
@@ -105,11 +107,13 @@ pub(crate) async fn serve(
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let capacity = Capacity::of(settings.memory);
-    let health = HealthServer::new(health::Health::new(replica.readiness(), settings.replication));
+    let health = health::Health::new(replica.readiness(), settings.replication);
+    let health = HealthServer::new(health.with_replica(replica.clone()));
     let gate = security.gate.clone();
     let monitor = monitor::Service::new(monitor, replica.clone(), security.clone(), &capacity);
     let monitor = MonitorServer::new(monitor);
-    let admin = admin::Admin::new(replica.clone(), backups, settings.durability, security);
+    let admin =
+        admin::Admin::new(replica.clone(), backups, last_backup, settings.durability, security);
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
     let queues = queues::bounded(queues::QueuesService::new(executor(), &capacity), &capacity);

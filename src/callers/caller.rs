@@ -23,6 +23,7 @@ pub(crate) struct Caller {
     /// None for the anonymous caller.
     pub(super) name: Option<Box<str>>,
     pub(super) admin: bool,
+    pub(super) backup: bool,
     pub(super) reflection: bool,
     /// In the order of [`Right::BY_NAME`].
     pub(super) grants: [Grant; 6],
@@ -45,9 +46,9 @@ impl Caller {
         self.name.is_some() || self.admin || self.reflection
     }
 
-    /// Whether it has a right on any queue or topic.
+    /// Whether it may make backups, or has a right on any queue or topic.
     pub(crate) fn has_rights(&self) -> bool {
-        Right::BY_NAME.into_iter().any(|right| self.has_on_some(right))
+        self.backup || Right::BY_NAME.into_iter().any(|right| self.has_on_some(right))
     }
 
     /// Whether it has the right on at least one name.
@@ -68,7 +69,9 @@ impl Caller {
 
     /// Whether it has the right on all queues.
     pub(crate) fn has_on_all(&self, right: Right) -> bool {
-        self.admin || self.grants(right).iter().any(Grant::covers_all)
+        self.admin
+            || self.backup && right == Right::Backup
+            || self.grants(right).iter().any(Grant::covers_all)
     }
 
     /// The queues that the file lists for the right.
@@ -86,7 +89,7 @@ impl Caller {
             Right::Publish => publish,
             Right::Subscribe => subscribe,
             Right::Any => return &self.grants[..4],
-            Right::Admin => return &[],
+            Right::Backup | Right::Admin => return &[],
         })
     }
 

@@ -163,10 +163,14 @@ fn grant(
         caller.admin = boolean(value)?;
         return Ok(());
     }
+    if key == Right::Backup.name() {
+        caller.backup = boolean(value)?;
+        return Ok(());
+    }
     let mut grants = Right::BY_NAME.iter().zip(&mut caller.grants);
     let Some((_, grant)) = grants.find(|(right, _)| right.name() == key) else {
         let what = format!(
-            "unknown key: expected {other_keys}, push, work, read, manage, publish, subscribe or admin"
+            "unknown key: expected {other_keys}, push, work, read, manage, publish, subscribe, backup or admin"
         );
         return Err(Mistake { at, what });
     };

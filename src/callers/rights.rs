@@ -24,7 +24,9 @@ pub(crate) enum Right {
     Publish,
     /// Have a queue get a topic's items.
     Subscribe,
-    /// Everything, and backups.
+    /// Make backups.
+    Backup,
+    /// Everything.
     Admin,
 }
 
@@ -48,6 +50,7 @@ impl Right {
             Self::Publish => "publish",
             Self::Subscribe => "subscribe",
             Self::Any => "any",
+            Self::Backup => "backup",
             Self::Admin => "admin",
         }
     }

@@ -8,9 +8,15 @@ use prost::Message as _;
 use tonic_health::ServingStatus;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
+use super::complain;
 use super::exit::Exit;
 use super::flags::arguments::{ReplicaArguments, positive_duration};
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link, decode};
+
+/// The pause between two questions whether a replica can be spared.
+const PAUSE: Duration = Duration::from_millis(500);
+/// After how many failures in a row a replica counts as out of reach. One slow answer must not let a needed replica go.
+const TRIES: u32 = 3;
 
 /// The arguments of `health`.
 #[derive(Args, Debug)]
@@ -19,8 +25,12 @@ Prints SERVING and exits with 0 if the replica can answer calls. Otherwise it ex
 not restart a replica for that reason: it may be catching up. The command uses the standard gRPC health service \
 (grpc.health.v1), as any other health checker can. It needs neither TLS nor a token, also in a secured cluster.
 
+With --until-spare it waits until you can stop the replica: the others are a majority, and have all data. It then exits with 0. \
+It does not wait for a replica that is the only one, has no majority anyway, or cannot be reached. It exits with 1 when TIME has passed.
+
 Examples:
   ftqueue health --endpoint 127.0.0.1:7002
+  ftqueue health --endpoint q0:7001 --until-spare 1h && ssh q0 systemctl restart ftqueue
   HEALTHCHECK CMD [\"/ftqueue\", \"health\", \"--endpoint\", \"127.0.0.1:7000\"]         in a Dockerfile")]
 pub(crate) struct HealthArguments {
     #[command(flatten)]
@@ -35,6 +45,10 @@ pub(crate) struct HealthArguments {
         value_parser = positive_duration
     )]
     timeout: Duration,
+
+    /// Instead, wait for at most this long until the cluster can spare the replica
+    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
+    until_spare: Option<Duration>,
 }
 
 /// Runs the command.
@@ -42,18 +56,27 @@ pub(crate) struct HealthArguments {
 /// # Errors
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
-    let HealthArguments { replica, timeout } = arguments;
+    let HealthArguments { replica, timeout, until_spare } = arguments;
     let endpoint = &replica.endpoint;
     // No token is needed, so none is put at risk.
     let credentials = Credentials { token: None, ..replica.credentials.get() };
-    match serving_with(endpoint, &credentials, timeout).await {
-        Ok(()) => {
-            writeln!(io::stdout(), "SERVING")?;
+    let answer = match until_spare {
+        Some(most) => tokio::time::timeout(most, spare(endpoint, &credentials, timeout))
+            .await
+            .map_err(|_| "is still needed for a majority; `ftqueue status` says why".to_owned()),
+        None => match serving_with(endpoint, &credentials, timeout).await {
+            Ok(()) => Ok("SERVING".to_owned()),
+            Err(why) => Err(format!("is not serving: {why}")),
+        },
+    };
+    match answer {
+        Ok(line) => {
+            writeln!(io::stdout(), "{line}")?;
             Ok(Exit::Ok)
         }
         Err(why) => {
             // The exit code reports the failure even if this write fails.
-            writeln!(io::stderr(), "{endpoint} is not serving: {why}").unwrap_or_default();
+            writeln!(io::stderr(), "{endpoint} {why}").unwrap_or_default();
             Ok(Exit::Refused)
         }
     }
@@ -72,9 +95,42 @@ async fn serving_with(
     credentials: &Credentials,
     timeout: Duration,
 ) -> Result<(), String> {
-    match tokio::time::timeout(timeout, status(endpoint, credentials, timeout)).await {
-        Ok(Ok(status)) if status == ServingStatus::Serving as i32 => Ok(()),
-        Ok(Ok(_)) => Err("it says NOT_SERVING; `ftqueue status` says why".to_owned()),
+    match says_yes(endpoint, "", credentials, timeout).await? {
+        true => Ok(()),
+        false => Err("it says NOT_SERVING; `ftqueue status` says why".to_owned()),
+    }
+}
+
+/// Waits until there is no reason to keep the replica running. Returns a line for people.
+async fn spare(endpoint: &Endpoint, credentials: &Credentials, timeout: Duration) -> String {
+    let (mut failures, mut is_told) = (0, false);
+    loop {
+        match says_yes(endpoint, "spare", credentials, timeout).await {
+            Ok(true) => return "SPARE".to_owned(),
+            Ok(false) => {
+                failures = 0;
+                if !std::mem::replace(&mut is_told, true) {
+                    complain(&format!("waiting: the cluster needs {endpoint} for a majority"));
+                }
+            }
+            Err(why) if failures + 1 == TRIES => {
+                return format!("UNKNOWN: {endpoint} cannot be asked: {why}");
+            }
+            Err(_) => failures += 1,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Whether the health service has the status SERVING under this name.
+async fn says_yes(
+    endpoint: &Endpoint,
+    name: &str,
+    credentials: &Credentials,
+    timeout: Duration,
+) -> Result<bool, String> {
+    match tokio::time::timeout(timeout, status(endpoint, name, credentials, timeout)).await {
+        Ok(Ok(status)) => Ok(status == ServingStatus::Serving as i32),
         Ok(Err(failure)) if failure.cause != FailureCause::NoAnswer => Err(failure.message),
         Ok(Err(_)) | Err(_) => Err("no answer in time".to_owned()),
     }
@@ -82,11 +138,12 @@ async fn serving_with(
 
 async fn status(
     endpoint: &Endpoint,
+    name: &str,
     credentials: &Credentials,
     timeout: Duration,
 ) -> Result<i32, Failure> {
     let link = Link::connect(endpoint, credentials, timeout).await?;
-    let request = HealthCheckRequest::default().encode_to_vec();
+    let request = HealthCheckRequest { service: name.to_owned() }.encode_to_vec();
     let answer = link.unary("/grpc.health.v1.Health/Check", request, timeout).await?;
     decode(answer).map(|HealthCheckResponse { status }| status)
 }

@@ -3,7 +3,7 @@
 use clap::{Command, Subcommand as _};
 
 /// The headings, each with its commands.
-const GROUPS: [(&str, &str); 8] = [
+const GROUPS: [(&str, &str); 9] = [
     ("Send jobs and work on them", "send schedule work receive ack release"),
     ("Send jobs to several queues", "publish subscribe unsubscribe subscriptions"),
     (
@@ -15,6 +15,7 @@ const GROUPS: [(&str, &str); 8] = [
     ("Secure a cluster", "certs token callers"),
     ("Measure and check", "bench check-history"),
     ("Queues of integers", "create destroy id push pop top size shell"),
+    ("Set up your shell", "completions manual"),
 ];
 
 /// clap's template for the help of the whole program.

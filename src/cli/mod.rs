@@ -10,6 +10,7 @@ mod exit;
 mod flags;
 mod health;
 mod help;
+mod manual;
 mod memory;
 mod offline;
 mod output;
@@ -124,6 +125,12 @@ enum Command {
     /// Check a recorded history of calls for lost, duplicated, reordered or stale answers
     CheckHistory(check_history::CheckHistoryArguments),
 
+    /// Print a script with which a shell completes commands and options
+    Completions(manual::CompletionsArguments),
+
+    /// Write the manual pages to a folder
+    Manual(manual::ManualArguments),
+
     /// What `bench --echo` compares with
     #[command(hide = true)]
     EchoServer(echo_server::EchoServerArguments),
@@ -174,6 +181,8 @@ pub fn run() -> ExitCode {
         Command::Callers(arguments) => secure::callers::run(&arguments),
         Command::Bench(arguments) => block_on(Box::pin(bench::run(arguments))),
         Command::CheckHistory(arguments) => check_history::run(&arguments),
+        Command::Completions(arguments) => manual::completions(&arguments),
+        Command::Manual(arguments) => manual::manual(&arguments),
         Command::EchoServer(arguments) => block_on(Box::pin(echo_server::run(arguments))),
     };
     match result {

@@ -29,6 +29,8 @@ pub(super) struct Scrape {
     pub(super) times: Vec<(Option<Name>, QueueTimes)>,
     pub(super) calls: CallStats,
     pub(super) security: Security,
+    /// In seconds since 1970.
+    pub(super) last_backup: Option<u64>,
     pub(super) now: SystemTime,
 }
 
@@ -56,6 +58,11 @@ impl Collector for Scrape {
         self.of_replica(&mut families)?;
         of_queues(&self.queues, self.now, &mut families)?;
         of_usage(&self.report.service.usage, &mut families)?;
+        families.gauge_if_known(
+            "last_backup_timestamp_seconds",
+            "When the newest good backup was made; absent until `ftqueue backup` has told this process of one",
+            self.last_backup.map(whole),
+        )?;
         of_events(&self.report.service.item_events, &mut families)?;
         of_events_by_queue(&self.by_queue, &mut families)?;
         of_times(&self.times, &mut families)?;

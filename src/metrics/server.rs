@@ -95,7 +95,19 @@ impl Source {
         let (durability, calls, now) =
             (self.durability, self.observers.calls.clone(), SystemTime::now());
         let security = self.security.clone();
-        Ok(Scrape { report, counters, durability, queues, by_queue, times, calls, security, now })
+        let last_backup = self.observers.last_backup.unix_seconds();
+        Ok(Scrape {
+            last_backup,
+            report,
+            counters,
+            durability,
+            queues,
+            by_queue,
+            times,
+            calls,
+            security,
+            now,
+        })
     }
 }
 

@@ -31,6 +31,17 @@ impl Families<'_> {
         ConstGauge::new(value.as_secs_f64()).encode(family)
     }
 
+    /// A gauge without labels, which has no sample while its value is unknown.
+    pub(super) fn gauge_if_known(
+        &mut self,
+        name: &str,
+        help: &str,
+        value: Option<i64>,
+    ) -> fmt::Result {
+        let family = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        value.map_or(Ok(()), |value| ConstGauge::new(value).encode(family))
+    }
+
     /// A gauge with labels.
     pub(super) fn gauges<'s, const N: usize>(
         &mut self,

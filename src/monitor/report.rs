@@ -8,6 +8,7 @@ use super::watch::Watch;
 use crate::callers::Right;
 use crate::operation::Name;
 use crate::proto::GetQueueReportResponse;
+use crate::queue::Queues;
 use crate::runtime::Refusal;
 
 impl Watch {
@@ -21,7 +22,8 @@ impl Watch {
         queue: &Name,
     ) -> Result<Option<GetQueueReportResponse>, Refusal> {
         let name = queue.clone();
-        let Some(facts) = self.replica.read(move |queues| queues.facts(&name)).await? else {
+        let read = move |queues: &Queues| Some((queues.facts(&name)?, queues.available(&name)));
+        let Some((facts, available)) = self.replica.read(read).await? else {
             return Ok(None);
         };
         let mut status = self.status(viewer, &facts, Instant::now());
@@ -39,6 +41,7 @@ impl Watch {
             history: Some(history.message(self.step())),
             errors,
             dead_examined,
+            available,
             events: self.events.about(|name| name == queue),
         }))
     }

@@ -90,7 +90,7 @@ fn log((caller, reason): &Key, FirstRefusal { address, call, why, count }: &Firs
     warn!(target: TARGET, caller, %address, call, reason, count, why, "audit: refused");
 }
 
-/// Logs a call that needs `manage` or `admin`, before it is executed.
+/// Logs a call that needs `manage`, `backup` or `admin`, before it is executed.
 pub(in crate::api) fn requested(
     caller: Option<&str>,
     address: SocketAddr,

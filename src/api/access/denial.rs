@@ -89,7 +89,7 @@ impl fmt::Display for Denial {
             Self::RightMissing { caller, missing: Missing { right, queue } } => {
                 let (name, queue) = (right.name(), shown(queue));
                 match right {
-                    Right::Admin => write!(f, "caller {caller} lacks the right {name}"),
+                    Right::Backup | Right::Admin => write!(f, "caller {caller} lacks the right {name}"),
                     Right::Any => write!(f, "caller {caller} has no right on queue {queue}"),
                     _ => write!(f, "caller {caller} lacks the right {name} on {} {queue}", right.subject()),
                 }

@@ -72,7 +72,10 @@ fn identify(gate: &Gate, request: &mut Request<Body>) -> Result<(), Denial> {
             "/grpc.reflection.v1.ServerReflection" | "/grpc.reflection.v1alpha.ServerReflection",
             _,
         ) => Purpose::Reflection,
-        // Backup, CheckBodies, SetReplicas, and whatever is added without a line here.
+        ("/ftqueue.v1.FTQueueAdmin", "Backup" | "ConfirmBackup") => {
+            Purpose::AllQueues(Right::Backup)
+        }
+        // CheckBodies, SetReplicas, and whatever is added without a line here.
         _ => Purpose::AllQueues(Right::Admin),
     };
     // The SQS port has identified its caller already. Nothing that a caller sends can set an extension. A pass says only who

@@ -1,10 +1,12 @@
 //! The service for operators and tools: status, backups, body checks, and changes to the list of replicas.
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use tonic::{Request, Response, Status};
 
 use super::backup::{self, BackupStream};
+use super::last_backup::LastBackup;
 use super::replicas;
 use crate::api::Origin;
 use crate::api::access::audit;
@@ -15,8 +17,8 @@ use crate::api::errors::Failure;
 use crate::monitor::own_status;
 use crate::proto::ft_queue_admin_server::FtQueueAdmin;
 use crate::proto::{
-    BackupRequest, CheckBodiesRequest, CheckBodiesResponse, SetReplicasRequest,
-    SetReplicasResponse, StatusRequest, StatusResponse,
+    BackupRequest, CheckBodiesRequest, CheckBodiesResponse, ConfirmBackupRequest,
+    ConfirmBackupResponse, SetReplicasRequest, SetReplicasResponse, StatusRequest, StatusResponse,
 };
 use crate::runtime::{Backups, Durability, Handle};
 
@@ -24,6 +26,7 @@ use crate::runtime::{Backups, Durability, Handle};
 pub(in crate::api) struct Admin {
     replica: Handle,
     backups: Backups,
+    last_backup: LastBackup,
     durability: Durability,
     security: Security,
 }
@@ -33,10 +36,11 @@ impl Admin {
     pub(in crate::api) fn new(
         replica: Handle,
         backups: Backups,
+        last_backup: LastBackup,
         durability: Durability,
         security: Security,
     ) -> Self {
-        Self { replica, backups, durability, security }
+        Self { replica, backups, last_backup, durability, security }
     }
 }
 
@@ -60,6 +64,14 @@ impl FtQueueAdmin for Admin {
     ) -> Result<Response<BackupStream>, Status> {
         let pieces = backup::begin(&self.replica, &self.backups, timeout_of(&request)).await?;
         Ok(Response::new(backup::stream(pieces)))
+    }
+
+    async fn confirm_backup(
+        &self,
+        request: Request<ConfirmBackupRequest>,
+    ) -> Result<Response<ConfirmBackupResponse>, Status> {
+        self.last_backup.note(request.get_ref().time_ms, SystemTime::now());
+        Ok(Response::new(ConfirmBackupResponse {}))
     }
 
     async fn check_bodies(

@@ -12,8 +12,10 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
+use super::spare::is_needed;
+use crate::api::errors::Failure;
 use crate::proto::{ft_queue_admin_server, ft_queue_server, monitor_server, queues_server};
-use crate::runtime::Readiness;
+use crate::runtime::{self, Readiness};
 
 /// The names that say whether the replica can answer calls: the server as a whole, the queue services, and what Kubernetes
 /// suggests for readiness probes.
@@ -29,6 +31,8 @@ const LIVENESS: [&str; 6] = [
     "grpc.reflection.v1.ServerReflection",
     "grpc.reflection.v1alpha.ServerReflection",
 ];
+/// The name that says whether the cluster can spare the replica. It can be checked, but not watched.
+const SPARE: &str = "spare";
 
 /// The health service. tonic-health's own ends the watch of an unknown name, where the protocol keeps it open.
 pub(in crate::api) struct Health {
@@ -36,6 +40,8 @@ pub(in crate::api) struct Health {
     replication: Handle,
     /// Lets one probe at a time wait for the replication thread, so that those of callers who gave up cannot pile up.
     turn: Arc<Mutex<()>>,
+    /// Without it, [`SPARE`] is not known.
+    replica: Option<runtime::Handle>,
 }
 
 /// What a service name asks about.
@@ -50,7 +56,22 @@ enum Question {
 impl Health {
     /// The service for the replica with this readiness, whose event loop runs on `replication`.
     pub(in crate::api) fn new(readiness: watch::Receiver<Readiness>, replication: Handle) -> Self {
-        Self { readiness, replication, turn: Arc::default() }
+        Self { readiness, replication, turn: Arc::default(), replica: None }
+    }
+
+    /// Also answers whether the cluster can spare this replica.
+    pub(in crate::api) fn with_replica(self, replica: runtime::Handle) -> Self {
+        Self { replica: Some(replica), ..self }
+    }
+
+    async fn spare(&self, replica: &runtime::Handle) -> Result<ServingStatus, Status> {
+        // Anybody can ask, so only one question at a time reaches the replica.
+        let _turn = self.turn.lock().await;
+        let report = replica.report().await.map_err(Failure::Refused)?;
+        Ok(match is_needed(report.id, &report.configuration.slots) {
+            true => ServingStatus::NotServing,
+            false => ServingStatus::Serving,
+        })
     }
 
     /// Waits until the replication thread runs. If it hangs, probes time out, whichever thread serves them.
@@ -87,6 +108,9 @@ impl health_server::Health for Health {
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
+        if let (SPARE, Some(replica)) = (request.get_ref().service.as_str(), &self.replica) {
+            return Ok(Response::new(response(self.spare(replica).await?)));
+        }
         self.reach_replication().await;
         match Question::named(&request.get_ref().service).answer(&self.readiness.borrow()) {
             ServingStatus::ServiceUnknown => Err(Status::not_found("no service has this name")),
@@ -101,6 +125,9 @@ impl health_server::Health for Health {
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
+        if request.get_ref().service == SPARE {
+            return Err(Status::unimplemented("this name can be checked, but not watched"));
+        }
         let question = Question::named(&request.get_ref().service);
         let mut told = None;
         let changes = WatchStream::new(self.readiness.clone()).filter_map(move |readiness| {

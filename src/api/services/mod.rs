@@ -5,6 +5,8 @@ pub(super) mod backup;
 mod events;
 pub(super) mod health;
 pub(super) mod integers;
+pub(super) mod last_backup;
 pub(super) mod monitor;
 pub(super) mod reflection;
 mod replicas;
+mod spare;

@@ -68,7 +68,7 @@ impl Edge {
             let monitor = Monitor::new(handle.clone(), calls.slowest.clone(), String::new(), 10);
             super::serve(
                 super::Ports { grpc: listener, http: None, sqs: None },
-                super::Observers { calls, monitor },
+                super::Observers { calls, monitor, last_backup: Default::default() },
                 handle,
                 backups,
                 super::Settings {

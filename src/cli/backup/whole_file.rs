@@ -71,6 +71,11 @@ impl WholeFile {
         self.file.sync_all()
     }
 
+    /// Gives it another final name, in the same directory.
+    pub(crate) fn rename(&mut self, path: &Path) {
+        path.clone_into(&mut self.path);
+    }
+
     /// Renames the file to its final name, durably. Replaces an existing file only if `replace` is set.
     ///
     /// # Errors

@@ -30,9 +30,13 @@ use crate::watched::File;
   publish = ["invoice.*"]                          # publish to these topics
   subscribe = ["order.*"]                          # have its queues get these topics
 
+  [callers.nightly]
+  tokens = ["sha256:2c26…"]
+  backup = true                                    # make backups, which have all items
+
   [callers.ops]
   tokens = ["sha256:60c1…"]
-  admin = true                                     # everything, and backups
+  admin = true                                     # everything
 
   [anonymous]                                      # calls without credentials
   reflection = true
@@ -109,7 +113,8 @@ fn rights(caller: &Caller) -> String {
         let names: Vec<_> = queues(caller, right).iter().map(|name| shown_apart(name)).collect();
         format!("  {:9} {}", right.name(), names.join(", "))
     };
-    let lines: Vec<_> = held.map(line).collect();
+    let backup = caller.has_on_all(Right::Backup).then(|| "  backup    of all queues".to_owned());
+    let lines: Vec<_> = held.map(line).chain(backup).collect();
     if lines.is_empty() { "  no rights on queues or topics".to_owned() } else { lines.join("\n") }
 }
 
@@ -128,6 +133,7 @@ fn object(caller: &Caller) -> Value {
         "certificates": caller.certificates,
         "access_keys": caller.access_keys.iter().map(ToString::to_string).collect::<Vec<_>>(),
         "admin": caller.has_on_all(Right::Admin),
+        "backup": caller.has_on_all(Right::Backup),
         "reflection": caller.may_reflect(),
     });
     for right in Right::BY_NAME {

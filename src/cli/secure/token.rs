@@ -11,7 +11,7 @@ use crate::cli::exit::Exit;
 use crate::cli::serve::secret::{random, sqs_keys};
 use crate::watched::File;
 
-const RIGHTS: &str = r#"# Add its rights: push, work, read or manage = ["QUEUE", "PREFIX*"]; publish or subscribe = ["TOPIC", "PREFIX*"]; or admin = true"#;
+const RIGHTS: &str = r#"# Add its rights: push, work, read or manage = ["QUEUE", "PREFIX*"]; publish or subscribe = ["TOPIC", "PREFIX*"]; backup or admin = true"#;
 
 /// The arguments of `token`.
 #[derive(Args, Debug)]
@@ -26,11 +26,16 @@ access key, which is public. To revoke the pair, remove it from the caller's `ac
 
 Examples:
   (umask 077; ftqueue token billing > billing.token)
+  (umask 077; ftqueue token nightly --backup > nightly.token)
   (umask 077; ftqueue token billing --sqs --sqs-key-file certs/sqs.key > billing.env)")]
 pub(crate) struct TokenArguments {
     /// The caller's name: letters, digits, '-' and '_'
     #[arg(value_parser = |name: &str| check_name(name).map(|()| name.to_owned()))]
     name: String,
+
+    /// Fill in the section with the right to make backups, and no other
+    #[arg(long, conflicts_with = "sqs")]
+    backup: bool,
 
     /// Make an access key and a secret key for SQS clients, instead of a token
     #[arg(long, requires = "sqs_key_file")]
@@ -45,13 +50,15 @@ pub(crate) struct TokenArguments {
 ///
 /// # Errors
 /// If the system gives no random bytes, or the output cannot be written.
-pub(crate) fn run(TokenArguments { name, sqs, sqs_key_file }: &TokenArguments) -> io::Result<Exit> {
+pub(crate) fn run(arguments: &TokenArguments) -> io::Result<Exit> {
+    let TokenArguments { name, backup, sqs, sqs_key_file } = arguments;
     if let (true, Some(path)) = (sqs, sqs_key_file) {
         return print_pair(name, path);
     }
     let token = new_token(random()?);
     writeln!(io::stdout(), "{token}")?;
-    writeln!(io::stderr(), "\n{}{RIGHTS}", section(name, token.as_bytes()))?;
+    let rights = if *backup { "backup = true" } else { RIGHTS };
+    writeln!(io::stderr(), "\n{}{rights}", section(name, token.as_bytes()))?;
     Ok(Exit::Ok)
 }
 

@@ -51,7 +51,7 @@ TLS and callers:
   `ftqueue certs DIR` writes all files that a secured cluster needs: see
   docs/security.md.
 
-Exit codes (docs/deploy.md says what to do):
+Exit codes (docs/exit-codes.md says what to do):
   0        stopped by SIGTERM or Ctrl-C
   1        failed while running; or another process was started with this id, or
            the clock or disk was set back; or the log has calls that this version

@@ -90,7 +90,7 @@ pub(super) async fn run_until_told(
     let monitor =
         Monitor::new(handle.clone(), calls.slowest.clone(), sockets.cluster, sockets.history_step);
     callers.spawn(monitor.clone().run());
-    let observers = api::Observers { calls, monitor };
+    let observers = api::Observers { calls, monitor, last_backup: api::LastBackup::default() };
     if let Some(listener) = metrics {
         callers.spawn(metrics::serve(
             listener,

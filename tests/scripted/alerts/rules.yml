@@ -312,22 +312,16 @@ tests:
         exp_samples:
           - {labels: '{alertname="FTQueueClockOff", instance="q2"}', value: 1}
 
-  - name: one CronJob's backups have stopped, and another has never made one
+  - name: the second backup is the last, and all replicas restart after it
     interval: 1h
     input_series:
-      - {series: 'kube_cronjob_created{cronjob="ftqueue-backup"}', values: 0+0x30}
-      - {series: 'kube_cronjob_status_last_successful_time{cronjob="ftqueue-backup"}', values: 0+0x23 86400+0x6}
-      - {series: 'kube_cronjob_created{cronjob="stopped-ftqueue-backup"}', values: 0+0x30}
-      - {series: 'kube_cronjob_status_last_successful_time{cronjob="stopped-ftqueue-backup"}', values: 3600+0x30}
-      - {series: 'kube_cronjob_created{cronjob="never-ftqueue-backup"}', values: 0+0x30}
-      - {series: 'kube_cronjob_created{cronjob="new-ftqueue-backup"}', values: _x23 86400+0x6}
-      - {series: 'kube_cronjob_created{cronjob="postgres-backup"}', values: 0+0x30}
+      - {series: 'ftqueue_last_backup_timestamp_seconds{instance="q0"}', values: 3600+0x23 86400+0x2}
+      - {series: 'ftqueue_last_backup_timestamp_seconds{instance="q1"}', values: 3600+0x25}
     promql_expr_test:
-      - expr: count by (cronjob) (ALERTS{alertname="FTQueueBackupOld", alertstate="firing"})
-        eval_time: 25h
+      - expr: count(ALERTS{alertname="FTQueueBackupOld", alertstate="firing"})
+        eval_time: 49h
         exp_samples: []
-      - expr: count by (cronjob) (ALERTS{alertname="FTQueueBackupOld", alertstate="firing"})
-        eval_time: 28h
+      - expr: count(ALERTS{alertname="FTQueueBackupOld", alertstate="firing"})
+        eval_time: 51h
         exp_samples:
-          - {labels: '{cronjob="stopped-ftqueue-backup"}', value: 1}
-          - {labels: '{cronjob="never-ftqueue-backup"}', value: 1}
+          - {labels: '{}', value: 1}

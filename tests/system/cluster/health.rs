@@ -10,6 +10,7 @@ use tonic_types::StatusExt as _;
 
 use super::SIZES;
 use crate::cluster::Cluster;
+use crate::tool::run;
 
 const SERVICE: &str = "ftqueue.v1.FTQueue";
 
@@ -57,4 +58,26 @@ async fn a_replica_alone_of_three_does_not_serve() {
     assert_eq!(info.metadata["reachable"], "1");
     assert_eq!(info.metadata["outcome"], "not_executed");
     assert_eq!(replica.health("").await, Some(ServingStatus::NotServing));
+}
+
+#[tokio::test]
+async fn a_stop_waits_while_the_majority_rests_on_the_replica() {
+    let mut cluster = Cluster::start(3).await;
+    let endpoints: Vec<_> = cluster.replicas.iter().map(|it| it.grpc.to_string()).collect();
+    let wait = |id: usize, time| {
+        let ran = run(&["health", "--endpoint", &endpoints[id], "--until-spare", time]);
+        (ran.exit, ran.out.split([':', '\n']).next().unwrap().to_owned())
+    };
+    assert_eq!(wait(2, "1m"), (0, "SPARE".to_owned()));
+
+    cluster.replicas[0].kill().await;
+    let is_needed = async {
+        while cluster.replicas[2].health("spare").await != Some(ServingStatus::NotServing) {}
+    };
+    tokio::time::timeout(crate::cluster::LIMIT, is_needed).await.unwrap();
+    assert_eq!(wait(2, "2s"), (1, String::new()));
+    assert_eq!(wait(0, "1m"), (0, "UNKNOWN".to_owned()));
+
+    cluster.replicas[0].start();
+    assert_eq!(wait(2, "1m"), (0, "SPARE".to_owned()));
 }

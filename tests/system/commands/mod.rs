@@ -4,6 +4,7 @@ mod arguments;
 mod bench;
 mod cluster;
 mod integers;
+mod manual;
 mod memory;
 mod progress;
 mod signals;

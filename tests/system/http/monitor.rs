@@ -75,6 +75,10 @@ async fn a_queue_says_why_it_does_not_move() {
         "{standing}"
     );
     assert_eq!(port.get("/queue.json?name=a+%2B%26%C3%BC").ok()["queue"]["hindrance"], "");
+    for (queue, available) in [("no_worker", 3), ("paused", 0), ("groups", 0), ("max_leased", 0)] {
+        let report = port.get(&format!("/queue.json?name={queue}")).ok();
+        assert_eq!(report["available"], available, "{report}");
+    }
     assert_eq!(port.get("/queue.json?name=none").refusal(), "404 QUEUE_NOT_FOUND");
     assert_eq!(port.get("/status.json?limit=1001").refusal(), "400 FIELD_OUT_OF_RANGE");
     assert_eq!(port.get("/status.json?lmit=1").refusal(), "400 REQUEST_MALFORMED");

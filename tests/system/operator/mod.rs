@@ -1,6 +1,7 @@
 //! What an operator has at hand, on real processes: `ftqueue status`, `ftqueue inspect`, `ftqueue backup`, `ftqueue
 //! restore`, `--durability async`, metrics, and what becomes of a replica whose disk is full.
 
+mod backup_series;
 mod backups;
 mod disk_full;
 mod durability;

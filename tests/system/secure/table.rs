@@ -116,7 +116,8 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "FTQueueAdmin/Status" => row!("known", Nothing, StatusRequest {}),
         "FTQueueAdmin/SetReplicas" => row!("admin", Nothing, SetReplicasRequest {}),
         "FTQueueAdmin/CheckBodies" => row!("admin", Nothing, CheckBodiesRequest {}),
-        "FTQueueAdmin/Backup" => row!("admin", Nothing, BackupRequest {}),
+        "FTQueueAdmin/Backup" => row!("backup", Nothing, BackupRequest {}),
+        "FTQueueAdmin/ConfirmBackup" => row!("backup", Nothing, ConfirmBackupRequest {}),
         "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
         | "grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => {
             ("known", By::Nothing, Vec::new())
@@ -133,6 +134,7 @@ fn expected(needs: &str, by: By, caller: &str, whose: Whose) -> &'static str {
     let knows = whose == Whose::Own && RIGHTS[..4].contains(&caller);
     let has = whose == Whose::Own && needs == caller || knows && needs == "any";
     match by {
+        _ if (needs, caller) == ("backup", "backup") => "OK",
         _ if has || caller == "admin" || ["nothing", "known"].contains(&needs) => "OK",
         By::Id | By::Lease | By::Prefix if !knows => "hidden",
         _ => "RIGHT_MISSING",
@@ -196,6 +198,7 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
     let site = Site::new();
     RIGHTS.iter().for_each(|right| site.add_caller(right, &format!("{right} = ['1*']")));
     site.add_caller("none", "");
+    site.add_caller("backup", "backup = true");
     let cluster = site.start(1, &[("FTQUEUE_DURABILITY", "async")]).await;
     let admin = client(&cluster, site.options("admin"));
     let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
@@ -207,7 +210,9 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
         cases.filter(|(caller, whose)| *whose != Whose::Missing || !RIGHTS[4..].contains(caller));
     let mut numbers = 0..;
     for path in methods() {
-        for (caller, whose) in cases.clone().chain([("admin", Whose::Foreign)]) {
+        for (caller, whose) in
+            cases.clone().chain(["backup", "admin"].map(|it| (it, Whose::Foreign)))
+        {
             let target = target(&admin, whose, numbers.next().unwrap()).await;
             let name = target.label.to_string();
             let state = async || admin.list_queues(&name, 1, None).await.unwrap().answer;
@@ -232,6 +237,7 @@ fn the_page_has_the_same_table() {
             "any" => "any right on the queue",
             "known" => "any known caller",
             "admin" => "admin = true",
+            "backup" => "backup = true",
             rights => rights,
         };
         let line =

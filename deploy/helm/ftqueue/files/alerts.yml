@@ -162,14 +162,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot apply its certificates, callers or cluster key: the old ones stay in force"
-      # These metrics of the chart's CronJob come from kube-state-metrics. If no backup has succeeded yet, its creation counts.
+      # A replica forgets this time when it restarts, so Prometheus has to remember it.
       - alert: FTQueueBackupOld
-        expr: >
-          time() - max by (namespace, cronjob) (
-          kube_cronjob_status_last_successful_time{cronjob=~".*ftqueue.*-backup"}
-          or kube_cronjob_created{cronjob=~".*ftqueue.*-backup"}
-          ) > 26 * 3600
+        expr: time() - max(max_over_time(ftqueue_last_backup_timestamp_seconds[30d])) > 26 * 3600
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cronjob }} has made no backup for {{ $value | humanizeDuration }}"
+          summary: "the last good backup is {{ $value | humanizeDuration }} old"

@@ -367,6 +367,16 @@ class BackupRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
 
+class ConfirmBackupRequest(_message.Message):
+    __slots__ = ("time_ms",)
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    time_ms: int
+    def __init__(self, time_ms: _Optional[int] = ...) -> None: ...
+
+class ConfirmBackupResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class BackupResponse(_message.Message):
     __slots__ = ("piece", "total_bytes")
     PIECE_FIELD_NUMBER: _ClassVar[int]

@@ -1,0 +1,82 @@
+//! Backups whose names have their time, of which only the newest are kept.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use crate::cli::output::utc::utc;
+
+/// What follows the prefix in a name. A `0` stands for any digit.
+const PATTERN: &[u8] = b"-00000000T000000Z.backup";
+
+/// The name of the backup that was made at this time, such as `PREFIX-20270301T030002Z.backup`.
+pub(super) fn name(prefix: &Path, unix_milliseconds: u64) -> PathBuf {
+    let time =
+        utc(unix_milliseconds).replace(" UTC", "Z").replace(' ', "T").replace(['-', ':'], "");
+    let mut name = prefix.as_os_str().to_owned();
+    name.push(format!("-{time}.backup"));
+    name.into()
+}
+
+/// Removes the oldest files of the series that `newest` belongs to, until `keep` are left. It never removes `newest`, even if
+/// a clock has given others a later time.
+///
+/// # Errors
+/// An I/O error.
+pub(super) fn prune(newest: &Path, keep: usize) -> io::Result<()> {
+    let own = newest.file_name().unwrap_or_default();
+    let folder = newest.parent().filter(|it| !it.as_os_str().is_empty());
+    let mut others = Vec::new();
+    for entry in fs::read_dir(folder.unwrap_or_else(|| Path::new(".")))? {
+        let entry = entry?;
+        let name = entry.file_name();
+        let is_other = name != own && prefix_of(&name).is_some_and(|it| Some(it) == prefix_of(own));
+        if is_other && entry.file_type()?.is_file() {
+            others.push(entry.path());
+        }
+    }
+    others.sort();
+    others.iter().rev().skip(keep.saturating_sub(1)).try_for_each(fs::remove_file)
+}
+
+/// None if the name belongs to no series.
+fn prefix_of(name: &OsStr) -> Option<&[u8]> {
+    let (prefix, rest) = name.as_bytes().split_at(name.len().checked_sub(PATTERN.len())?);
+    let fits = |(byte, like): (&u8, &u8)| byte == like || *like == b'0' && byte.is_ascii_digit();
+    rest.iter().zip(PATTERN).all(fits).then_some(prefix)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_oldest_files_of_the_series_are_removed() {
+        let directory = tempfile::tempdir().unwrap();
+        let prefix = directory.path().join("jobs");
+        let series = [1, 2, 3, 4].map(|day| name(&prefix, day * 86_400_000 + 61_000));
+        assert!(series[0].ends_with("jobs-19700102T000101Z.backup"), "{:?}", series[0]);
+        let strangers = [
+            "jobs",
+            "jobs-monday.backup",
+            "jobs-1970010xT000101Z.backup",
+            "jobs-19700101T000101Z.backup.gz",
+            "jobs-eu-19700101T000101Z.backup",
+            "old-jobs-19700101T000101Z.backup",
+        ]
+        .map(|name| directory.path().join(name));
+        series.iter().chain(&strangers).for_each(|file| fs::write(file, "").unwrap());
+        let left = || series.each_ref().map(|file| file.exists());
+
+        prune(&series[3], 3).unwrap();
+        assert_eq!(left(), [false, true, true, true]);
+        // A clock was put back.
+        prune(&series[1], 2).unwrap();
+        assert_eq!(left(), [false, true, false, true]);
+        prune(&series[1], 1).unwrap();
+        assert_eq!(left(), [false, true, false, false]);
+        assert!(strangers.iter().all(|file| file.exists()));
+    }
+}
