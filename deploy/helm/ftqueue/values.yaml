@@ -15,8 +15,8 @@ imagePullSecrets: []
 replicas: 3
 # Leave it false for the first start. Set it to true when you first change `replicas`, and keep it so.
 join: false
-# With RollingUpdate, Kubernetes replaces the pods after an upgrade. With OnDelete, it replaces only those that you delete.
-updateStrategy: RollingUpdate
+# How long a pod that must stop waits while the cluster needs it for a majority. It then stops anyway. 0 turns the wait off.
+stopWaitSeconds: 3600
 
 clusterName: ftqueue
 # Required: a Secret with the entry cluster.key, which encrypts the traffic between the replicas.
@@ -56,12 +56,10 @@ backup:
   keep: 7
   # A backup that takes longer has failed.
   deadlineSeconds: 3600
-  # Required with callersSecret: a Secret with the entry token, of a caller that has admin = true.
+  # Required with callersSecret: a Secret with the entry token, of a caller that has backup = true.
   tokenSecret: ""
   # With tlsSecret: a Secret with the entry ca.crt, if tlsSecret lacks it.
   caSecret: ""
-  # FTQueue's image has no shell. This one renames each backup, and removes old ones.
-  shellImage: busybox:1.37
   # For the pods that back up and restore.
   podLabels: {}
   podAnnotations: {}

@@ -20,10 +20,12 @@ def check(checks):
     checks.true("an upgrade does not restore", "only for `helm install`" in ran.stderr, ran.stderr)
 
     placed = {"nodeSelector": {"pool": "jobs"}, "tolerations": [{"operator": "Exists"}], "imagePullSecrets": [{"name": "mine"}]}
-    release = Release(placed | {"backup": DAILY}, release="a" * 53)
+    release = Release(placed | {"backup": DAILY | {"keep": 1000000}}, release="a" * 53)
     checks.equal("the CronJob's name is short enough", release.only("CronJob")["metadata"]["name"], "a" * 45 + "-backup")
     template = release.only("CronJob")["spec"]["jobTemplate"]["spec"]["template"]
     checks.equal("a backup runs where the replicas can", {it: template["spec"].get(it) for it in placed}, placed)
+    (container,) = template["spec"]["containers"]
+    checks.equal("the program itself keeps the files", container["args"][:3], ["backup", "/backups/ftqueue", "--keep=1000000"])
     selector, labels = release.only("PodDisruptionBudget")["spec"]["selector"]["matchLabels"], template["metadata"]["labels"]
     checks.true("its pod does not count as a replica", not selector.items() <= labels.items(), labels)
 

@@ -25,6 +25,7 @@ def check(checks):
     checks.equal("both have the labels for Prometheus' selectors", labels, ["monitor", "rules"])
     check_monitor(checks, release)
     check_rules(checks, release)
+    check_missing_backup(checks)
     for what, values, named in [
         ("a PodMonitor without metrics", {"metrics": {"enabled": False, "podMonitor": {"enabled": True}}}, "needs metrics.enabled"),
         ("a PrometheusRule without the PodMonitor", metrics({"enabled": False}), "needs metrics.podMonitor"),
@@ -64,14 +65,24 @@ def check_rules(checks, release):
     named = {(rule["labels"].pop("namespace", None), rule["labels"].pop("app_kubernetes_io_instance", None)) for rule in rules}
     checks.equal("each alert names the release", named, {("jobs", "shop")})
     checks.equal("a metric has one pair of braces", [rule["alert"] for rule in rules if "}{" in rule["expr"]], [])
-    cron_job = 'namespace="jobs",cronjob="shop-ftqueue-backup"'
-    selected = {it for rule in rules for it in re.findall(r"kube_\w+{(.*?)}", rule["expr"])}
-    checks.equal("the alert for backups looks at the release's CronJob", selected, {cron_job})
     for rule in rules:
-        rule["expr"] = rule["expr"].replace(cron_job, 'cronjob=~".*ftqueue.*-backup"')
         rule["expr"] = rule["expr"].replace(f"{{{SCOPE}}}", "").replace(f"{SCOPE},", "")
     checks.true("the rules are those of deploy/alerts.yml", groups == source, "copy that file to deploy/helm/ftqueue/files")
 
     fewer = Release(metrics(rules={"disabled": ["FTQueueSlow"]})).only("PrometheusRule")["spec"]["groups"]
     left = [rule["alert"] for group in fewer for rule in group["rules"]]
     checks.equal("an alert can be left out", left, [rule["alert"] for rule in rules if rule["alert"] != "FTQueueSlow"])
+
+
+def check_missing_backup(checks):
+    name, daily = "FTQueueBackupMissing", {"backup": {"schedule": "@daily", "claim": "backups"}}
+
+    def found(values):
+        groups = Release(values, release="shop").only("PrometheusRule")["spec"]["groups"]
+        return [(rule["expr"], rule["for"]) for group in groups for rule in group["rules"] if rule["alert"] == name]
+
+    expected = (f"absent_over_time(ftqueue_last_backup_timestamp_seconds{{{SCOPE}}}[5m])", "26h")
+    checks.equal("with a schedule, the lack of any backup alerts", found(metrics() | daily), [expected])
+    checks.equal("without a schedule it does not", found(metrics()), [])
+    without = metrics(rules={"disabled": [name]})
+    checks.equal("that alert can be left out, with or without a schedule", found(without | daily) + found(without), [])

@@ -4,11 +4,14 @@ The replica listens on all addresses, so it gets a network namespace that has on
 """
 
 import contextlib
+import functools
+import json
 import re
 import subprocess
 import tempfile
 from pathlib import Path
 
+import yaml
 from control import run, until
 from render import Release
 
@@ -29,6 +32,12 @@ class Replica:
         """The status of the answer, or 0 if there is none."""
         curl = ("curl", "--silent", "--noproxy", "*", "--output", "/dev/null", "--write-out", "%{http_code}")
         return int(run(*self.enter, *curl, *options, url, check=False).stdout)
+
+    def call(self, *arguments):
+        return run(*self.enter, self.binary, *arguments, "--endpoints=127.0.0.1:7000").stdout
+
+    def read(self, url):
+        return json.loads(run(*self.enter, "curl", "--silent", "--fail", "--noproxy", "*", "--connect-to", "::127.0.0.1:", url).stdout)
 
     def ports(self, address):
         pages = ["7200/metrics", "7081/", "9324/health"]
@@ -69,6 +78,30 @@ def full_names(domain):
     return [f"{host}.jobs.svc.{domain}" for host in ["ftqueue", "ftqueue-pods", "ftqueue-0.ftqueue-pods"]]
 
 
+def check_keda(checks, started):
+    """Reads what the triggers of the page's recipe would."""
+    recipe = re.search(r"^apiVersion: keda.*?(?=^```)", Path("docs/kubernetes.md").read_text(), re.MULTILINE | re.DOTALL)[0]
+    triggers = [it["metadata"] for it in yaml.safe_load(recipe)["spec"]["triggers"]]
+
+    def expect(what, *expected):
+        seen = [functools.reduce(dict.get, it["valueLocation"].split("."), started.read(it["url"])) for it in triggers]
+        checks.equal(f"KEDA's numbers for {what}", seen, list(expected))
+
+    started.call("set", "mail", "--create")
+    expect("an empty queue", 0, 0)
+    for options in [[], [], [], ["--delay=1h"], ["--group=a"], ["--group=a"]]:
+        started.call("send", "mail", "job", *options)
+    expect("three jobs, a delayed one and a group of two", 4, 0)
+    started.call("receive", "mail", "--lease=1h")
+    expect("a job that runs", 3, 1)
+    started.call("set", "mail", "--max-leased=3")
+    expect("max_leased", 2, 1)
+    started.call("set", "mail", "--rate=1/day")
+    expect("a rate", 1, 1)
+    started.call("pause", "mail")
+    expect("a paused queue", 0, 1)
+
+
 def check(checks, binary, folder):
     variables = Release({"ipv6": True, "env": {"FTQUEUE_LISTEN": "[::0]:7000"}}).container["env"]
     checks.equal("env overrides ipv6", [it["value"] for it in variables if it["name"] == "FTQUEUE_LISTEN"], ["[::0]:7000"])
@@ -86,6 +119,7 @@ def check(checks, binary, folder):
         checks.equal("HTTP refuses other names", it.by_name("http", names), dict.fromkeys(names, 403))
         expected = dict.fromkeys(usual, 200) | dict.fromkeys(names, 403)
         checks.equal("SQS takes the same names", it.sqs_by_name(expected), expected)
+        check_keda(checks, it)
 
     with replica(binary, {"ipv6": True, "clusterDomain": "k8s.example"}) as it:
         checks.equal("with ipv6 the ports take both", [it.ports("127.0.0.1"), it.ports("[::1]")], [[True] * 4] * 2)

@@ -8,7 +8,7 @@ USER = {"runAsUser": 65532, "runAsGroup": 65532, "fsGroup": 65532}
 
 
 def check(checks):
-    for part in [metadata, placement, resources, account, extras, security, mistakes]:
+    for part in [metadata, placement, resources, account, extras, security, stop, mistakes]:
         part(checks)
 
 
@@ -100,12 +100,23 @@ def security(checks):
     checks.equal("null removes a field", without, WITHOUT_USER)
 
 
+def stop(checks):
+    for seconds, hook, grace in [(1000000, ["/ftqueue", "health", "--until-spare=1000000s"], 1000600), (0, None, 600)]:
+        release = Release({"stopWaitSeconds": seconds})
+        seen = (release.container.get("lifecycle"), release.pod["terminationGracePeriodSeconds"])
+        checks.equal(f"a pod waits for {seconds} s", seen, (hook and {"preStop": {"exec": {"command": hook}}}, grace))
+    checks.equal("the hook calls the pod's name", Release({}).variables()["FTQUEUE_ENDPOINT"], "ftqueue-0.ftqueue-pods.jobs.svc:7000")
+    variables = Release({"env": {"FTQUEUE_ENDPOINT": "localhost:7000"}}).container["env"]
+    checks.equal("env overrides that name", [it["value"] for it in variables if it["name"] == "FTQUEUE_ENDPOINT"], ["localhost:7000"])
+
+
 def mistakes(checks):
     for what, values, named in [
         ("a label of the selector", {"podLabels": {"app.kubernetes.io/name": "other"}}, "sets the label"),
         ("a label that is no string", {"podLabels": {"mesh": True}}, "podLabels"),
         ("a volume named data", {"extraVolumes": [{"name": "data", "emptyDir": {}}]}, "volume name data"),
         ("a variable without a name", {"extraEnv": [{"value": "1"}]}, "extraEnv"),
+        ("a negative wait", {"stopWaitSeconds": -1}, "stopWaitSeconds"),
         ("resources.limit", {"resources": {"limit": {"cpu": 1}}}, "limit"),
         ("serviceAccount.enabled", {"serviceAccount": {"enabled": True}}, "enabled"),
         ("a domain with a leading dot", {"clusterDomain": ".local"}, "clusterDomain"),

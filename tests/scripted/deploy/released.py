@@ -31,10 +31,12 @@ def without_hosts(release):
 
 
 def with_new_upgrades(release):
-    """The 10 s between two pods of an upgrade have moved to the readiness probe, and the default strategy is spelt out."""
+    """The 10 s between two pods of an upgrade have moved to the readiness probe, and a pod waits an hour at most before it stops."""
     spec = release.only("StatefulSet")["spec"]
     del spec["minReadySeconds"]
-    spec["updateStrategy"] = {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}
+    release.pod["terminationGracePeriodSeconds"] += 3600
+    release.container["lifecycle"] = {"preStop": {"exec": {"command": ["/ftqueue", "health", "--until-spare=3600s"]}}}
+    release.container["env"].insert(2, {"name": "FTQUEUE_ENDPOINT", "value": "ftqueue-$(FTQUEUE_ID).ftqueue-pods.jobs.svc:7000"})
     release.container["readinessProbe"]["successThreshold"] = 6
     return release
 
@@ -64,7 +66,7 @@ def check(checks, folder):
     new = {
         "http": {"enabled": True}, "ipv6": True, "serviceAccount": {"create": True}, "resources": {"limits": {"cpu": 1}},
         "metrics": {"podMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}},
-        "backup": {"schedule": "@daily", "claim": "backups", "tokenSecret": "admin"},
-        "sqs": {"enabled": True}, "callersSecret": "callers",
+        "backup": {"schedule": "@daily", "claim": "backups", "tokenSecret": "backup"},
+        "sqs": {"enabled": True}, "callersSecret": "callers", "stopWaitSeconds": 0,
     }
     checks.equal("new values can be added to reused ones", Release(new, chart=reused).objects, Release(new).objects)

@@ -1,5 +1,6 @@
 """Builds images without a registry or a Docker engine."""
 
+import gzip
 import hashlib
 import io
 import json
@@ -9,6 +10,9 @@ import shutil
 import tarfile
 
 from control import run
+
+CTR = ("ctr", "--namespace=k8s.io", "images")
+NAMES = ["ftqueue:first", "ftqueue:second"]
 
 
 def archive(files):
@@ -43,17 +47,32 @@ def build(folder, names, files, config):
     path.write_bytes(archive({
         "layer.tar": layer, "config.json": json.dumps(described).encode(), "manifest.json": json.dumps(manifest).encode(),
     }))
-    run("ctr", "--namespace=k8s.io", "images", "import", path)
+    run(*CTR, "import", path)
     path.unlink()
 
 
-def build_all(folder, binary):
+def load(folder, image):
+    """Gives containerd an archive for `docker load`, under the test's names."""
+    path = folder / "image.tar"
+    path.write_bytes(gzip.decompress(read(image)))
+    before = set(run(*CTR, "list", "--quiet").stdout.split())
+    run(*CTR, "import", path)
+    path.unlink()
+    (name,) = (it for it in run(*CTR, "list", "--quiet").stdout.split() if it not in before and "ftqueue:" in it)
+    run(*CTR, "tag", name, *(name[:name.rindex("ftqueue:")] + it for it in NAMES))
+
+
+def build_all(folder, binary, image):
+    """Builds FTQueue's image from the binary, unless `image` names an archive."""
     busybox = shutil.which("busybox")
     tools = {f"/bin/{name}": "busybox" for name in run(busybox, "--list").stdout.split()} | {"/bin/busybox": read(busybox)}
-    build(folder, ["pause:test", "busybox:test"], tools, {"Env": ["PATH=/bin"], "Cmd": ["sleep", "inf"]})
+    build(folder, ["pause:test"], tools, {"Env": ["PATH=/bin"], "Cmd": ["sleep", "inf"]})
+    if image:
+        load(folder, image)
+        return
     libraries = re.findall(r"(/\S+) \(0x", run("ldd", binary, check=False).stdout)
     # As deploy/Dockerfile has it.
-    build(folder, ["ftqueue:first", "ftqueue:second"], {"/ftqueue": read(binary)} | {it: read(it) for it in libraries}, {
+    build(folder, NAMES, {"/ftqueue": read(binary)} | {it: read(it) for it in libraries}, {
         "User": "65532:65532", "Env": ["FTQUEUE_LISTEN=0.0.0.0:7000", "FTQUEUE_DATA=/data"], "Volumes": {"/data": {}},
         "Entrypoint": ["/ftqueue"], "Cmd": ["serve"],
     })

@@ -44,6 +44,11 @@ class Load:
     def finished(self):
         return sorted(map(int, self.done.read_text().split()))
 
+    def wait_for(self, jobs):
+        """Returns once this many more jobs were sent and done."""
+        goal = self.sent + jobs
+        until(f"{jobs} more jobs are done", lambda: len(self.finished()) >= goal)
+
     def __exit__(self, failure, *_):
         self.stop.set()
         self.thread.join()

@@ -78,7 +78,7 @@ def add_volumes(folder, count):
 
 
 @contextlib.contextmanager
-def kubernetes(folder, binary, namespace):
+def kubernetes(folder, binary, image, namespace):
     assert os.getpid() == 1, "this would change the machine: use run.sh"
     # Helm's and kubectl's own files.
     os.environ["HOME"] = str(folder)
@@ -89,7 +89,7 @@ def kubernetes(folder, binary, namespace):
 
         start("containerd", "--config", write(folder / "containerd.toml", CONTAINERD.format(folder=folder)))
         until("containerd listens", Path("/run/containerd/containerd.sock").exists)
-        images.build_all(folder, binary)
+        images.build_all(folder, binary, image)
         stack.enter_context(control_plane(folder, namespace, more_controllers=CONTROLLERS))
         config = os.environ["KUBECONFIG"]
         start("kube-scheduler", f"--kubeconfig={config}", "--secure-port=0", "--leader-elect=false")

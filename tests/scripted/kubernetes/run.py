@@ -1,4 +1,4 @@
-"""run.py BINARY FOLDER, inside isolation.py. It follows docs/kubernetes.md, and takes most commands from that page."""
+"""run.py BINARY RELEASE FOLDER, inside isolation.py. RELEASE can be empty. It takes most commands from docs/kubernetes.md."""
 
 import contextlib
 import json
@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import sys
+import time
 from datetime import datetime
 from pathlib import Path
 
@@ -14,7 +15,6 @@ from control import get, run, until
 from load import Load
 from machine import create, kubernetes
 
-CHART = "deploy/helm/ftqueue"
 PAGE = Path("docs/kubernetes.md").read_text()
 DOMAIN = "ftqueue-pods.jobs.svc"
 # The page says to add these to each command in a secured cluster.
@@ -34,7 +34,7 @@ def shell(commands):
 
 
 def upgrade(values, check=True):
-    return run("helm", "upgrade", "ftqueue", CHART, "--reuse-values", f"--set={values}", check=check)
+    return run("helm", "upgrade", "ftqueue", os.environ["chart"], "--reuse-values", f"--set={values}", check=check)
 
 
 def pods():
@@ -51,6 +51,26 @@ def readiness(pod):
 
 def wait_for(*ready):
     until(f"the pods' readiness is {ready}", lambda: tuple(readiness(pod).get("status") == "True" for pod in pods()) == ready)
+
+
+def is_terminating(name):
+    return "deletionTimestamp" in get("pod", name)["metadata"]
+
+
+def hook_runs():
+    """This PID namespace has only the processes of the node."""
+    return "--until-spare" in run("busybox", "ps", "-o", "args").stdout
+
+
+def fetch(url):
+    token = Path("certs/admin.token").read_text().strip()
+    return run("curl", "--silent", "--show-error", "--fail", "--noproxy", "*", "--cacert", "certs/ca.pem", "--oauth2-bearer", token, url).stdout
+
+
+def last_backups():
+    """What each replica's metrics say of the last backup."""
+    pages = (fetch(f"https://ftqueue-{pod}.{DOMAIN}:7200/metrics") for pod in range(3))
+    return [[float(it) for it in re.findall(r"^ftqueue_last_backup_timestamp_seconds (\S+)", page, re.MULTILINE)] for page in pages]
 
 
 def seconds(since, to):
@@ -80,7 +100,7 @@ def cut_off(name):
 
 
 class Story:
-    """Each step starts and ends with three ready pods."""
+    """Between two steps, three pods are ready."""
 
     def __init__(self, checks, binary, folder):
         self.checks, self.binary, self.folder = checks, binary, folder
@@ -97,13 +117,18 @@ class Story:
     def install(self):
         shell(block("ftqueue certs certs"))
         run("kubectl", "create", "secret", "generic", "ftqueue-key", "--from-file=certs/cluster.key")
-        run("helm", "install", "ftqueue", CHART, "--wait", "--set=image.repository=ftqueue,image.tag=first,cpu=10m",
-            "--set=clusterKeySecret=ftqueue-key,tlsSecret=ftqueue-tls,callersSecret=ftqueue-callers,backup.shellImage=busybox:test")
+        run("helm", "install", "ftqueue", os.environ["chart"], "--wait", "--set=image.repository=ftqueue,image.tag=first,cpu=10m",
+            "--set=clusterKeySecret=ftqueue-key,tlsSecret=ftqueue-tls,callersSecret=ftqueue-callers,http.enabled=true")
         shell(block("/ftqueue status --tls-ca"))
         os.environ.update(FTQUEUE_ENDPOINTS=f"{DOMAIN}:7000", FTQUEUE_TLS_CA="certs/ca.pem", FTQUEUE_TOKEN_FILE="certs/admin.token")
         self.call("send", "kept", "kept-first")
         self.checks.equal("the Service leads to a replica", self.kept("--endpoints=ftqueue.jobs.svc:7000"), ["kept-first"])
         self.checks.true("a replica finds its memory limit", 'memory="1.0 GiB"' in run("kubectl", "logs", "ftqueue-0").stdout)
+
+    def keda(self):
+        url, field = re.search(r"url: http(://\S+)\s+valueLocation: (\w+)\n", PAGE).groups()
+        self.call("send", "mail", "job")
+        self.checks.equal("the recipe's URL has the number", json.loads(fetch(f"https{url}")).get(field), 1)
 
     def upgrade(self):
         with self.load("upgrade"):
@@ -117,18 +142,27 @@ class Story:
             waited = seconds(serving, later["metadata"]["creationTimestamp"])
             self.checks.true(f"the upgrade waits after {name} serves", waited >= 7, f"{waited} s")
 
-    def unready_pod(self):
-        before = uids()
-        with self.load("an unready pod"), cut_off("ftqueue-0"):
+    def pod_down(self):
+        before = pods()[2]
+        start, repair = block("memory=2Gi").split("\n", 1)
+        with self.load("a pod is down") as load, cut_off("ftqueue-0"):
             wait_for(False, True, True)
-            ran = upgrade("memory=2Gi", check=False)
-            self.checks.true("the upgrade is refused", ran.returncode != 0 and "ftqueue-0 is not ready" in ran.stderr, ran.stderr)
-            by_hand, rest = block("updateStrategy=OnDelete").strip().rsplit("\n", 1)
-            shell(by_hand)
-            self.checks.equal("OnDelete replaces only the deleted pod", [it in before for it in uids()], [False, True, True])
-            shell(rest)
+            shell(start)
+            until("the rollout deletes pod 2", lambda: is_terminating("ftqueue-2"))
+            # At least 15 s: longer than a stop takes, and than CoreDNS lets an answer live.
+            load.wait_for(30)
+            waiting = pods()[2]
+            self.checks.equal("pod 2 is not replaced", waiting["metadata"]["uid"], before["metadata"]["uid"])
+            self.checks.equal("a client reaches it", self.kept(f"--endpoints=ftqueue-2.{DOMAIN}:7000"), ["kept-first"])
+            addresses = run("getent", "ahostsv4", DOMAIN).stdout.split()
+            self.checks.true("the name of all pods has its address", waiting["status"]["podIP"] in addresses, addresses)
+            ran = run("kubectl", "exec", "ftqueue-1", "--", "/ftqueue", "health", f"--endpoint=ftqueue-2.{DOMAIN}:7000", check=False)
+            self.checks.true("a peer reaches it", ran.returncode == 0, ran.stderr)
+            shell(repair)
+            wait_for(True, True, True)
+        self.checks.true("calls never wait for a majority", load.slowest < 10, f"{load.slowest} s")
         limits = [it["spec"]["containers"][0]["resources"]["limits"]["memory"] for it in pods()]
-        self.checks.equal("RollingUpdate replaces the others", limits, ["2Gi"] * 3)
+        self.checks.equal("the rollout goes on once pod 0 is back", limits, ["2Gi"] * 3)
 
     def failed_upgrade(self):
         before = uids()
@@ -138,6 +172,10 @@ class Story:
             upgrade("image.tag=second,image.pullPolicy=IfNotPresent")
             wait_for(True, True, True)
         self.checks.equal("another upgrade repairs it, and leaves the other pods", uids()[:2], before[:2])
+
+    def add_caller(self):
+        """The kubelet brings the changed Secret to the pods during the next steps."""
+        shell(block("ftqueue token nightly"))
 
     def scale(self):
         before, grow = uids(), block("replicas=5")
@@ -160,7 +198,12 @@ class Story:
     def back_up(self):
         create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
                 "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
+        for pod in range(3):
+            send = (self.binary, "send", "kept", "no", "--token-file=nightly.token", f"--endpoints=ftqueue-{pod}.{DOMAIN}:7000")
+            until(f"replica {pod} knows the caller, and refuses its push", lambda send=send: "nightly" in run(*send, check=False).stderr)
+        self.checks.equal("no replica knows of a backup", last_backups(), [[]] * 3)
         with self.load("back up"):
+            start = time.time()
             log = shell(block("backup.schedule"))
             files = volume("backups")
 
@@ -169,6 +212,8 @@ class Story:
 
             (first,) = names()
             self.checks.true("the log names the file", first in log, log)
+            told = last_backups()
+            self.checks.true("each replica has its time", all(it and start - 1 <= it[0] <= time.time() for it in told), told)
             other, oldest = "ftqueue-2-20200101T000000Z.backup", "ftqueue-20200101T000000Z.backup"
             (files / other).touch()
             (files / oldest).touch()
@@ -179,6 +224,7 @@ class Story:
             until("a backup fails", lambda: get("job", "fails")["status"].get("failed"))
             run("kubectl", "delete", "job", "fails", "--cascade=foreground")
             self.checks.equal("a failed backup changes no file", names(), [other, oldest, first])
+            self.checks.equal("nor the metric", last_backups(), told)
 
             self.call("send", "kept", "kept-second")
             upgrade("backup.tokenSecret=ftqueue-backup,backup.schedule=* * * * *")
@@ -194,6 +240,11 @@ class Story:
         self.call("send", "kept", "kept-late")
         before = volume("data-ftqueue-0")
         shell(block("helm get values"))
+        with cut_off("ftqueue-0"):
+            wait_for(False, True, True)
+            run("kubectl", "rollout", "restart", "statefulset/ftqueue")
+            until("the hook of pod 2 runs", hook_runs)
+            self.uninstall()
         steps = block("backup.restore=")
         # Without the wait for Jobs, which is meant to fail.
         shell("file=missing.backup\n" + steps[:steps.index(" &&\n    kubectl logs")].replace("--wait --wait-for-jobs", ""))
@@ -213,22 +264,33 @@ class Story:
             run("kubectl", "delete", "pod", "ftqueue-0")
             wait_for(True, True, True)
 
+    def uninstall(self):
+        start = time.monotonic()
+        run("helm", "uninstall", "ftqueue")
+        until("the pods are gone", lambda: not pods())
+        print(f"the pods were gone {time.monotonic() - start:.0f} s after `helm uninstall`", flush=True)
 
-def main(binary, folder):
+
+def main(binary, release, folder):
     checks = Checks()
+    chart, image = Path("deploy/helm/ftqueue").resolve(), None
+    if release:
+        (chart,) = Path(release).glob("ftqueue-*.tgz")
+        (image,) = Path(release).glob("ftqueue-image-*.tar.gz")
+    # The page's commands use this variable.
+    os.environ["chart"] = str(chart)  # noqa: SIM112
     work = folder / "work"
     (work / "bin").mkdir(parents=True)
     (work / "bin/ftqueue").symlink_to(binary)
-    (work / "deploy").symlink_to(Path("deploy").resolve())
     os.environ["PATH"] = f"{work}/bin:{os.environ['PATH']}"
     os.chdir(work)
     story = Story(checks, binary, work)
     with contextlib.ExitStack() as stack:
         def start():
-            stack.enter_context(kubernetes(folder, binary, "jobs"))
+            stack.enter_context(kubernetes(folder, binary, image, "jobs"))
 
-        for step in (start, story.install, story.upgrade, story.unready_pod, story.failed_upgrade, story.scale, story.lost_volume,
-                     story.back_up, story.restore):
+        for step in (start, story.install, story.keda, story.upgrade, story.pod_down, story.failed_upgrade, story.add_caller, story.scale,
+                     story.lost_volume, story.back_up, story.restore, story.uninstall):
             checks.part(step.__name__, step)
             if checks.failed:
                 subprocess.run(f"tail -n 5 {folder}/*.log; kubectl get pods; kubectl events | tail -n 20", shell=True, check=False)
@@ -238,4 +300,4 @@ def main(binary, folder):
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1], Path(sys.argv[2])))
+    sys.exit(main(sys.argv[1], sys.argv[2], Path(sys.argv[3])))

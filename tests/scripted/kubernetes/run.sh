@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs the Helm chart on a real Kubernetes node: installs, upgrades, scales, loses a volume, backs up and restores, under load.
 #
-#   tests/scripted/kubernetes/run.sh BINARY        BINARY is any ftqueue: the image gets its libraries too
+#   tests/scripted/kubernetes/run.sh BINARY           BINARY is any ftqueue: the image gets its libraries too
+#   tests/scripted/kubernetes/run.sh BINARY RELEASE   takes the chart and the image from this folder of deploy/release.sh
 #
 # The node has its own containerd, namespaces and cgroups, and pulls no image. Nothing of it outlasts this script.
 # Installs containerd, the CNI plugins and BusyBox by apt-get, and Kubernetes into target/node by micromamba.
@@ -10,6 +11,7 @@ set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 binary=$(realpath "${1:?it needs BINARY}")
+release=${2:+$(realpath --canonicalize-existing "$2")}
 
 if [ "$(id -u)" != 0 ] || ! command -v micromamba >/dev/null; then
     echo "SKIPPED: it needs root and micromamba"
@@ -36,4 +38,4 @@ fi
 
 cd "$root"
 PATH=$tools/bin:$PATH PYTHONPATH=tests/scripted/outside:tests/scripted/deploy PYTHONDONTWRITEBYTECODE=1 \
-    exec python3 tests/scripted/kubernetes/isolation.py python3 tests/scripted/kubernetes/run.py "$binary"
+    exec python3 tests/scripted/kubernetes/isolation.py python3 tests/scripted/kubernetes/run.py "$binary" "$release"

@@ -1,4 +1,4 @@
-{{/* The name of the CronJob, which can have 52 characters. The alert FTQueueBackupOld looks for its end. */}}
+{{/* The name of the CronJob, which can have 52 characters. */}}
 {{- define "ftqueue.backupName" -}}
 {{ include "ftqueue.name" . | trunc 45 | trimSuffix "-" }}-backup
 {{- end -}}

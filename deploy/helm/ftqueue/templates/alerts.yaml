@@ -11,9 +11,12 @@ Here each metric is limited to this release, and each alert names the release.
 {{- end -}}
 {{- $release := dict "namespace" .Release.Namespace "app_kubernetes_io_instance" .Release.Name -}}
 {{- $scope := printf "namespace=%q,app_kubernetes_io_instance=%q" .Release.Namespace .Release.Name -}}
-{{- $cronJob := printf "namespace=%q,cronjob=%q" .Release.Namespace (include "ftqueue.backupName" .) -}}
 {{- $disabled := $alerts.disabled | default list -}}
-{{- $unknown := $disabled -}}
+{{- $unknown := without $disabled "FTQueueBackupMissing" -}}
+{{- $groups := (.Files.Get "files/alerts.yml" | fromYaml).groups -}}
+{{- if (.Values.backup).schedule -}}
+{{- $groups = concat $groups (.Files.Get "files/backup-alerts.yml" | fromYaml).groups -}}
+{{- end -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -21,18 +24,19 @@ metadata:
   {{- include "ftqueue.metadata" (dict "root" . "labels" $alerts.labels) | nindent 2 }}
 spec:
   groups:
-    {{- range (.Files.Get "files/alerts.yml" | fromYaml).groups }}
+    {{- range $groups }}
     {{- $rules := list }}
     {{- range .rules }}
     {{- $unknown = without $unknown .alert }}
     {{- if not (has .alert $disabled) }}
     {{- /* A metric that had matchers now has two pairs of braces, which `replace` joins. */}}
     {{- $expr := regexReplaceAll `\b(up|ftqueue_\w+)\b` .expr (printf "${1}{%s}" $scope) | replace "}{" "," }}
-    {{- $expr = replace `cronjob=~".*ftqueue.*-backup"` $cronJob $expr }}
     {{- $rules = append $rules (merge (dict "expr" $expr "labels" (deepCopy $release)) .) }}
     {{- end }}
     {{- end }}
+    {{- if $rules }}
     - {{- set . "rules" $rules | toYaml | nindent 6 }}
+    {{- end }}
     {{- end }}
 {{- with $unknown }}
 {{- fail (printf "metrics.prometheusRule.disabled names no alert: %s" (join ", " .)) }}

@@ -18,13 +18,11 @@ spec:
       activeDeadlineSeconds: {{ $backup.deadlineSeconds | default 3600 | int }}
       template:
         {{- include "ftqueue.jobPod" (dict "root" . "name" "ftqueue-backup") | nindent 8 }}
-          # The second container starts only if the first has succeeded, so a failed backup removes no old one.
-          initContainers:
+          containers:
             - name: backup
               image: {{ include "ftqueue.image" . }}
               imagePullPolicy: {{ .Values.image.pullPolicy }}
-              # Each attempt writes the same file, so that failed ones do not pile up.
-              args: [backup, "/backups/{{ .Values.clusterName }}.new", --force, --timeout=60s]
+              args: [backup, "/backups/{{ .Values.clusterName }}", --keep={{ $backup.keep | default 7 | int }}, --timeout=60s]
               env:
                 - { name: FTQUEUE_ENDPOINTS, value: {{ include "ftqueue.endpoints" . | quote }} }
                 {{- if .Values.tlsSecret }}
@@ -43,25 +41,6 @@ spec:
                 {{- if $backup.tokenSecret }}
                 - { name: token, mountPath: /secrets/token, readOnly: true }
                 {{- end }}
-          containers:
-            - name: keep
-              image: {{ $backup.shellImage | default "busybox:1.37" | quote }}
-              workingDir: /backups
-              command:
-                - sh
-                - -ec
-                - |
-                  name=./{{ .Values.clusterName }}
-                  mv "$name.new" "$name-$(date -u +%Y%m%dT%H%M%SZ).backup"
-                  sync .
-                  for old in $(ls -r "$name"-????????T??????Z.backup | tail -n +{{ $backup.keep | default 7 | add1 }}); do rm "$old"; done
-                  ls -l
-              resources:
-                requests: { cpu: 10m, memory: 32Mi }
-                limits: { memory: 32Mi }
-              securityContext: {{- include "ftqueue.securityContext" . | nindent 16 }}
-              volumeMounts:
-                - { name: backups, mountPath: /backups }
           volumes:
             - {{- include "ftqueue.backupClaim" . | nindent 14 }}
             {{- if .Values.tlsSecret }}

@@ -2,10 +2,8 @@
 {{- $secrets := include "ftqueue.secrets" . | fromYaml -}}
 {{- $everywhere := ternary "[::]" "0.0.0.0" (.Values.ipv6 | default false) -}}
 {{- $sqs := .Values.sqs | default dict -}}
-{{- $byHand := eq (.Values.updateStrategy | default "") "OnDelete" -}}
-{{- if and .Release.IsUpgrade (not $byHand) -}}
-{{- include "ftqueue.checkUpgrade" . -}}
-{{- end -}}
+{{- $stopWait := ternary .Values.stopWaitSeconds 3600 (hasKey .Values "stopWaitSeconds") | int -}}
+{{- $ownEndpoint := printf "%s-$(FTQUEUE_ID).%s:7000" $name (include "ftqueue.domain" .) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -17,12 +15,6 @@ spec:
   replicas: {{ if (.Values.backup).restore }}0{{ else }}{{ .Values.replicas }}{{ end }}
   # The first start needs all replicas, and none is ready before it. Upgrades still replace one pod at a time.
   podManagementPolicy: Parallel
-  # Kubernetes refuses OnDelete while rollingUpdate is there. Helm can remove only a field that it has set, so the default is here.
-  {{- if $byHand }}
-  updateStrategy: { type: OnDelete, rollingUpdate: null }
-  {{- else }}
-  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
-  {{- end }}
   selector:
     matchLabels: {{- include "ftqueue.selector" . | nindent 6 }}
   template:
@@ -35,8 +27,8 @@ spec:
       automountServiceAccountToken: {{ (.Values.serviceAccount).automount | default false }}
       # A Service named ftqueue would add variables that look like settings, such as FTQUEUE_PORT.
       enableServiceLinks: false
-      # With FTQUEUE_DURABILITY=async, a stop waits until the disk has everything.
-      terminationGracePeriodSeconds: 600
+      # With FTQUEUE_DURABILITY=async, a stop waits until the disk has everything. The preStop hook counts towards this time.
+      terminationGracePeriodSeconds: {{ add 600 $stopWait }}
       securityContext: {{- include "ftqueue.podSecurityContext" . | nindent 8 }}
       topologySpreadConstraints: {{- include "ftqueue.spread" (dict "root" . "selector" (include "ftqueue.selector" . | fromYaml)) | trim | nindent 8 }}
       {{- with .Values.affinity }}
@@ -67,7 +59,11 @@ spec:
           env:
             - name: FTQUEUE_ID
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
-            - { name: FTQUEUE_ADVERTISE, value: "{{ $name }}-$(FTQUEUE_ID).{{ include "ftqueue.domain" . }}:7000" }
+            - { name: FTQUEUE_ADVERTISE, value: {{ quote $ownEndpoint }} }
+            {{- if and $stopWait (not (.Values.env).FTQUEUE_ENDPOINT) }}
+            # For the preStop hook, in whose command Kubernetes expands no variable.
+            - { name: FTQUEUE_ENDPOINT, value: {{ quote $ownEndpoint }} }
+            {{- end }}
             {{- if and .Values.ipv6 (not (.Values.env).FTQUEUE_LISTEN) }}
             # The image listens on 0.0.0.0.
             - { name: FTQUEUE_LISTEN, value: "{{ $everywhere }}:7000" }
@@ -123,6 +119,13 @@ spec:
             {{- if $sqs.enabled }}
             - { name: sqs, containerPort: 9324 }
             {{- end }}
+          {{- if $stopWait }}
+          # A rollout stops the pod with the highest number even while a lower one is down. So the pod itself waits.
+          # It calls its name in the headless Service. `helm uninstall` removes that name, which ends the wait.
+          lifecycle:
+            preStop:
+              exec: { command: [/ftqueue, health, --until-spare={{ $stopWait }}s] }
+          {{- end }}
           # The port opens once the replica has read its log.
           startupProbe:
             grpc: { port: 7000, service: liveness }
