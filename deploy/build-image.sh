@@ -8,46 +8,12 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 tag=${1:-ftqueue}
 
-refuse() {
-    echo "error: $binary $1" >&2
-    exit 1
-}
-
-# number OFFSET SIZE: a number in the binary's file.
-number() {
-    od -An -v -t "u$2" -j "$1" -N "$2" "$binary" | tr -d ' \n'
-}
-
-# Whether the binary names a loader, in a program header of type 3 (PT_INTERP). A static binary has none. `ldd` cannot
-# tell for other architectures.
-is_dynamic() {
-    local table size count header
-    if [ "$(number 4 1)" = 2 ]; then # 64 bits
-        table=$(number 32 8) size=$(number 54 2) count=$(number 56 2)
-    else
-        table=$(number 28 4) size=$(number 42 2) count=$(number 44 2)
-    fi
-    for ((header = 0; header < count; header++)); do
-        if [ "$(number $((table + header * size)) 4)" = 3 ]; then return 0; fi
-    done
-    return 1
-}
-
-binary=${FTQUEUE_BINARY:-}
-[ -n "$binary" ] || binary=$("$root/deploy/build-binary.sh")
-[ -r "$binary" ] || refuse "cannot be read"
-[ "$(head -c 4 "$binary" | tail -c 3 | tr -d '\0')" = ELF ] || refuse "is not a Linux program"
-# In the image it would fail only when it is started, with "no such file or directory".
-if is_dynamic; then refuse "is not a static binary: deploy/build-binary.sh builds one"; fi
+binary='' architecture=''
+source "$root/deploy/static-binary.sh"
 
 # Without a platform the engine takes the binary for one of its own.
 engine=$(docker version --format '{{.Server.Arch}}')
-case $(number 18 2) in
-    62) architecture=amd64 ;;
-    183) architecture=arm64 ;;
-    243) architecture=riscv64 ;;
-    *) architecture=$engine ;;
-esac
+architecture=${architecture:-$engine}
 platform=
 if [ "$architecture" != "$engine" ]; then
     platform=linux/$architecture

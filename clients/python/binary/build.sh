@@ -1,18 +1,16 @@
 #!/usr/bin/env bash
 # Builds the wheel ftqueue-bin, which has the static program for this machine's architecture, and prints where it is.
+# With FTQUEUE_BINARY=FILE it compiles nothing, and packs that static program.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
-target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
-work=$target/python-binary
-if [ ! -x "$work/venv/bin/maturin" ]; then
-    python3 -m venv "$work/venv"
-    "$work/venv/bin/pip" install --quiet maturin==1.17.0 >&2
-fi
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+work=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}/python-binary")
+# The hook could build the program too, but pip would hide cargo's progress.
+binary=''
+source "$root/deploy/static-binary.sh"
+[ -x "$work/venv/bin/pip" ] || python3 -m venv "$work/venv"
 
 rm -rf "$work/wheels"
-cd clients/python/binary
-# With the same flags, target and profile as deploy/build-binary.sh, cargo reuses that build.
-CARGO_TARGET_DIR=$target RUSTFLAGS="-C target-feature=+crt-static" "$work/venv/bin/maturin" build \
-    --target "$(rustc -vV | sed -n 's/^host: //p')" --out "$work/wheels" >&2
+FTQUEUE_BINARY=$(realpath "$binary") "$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps \
+    --wheel-dir "$work/wheels" "$root/clients/python/binary" >&2
 echo "$work"/wheels/*.whl

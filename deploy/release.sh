@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Builds all files of a release for this machine's architecture into one folder. docs/install.md describes them.
+#
+#   deploy/release.sh [FOLDER]                        the folder is target/dist unless given
+#   FTQUEUE_BINARY=FILE deploy/release.sh [FOLDER]    compiles nothing, and packs this static program
+#
+# Needs Docker, Helm, dpkg-deb and Python 3.11 or later. An earlier release in the folder is replaced.
+set -euo pipefail
+umask 022
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+folder=$(realpath -m "${1:-${CARGO_TARGET_DIR:-$root/target}/dist}")
+
+fail() {
+    echo "error: $*" >&2
+    exit 1
+}
+
+check_tools() {
+    local tool missing=() tools=(docker helm dpkg-deb python3 tar gzip sha256sum)
+    [ -n "${FTQUEUE_BINARY:-}" ] || tools+=(cargo rustc cc)
+    for tool in "${tools[@]}"; do
+        command -v "$tool" >/dev/null || missing+=("$tool")
+    done
+    [ "${#missing[@]}" = 0 ] || fail "a release needs ${missing[*]}: see docs/install.md"
+    python3 -c 'import ensurepip, tomllib, venv' 2>/dev/null || fail "a release needs Python 3.11 or later, with venv"
+    timeout 20 docker info >/dev/null 2>&1 || fail "the Docker engine does not answer: see \`docker info\`"
+}
+
+# Only the files of an earlier release are ever deleted.
+check_folder() {
+    local file
+    mkdir -p "$folder"
+    [ -w "$folder" ] || fail "cannot write to $folder"
+    while read -r file; do
+        cut -c 67- "$folder/SHA256SUMS" 2>/dev/null | grep -Fx -- "$file" >/dev/null ||
+            fail "$folder has $file, which is not part of a release: name an empty folder"
+    done < <(find "$folder" -mindepth 1 -maxdepth 1 ! -name SHA256SUMS -printf '%f\n')
+}
+
+# The manual pages and completions come from the program, so it must run here.
+check_program() {
+    local shown
+    [ -n "$architecture" ] || fail "$binary is for an unknown architecture"
+    shown=$("$FTQUEUE_BINARY" --version) || fail "$binary does not run on this machine"
+    [ "$(cut -d ' ' -f 2 <<<"$shown")" = "$version" ] || fail "$binary is $shown, but the sources are $version"
+}
+
+pack_image() {
+    local tag=ftqueue:$version known
+    known=$(docker image ls --quiet "$tag")
+    "$root/deploy/build-image.sh" "$tag" >/dev/null
+    docker save "$tag" | gzip --no-name >"$packed/ftqueue-image-$version-$architecture.tar.gz"
+    [ -n "$known" ] || docker image rm "$tag" >/dev/null
+}
+
+[[ $# -le 1 && ${1:-} != -* ]] || fail "usage: deploy/release.sh [FOLDER]"
+check_tools
+version=$(python3 "$root/deploy/release/version.py")
+check_folder
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+packed=$scratch/packed
+mkdir "$packed"
+
+# This wheel needs no program. It comes first, so that a failure of pip shows before the long build.
+python3 -m venv "$scratch/venv"
+"$scratch/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$packed" "$root/clients/python"
+helm package "$root/deploy/helm/ftqueue" --destination "$packed" >/dev/null
+cp "$root/docs/install.md" "$packed/INSTALL.md"
+
+binary='' architecture=''
+source "$root/deploy/static-binary.sh"
+# All files get this copy, even if another build replaces the original meanwhile.
+export FTQUEUE_BINARY=$scratch/ftqueue
+install -m 0755 "$binary" "$FTQUEUE_BINARY"
+check_program
+
+name=ftqueue-$version-linux-$architecture
+"$root/deploy/release/lay-out.sh" "$FTQUEUE_BINARY" "$scratch/$name"
+tar --create --gzip --sort=name --owner=0 --group=0 --numeric-owner --directory "$scratch" --file "$packed/$name.tar.gz" "$name"
+"$root/deploy/debian/build.sh" "$scratch/$name" "$version" "$architecture" "$packed"
+"$scratch/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$packed" "$root/clients/python/binary"
+pack_image
+(cd "$packed" && sha256sum -- * >"$scratch/SHA256SUMS")
+
+check_folder
+find "$folder" -mindepth 1 -maxdepth 1 -delete
+mv "$scratch/SHA256SUMS" "$packed"/* "$folder"
+printf '%s\n' "$folder"/*

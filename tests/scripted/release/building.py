@@ -1,0 +1,43 @@
+"""What deploy/release.sh refuses, and the workflow that runs it."""
+
+import os
+import shutil
+from pathlib import Path
+
+from support import CHECKOUT, attempt, objections
+
+VERSIONED = [
+    "Cargo.toml", "clients/python/pyproject.toml", "clients/python/binary/pyproject.toml", "deploy/helm/ftqueue/Chart.yaml",
+]
+
+
+def refusals(checks, release):
+    # This copy has no sources to build, so only a refusal that comes first has the right words.
+    copy = Path("checkout").resolve()
+    for name in [*VERSIONED, "deploy/release.sh", "deploy/release/version.py"]:
+        (copy / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(CHECKOUT / name, copy / name)
+
+    def refuses(what, words, **variables):
+        ran = attempt(copy / "deploy/release.sh", "out", env=os.environ | {"FTQUEUE_BINARY": "none"} | variables)
+        checks.true(f"release.sh refuses {what}", ran.returncode == 1 and words in ran.stderr, ran.stderr)
+
+    for name in VERSIONED:
+        text = (copy / name).read_text()
+        (copy / name).write_text(text.replace(f'"{release.version}"', '"99.0.0"', 1))
+        refuses(f"another version in {name}", f"99.0.0  {name}")
+        (copy / name).write_text(text)
+
+    few = Path("few-tools").resolve()
+    few.mkdir()
+    for tool in ["bash", "dirname", "realpath"]:
+        (few / tool).symlink_to(shutil.which(tool))
+    refuses("to start without its tools", "needs docker helm", PATH=str(few))
+
+    Path("out").mkdir(exist_ok=True)
+    Path("out/notes.txt").touch()
+    refuses("a folder with other files", "has notes.txt")
+
+
+def workflow(checks, _release):
+    checks.equal("actionlint accepts the workflow", objections("actionlint", CHECKOUT / ".github/workflows/release.yml"), 0)
