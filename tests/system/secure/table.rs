@@ -218,7 +218,16 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
             let state = async || admin.list_queues(&name, 1, None).await.unwrap().answer;
             let before = state().await;
             let (needs, by, request) = row(&path, target);
-            let seen = seen(by, target, line.as_caller(&site, caller).call(&path, &request).await);
+            // A replica makes one backup at a time, and that of the caller before may not have ended yet.
+            let begun = std::time::Instant::now();
+            let seen = loop {
+                let answer = line.as_caller(&site, caller).call(&path, &request).await;
+                let seen = seen(by, target, answer);
+                let may_call = expected(needs, by, caller, whose) == "OK";
+                if !may_call || seen != "BACKUP_UNDER_WAY" || begun.elapsed().as_secs() >= 10 {
+                    break seen;
+                }
+            };
             assert_eq!(seen, expected(needs, by, caller, whose), "{path}, {caller}, {whose:?}");
             if seen != "OK" {
                 assert_eq!(state().await, before, "{path}, {caller}, {whose:?}");
