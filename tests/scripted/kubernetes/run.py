@@ -278,7 +278,7 @@ def main(binary, release, folder):
         (chart,) = Path(release).glob("ftqueue-*.tgz")
         (image,) = Path(release).glob("ftqueue-image-*.tar.gz")
     # The page's commands use this variable.
-    os.environ["chart"] = str(chart)  # noqa: SIM112
+    os.environ["chart"] = str(chart)
     work = folder / "work"
     (work / "bin").mkdir(parents=True)
     (work / "bin/ftqueue").symlink_to(binary)
