@@ -25,7 +25,7 @@ def install(checks, release):
 def finish_python_job(checks, what, exports):
     """`exports` is a script that points clients at a cluster."""
     def events():
-        return run(*bash(f"{ACTIVATE}{exports}\nftqueue events mail --kind=done --json"), env=at_home())
+        return run(*bash(f"{ACTIVATE}{exports}\nftqueue events default --kind=done --json"), env=at_home())
 
     with running("worker.log", *bash(f"{ACTIVATE}{exports}\nexec python tasks.py"), env=at_home()) as wait_for:
         wait_for("mail to ada@example.com")
