@@ -89,7 +89,8 @@ impl fmt::Display for Denial {
             Self::RightMissing { caller, missing: Missing { right, queue } } => {
                 let (name, queue) = (right.name(), shown(queue));
                 match right {
-                    Right::Backup | Right::Admin => write!(f, "caller {caller} lacks the right {name}"),
+                    Right::Admin => write!(f, "caller {caller} lacks the right {name}"),
+                    Right::Backup => write!(f, "caller {caller} lacks the right admin or {name}"),
                     Right::Any => write!(f, "caller {caller} has no right on queue {queue}"),
                     _ => write!(f, "caller {caller} lacks the right {name} on {} {queue}", right.subject()),
                 }

@@ -8,6 +8,7 @@ use tonic_types::{ErrorDetails, FieldViolation, StatusExt as _};
 
 use super::access::denial::Denial;
 use super::request::Violation;
+use crate::callers::Right;
 use crate::operation::work::limits::{
     MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_COPIES, MAX_SCHEDULES, MAX_SUBSCRIPTIONS,
 };
@@ -319,7 +320,9 @@ fn denied(denial: Denial) -> Row {
     let mut metadata = vec![outcome(false)];
     let code = match denial {
         Denial::RightMissing { caller, missing } => {
-            let (right, subject) = (missing.right.name().to_owned(), missing.right.subject());
+            // Programs written for 0.3.0 expect `admin` when a backup is refused, and that right still allows it.
+            let right = if missing.right == Right::Backup { Right::Admin } else { missing.right };
+            let (right, subject) = (right.name().to_owned(), right.subject());
             metadata.extend([("caller", caller), ("right", right), (subject, missing.queue)]);
             Code::PermissionDenied
         }

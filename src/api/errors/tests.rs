@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::*;
-use crate::callers::{Missing, Right};
+use crate::callers::Missing;
 use crate::types::ReplicaId;
 
 /// A status as a client sees it: code, reason, sorted metadata, message.
@@ -143,6 +143,18 @@ fn every_failure() -> Vec<Expected> {
                 "caller=billing outcome=not_executed queue=invoices right=work",
             ),
             "caller billing lacks the right work on queue invoices",
+        ),
+        (
+            Failure::Denied(Denial::RightMissing {
+                caller: "billing".to_owned(),
+                missing: Missing::on("*", Right::Backup),
+            }),
+            (
+                Code::PermissionDenied,
+                "RIGHT_MISSING",
+                "caller=billing outcome=not_executed queue=* right=admin",
+            ),
+            "caller billing lacks the right admin or backup",
         ),
         (
             Failure::Unread(Unread::TooLarge { limit: 4_096 }),
