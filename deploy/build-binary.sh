@@ -17,8 +17,12 @@ if [ -n "$libc" ] && [ "$(printf '%s\n' 2.34 "$libc" | sort --version-sort | hea
     echo "warning: with glibc $libc, replicas in this image find each other by address only, not by name" >&2
 fi
 
+# The C compiler does the linking, so it can compile this file too. Cargo does not notice if only that file changes.
+link=()
+if [[ $target == *-gnu* ]]; then link=(-C "link-args=-fPIC deploy/resolver.c"); fi
+
 # With --target, RUSTFLAGS do not reach build scripts and proc macros, which cannot be static, and the output stays
 # apart from that of an ordinary build.
 RUSTFLAGS="-C target-feature=+crt-static" \
-    cargo build --profile shipped --locked --bin ftqueue --target "$target" >&2
+    cargo rustc --profile shipped --locked --bin ftqueue --target "$target" -- "${link[@]}" >&2
 echo "${CARGO_TARGET_DIR:-$root/target}/$target/shipped/ftqueue"

@@ -43,6 +43,8 @@ def configure(release, machines):
     shutil.copytree(machines[0].root / "made/certs", "certs")
     for machine in machines:
         shutil.copy("hosts", machine.root / "etc/hosts")
+        # The static program must not obey this: a library that it loads for such a source can crash it.
+        (machine.root / "etc/nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: myhostname\n")
         shutil.copytree("certs", machine.root / "certs")
         machine.run("cd /certs\n" + release.block("systemctl enable").replace("FTQUEUE_ID=0", f"FTQUEUE_ID={machine.id}"))
         machine.asked_of_systemd()

@@ -1,0 +1,10 @@
+// Makes the static program look up host names in /etc/hosts and DNS, whatever /etc/nsswitch.conf says.
+//
+// A static glibc has only those two sources built in. It loads any other from the machine, such as myhostname or resolve,
+// and such a library can crash a static program. This file is C because the Rust code has no `unsafe`.
+
+#include <nss.h>
+
+__attribute__((constructor)) static void use_built_in_sources(void) {
+    __nss_configure_lookup("hosts", "files dns");
+}
