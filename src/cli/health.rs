@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use prost::Message as _;
+use tokio::time::Instant;
+use tonic::Code;
 use tonic_health::ServingStatus;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
@@ -17,6 +19,10 @@ use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link, decode};
 const PAUSE: Duration = Duration::from_millis(500);
 /// After how many failures in a row a replica counts as out of reach. One slow answer must not let a needed replica go.
 const TRIES: u32 = 3;
+/// How long a replica that was needed must be spare. If it misses its peer for a moment, it has "no majority anyway".
+const STEADY: Duration = Duration::from_secs(10);
+/// How long a replica that was needed must be out of reach. The failure that made it needed may have hit DNS, too.
+const OUT_OF_REACH: Duration = Duration::from_secs(30);
 
 /// The arguments of `health`.
 #[derive(Args, Debug)]
@@ -26,7 +32,8 @@ not restart a replica for that reason: it may be catching up. The command uses t
 (grpc.health.v1), as any other health checker can. It needs neither TLS nor a token, also in a secured cluster.
 
 With --until-spare it waits until you can stop the replica: the others are a majority, and have all data. It then exits with 0. \
-It does not wait for a replica that is the only one, has no majority anyway, or cannot be reached. It exits with 1 when TIME has passed.
+It does not wait for a replica that is the only one, has no majority anyway, or cannot be reached. \
+It exits with 1 when TIME has passed, if a TLS setting is wrong, or if the replica is older than 0.4.0.
 
 Examples:
   ftqueue health --endpoint 127.0.0.1:7002
@@ -61,9 +68,11 @@ pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
     // No token is needed, so none is put at risk.
     let credentials = Credentials { token: None, ..replica.credentials.get() };
     let answer = match until_spare {
-        Some(most) => tokio::time::timeout(most, spare(endpoint, &credentials, timeout))
-            .await
-            .map_err(|_| "is still needed for a majority; `ftqueue status` says why".to_owned()),
+        Some(most) => {
+            let ask = async || says_yes(endpoint, "spare", &credentials, timeout).await;
+            let late = "is still needed for a majority; `ftqueue status` says why";
+            tokio::time::timeout(most, spare(endpoint, ask)).await.unwrap_or(Err(late.to_owned()))
+        }
         None => match serving_with(endpoint, &credentials, timeout).await {
             Ok(()) => Ok("SERVING".to_owned()),
             Err(why) => Err(format!("is not serving: {why}")),
@@ -95,30 +104,51 @@ async fn serving_with(
     credentials: &Credentials,
     timeout: Duration,
 ) -> Result<(), String> {
-    match says_yes(endpoint, "", credentials, timeout).await? {
+    match says_yes(endpoint, "", credentials, timeout).await.map_err(why)? {
         true => Ok(()),
         false => Err("it says NOT_SERVING; `ftqueue status` says why".to_owned()),
     }
 }
 
 /// Waits until there is no reason to keep the replica running. Returns a line for people.
-async fn spare(endpoint: &Endpoint, credentials: &Credentials, timeout: Duration) -> String {
-    let (mut failures, mut is_told) = (0, false);
+///
+/// # Errors
+/// Why the replica cannot answer that question, although it runs.
+async fn spare(
+    endpoint: &Endpoint,
+    ask: impl AsyncFn() -> Result<bool, Failure>,
+) -> Result<String, String> {
+    let (mut failures, mut needed_at) = (0, None::<Instant>);
     loop {
-        match says_yes(endpoint, "spare", credentials, timeout).await {
-            Ok(true) => return "SPARE".to_owned(),
+        let answer = ask().await;
+        let has_passed = |time| needed_at.is_none_or(|at| at.elapsed() >= time);
+        failures = if answer.is_ok() { 0 } else { failures + 1 };
+        match answer {
+            Ok(true) if has_passed(STEADY) => return Ok("SPARE".to_owned()),
             Ok(false) => {
-                failures = 0;
-                if !std::mem::replace(&mut is_told, true) {
+                if needed_at.replace(Instant::now()).is_none() {
                     complain(&format!("waiting: the cluster needs {endpoint} for a majority"));
                 }
             }
-            Err(why) if failures + 1 == TRIES => {
-                return format!("UNKNOWN: {endpoint} cannot be asked: {why}");
+            Err(failure) if failure.code == Code::NotFound => {
+                return Err("cannot say whether it is needed: that takes version 0.4.0".to_owned());
             }
-            Err(_) => failures += 1,
+            Err(failure) if failure.is_misconfigured => {
+                return Err(format!("cannot be asked: {}", failure.message));
+            }
+            Err(failure) if failures >= TRIES && has_passed(OUT_OF_REACH) => {
+                return Ok(format!("UNKNOWN: {endpoint} cannot be asked: {}", why(failure)));
+            }
+            Ok(true) | Err(_) => {}
         }
         tokio::time::sleep(PAUSE).await;
+    }
+}
+
+fn why(failure: Failure) -> String {
+    match failure.cause {
+        FailureCause::NoAnswer => "no answer in time".to_owned(),
+        _ => failure.message,
     }
 }
 
@@ -128,12 +158,9 @@ async fn says_yes(
     name: &str,
     credentials: &Credentials,
     timeout: Duration,
-) -> Result<bool, String> {
-    match tokio::time::timeout(timeout, status(endpoint, name, credentials, timeout)).await {
-        Ok(Ok(status)) => Ok(status == ServingStatus::Serving as i32),
-        Ok(Err(failure)) if failure.cause != FailureCause::NoAnswer => Err(failure.message),
-        Ok(Err(_)) | Err(_) => Err("no answer in time".to_owned()),
-    }
+) -> Result<bool, Failure> {
+    let status = tokio::time::timeout(timeout, status(endpoint, name, credentials, timeout)).await;
+    Ok(status.map_err(|_| Failure::no_answer())?? == ServingStatus::Serving as i32)
 }
 
 async fn status(
@@ -177,5 +204,38 @@ mod tests {
         let endpoint = listener.local_addr().unwrap().to_string().parse().unwrap();
         let why = serving(&endpoint, Duration::from_millis(100)).await;
         assert_eq!(why, Err("no answer in time".to_owned()));
+    }
+
+    /// The wait's result and its seconds, if the answer at each second is a letter: `y` for spare, `n` for needed,
+    /// and `-` for a failure. The last letter lasts.
+    async fn wait_with(letters: &str) -> (String, u64) {
+        let began = Instant::now();
+        let ask = async || {
+            let second = usize::try_from(began.elapsed().as_secs()).unwrap();
+            match letters.as_bytes()[second.min(letters.len() - 1)] {
+                b'-' => Err(Failure::no_answer()),
+                letter => Ok(letter == b'y'),
+            }
+        };
+        let line = spare(&"q0:7001".parse().unwrap(), ask).await.unwrap();
+        (line.split(':').next().unwrap().to_owned(), began.elapsed().as_secs())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_short_trouble_does_not_let_a_needed_replica_go() {
+        let ends = |line: &str, seconds| (line.to_owned(), seconds);
+        assert_eq!(wait_with("y").await, ends("SPARE", 0));
+        assert_eq!(wait_with("-").await, ends("UNKNOWN", 1));
+        assert_eq!(wait_with("nyyyny").await, ends("SPARE", 14));
+        assert_eq!(wait_with("n------------n-").await, ends("UNKNOWN", 43));
+    }
+
+    #[tokio::test]
+    async fn a_replica_that_does_not_know_the_question_is_not_spare() {
+        let old = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
+        let ask = async || says_yes(&old.endpoint, "spare", &Credentials::default(), TIMEOUT).await;
+        assert!(spare(&old.endpoint, ask).await.unwrap_err().contains("version 0.4.0"));
+        let ask = async || Err(Failure { is_misconfigured: true, ..Failure::no_answer() });
+        assert!(spare(&old.endpoint, ask).await.unwrap_err().contains("cannot be asked"));
     }
 }
