@@ -21,15 +21,21 @@ pub(super) fn name(prefix: &Path, unix_milliseconds: u64) -> PathBuf {
 }
 
 /// Removes the oldest files of the series that `newest` belongs to, until `keep` are left. It never removes `newest`, even if
-/// a clock has given others a later time.
+/// a clock has given others a later time. If another run has removed `newest`, it removes nothing.
 ///
 /// # Errors
 /// An I/O error.
 pub(super) fn prune(newest: &Path, keep: usize) -> io::Result<()> {
     let own = newest.file_name().unwrap_or_default();
     let folder = newest.parent().filter(|it| !it.as_os_str().is_empty());
+    let folder = folder.unwrap_or_else(|| Path::new("."));
+    // Two runs at once would remove each other's file. NFS locks no folder: there the next check leaves only a short race.
+    let _turn = fs::File::open(folder).and_then(|folder| folder.lock().map(|()| folder));
+    if !newest.try_exists()? {
+        return Ok(());
+    }
     let mut others = Vec::new();
-    for entry in fs::read_dir(folder.unwrap_or_else(|| Path::new(".")))? {
+    for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name();
         let is_other = name != own && prefix_of(&name).is_some_and(|it| Some(it) == prefix_of(own));
@@ -76,6 +82,9 @@ mod tests {
         prune(&series[1], 2).unwrap();
         assert_eq!(left(), [false, true, false, true]);
         prune(&series[1], 1).unwrap();
+        assert_eq!(left(), [false, true, false, false]);
+        // A slower run has lost its file to the one before.
+        prune(&series[3], 1).unwrap();
         assert_eq!(left(), [false, true, false, false]);
         assert!(strangers.iter().all(|file| file.exists()));
     }
