@@ -33,7 +33,8 @@ check_folder() {
     mkdir -p "$folder"
     [ -w "$folder" ] || fail "cannot write to $folder"
     while read -r file; do
-        cut -c 67- "$folder/SHA256SUMS" 2>/dev/null | grep -Fx -- "$file" >/dev/null ||
+        cut -c 67- "$folder/SHA256SUMS" 2>/dev/null | grep -Ex 'INSTALL\.md|ftqueue[-_].*\.(deb|whl|tgz|tar\.gz)' |
+            grep -Fx -- "$file" >/dev/null ||
             fail "$folder has $file, which is not part of a release: name an empty folder"
     done < <(find "$folder" -mindepth 1 -maxdepth 1 ! -name SHA256SUMS -printf '%f\n')
 }

@@ -6,8 +6,7 @@ set -euo pipefail
 umask 022
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# With a tilde, 1.0.0-rc.1 sorts before 1.0.0.
-laid_out=$1 version=${2/-/\~} architecture=$3 output=$(realpath "$4")
+laid_out=$1 version=$2 architecture=$3 output=$(realpath "$4")
 package=$(mktemp -d)
 trap 'rm -rf "$package"' EXIT
 chmod 0755 "$package"

@@ -28,7 +28,11 @@ def main() -> None:
     }
     if len(set(versions.values())) != 1:
         sys.exit("error: the versions disagree:" + "".join(f"\n  {it}  {place}" for place, it in versions.items()))
-    print(versions["Cargo.toml"])
+    version = versions["Cargo.toml"]
+    # Cargo, pip and dpkg each spell a suffix such as -rc.1 in their own way.
+    if not re.fullmatch(r"\d+\.\d+\.\d+", version):
+        sys.exit(f"error: a release's version is three numbers, not {version}")
+    print(version)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """What deploy/release.sh refuses, and the workflow that runs it."""
 
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -28,6 +29,12 @@ def refusals(checks, release):
         refuses(f"another version in {name}", f"99.0.0  {name}")
         (copy / name).write_text(text)
 
+    for name in VERSIONED:
+        (copy / name).write_text(re.sub(rf'\b{re.escape(release.version)}\b', "1.0.0-rc.1", (copy / name).read_text()))
+    refuses("a version with a suffix", "three numbers")
+    for name in VERSIONED:
+        shutil.copy(CHECKOUT / name, copy / name)
+
     few = Path("few-tools").resolve()
     few.mkdir()
     for tool in ["bash", "dirname", "realpath"]:
@@ -37,6 +44,8 @@ def refusals(checks, release):
     Path("out").mkdir(exist_ok=True)
     Path("out/notes.txt").touch()
     refuses("a folder with other files", "has notes.txt")
+    Path("out/SHA256SUMS").write_text(f"{'0' * 64}  notes.txt\n")
+    refuses("other files that have checksums", "has notes.txt")
 
 
 def workflow(checks, _release):
