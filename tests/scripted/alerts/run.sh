@@ -26,5 +26,5 @@ if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
 fi
 
 promtool check rules "$root/deploy/alerts.yml"
-promtool test rules "$here/rules.yml"
+promtool test rules "$here/rules.yml" "$here/backup-rules.yml"
 PYTHONDONTWRITEBYTECODE=1 exec python3 "$here/run.py" "$binary"
