@@ -68,6 +68,14 @@ def test_a_task_has_its_own_attempts(cluster, client, caplog):
     assert "task 'often' gets only 4 attempts" in caplog.text
 
 
+def test_the_log_tells_the_last_attempt_from_the_others(cluster, caplog):
+    app = ftqueue.App()
+    app.task(lambda job: 1 / 0, name="divide", max_attempts=2).send()
+    cluster.run(app, raise_errors=False)
+    failures = [it.getMessage() for it in caplog.records if " failed: " in it.getMessage()]
+    assert [it.endswith("no attempt follows") for it in failures] == [False, True]
+
+
 def test_in_a_test_an_exception_is_raised_and_a_retry_is_not(cluster, client):
     app = ftqueue.App()
 

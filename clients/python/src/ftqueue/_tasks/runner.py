@@ -118,13 +118,15 @@ class Runner:
             )
             await self._settler.release(job, str(error), untried=True, delay=self._pace.spread(error.wait))
             return
+        is_dead = is_last or isinstance(error, Reject | Refused)
         if isinstance(error, Retry | Reject):
             log.log(logging.INFO if isinstance(error, Retry) and not is_last else logging.ERROR, "%r: %r", job, error)
         else:
             if task:
                 self._pace.failed(job)
-            log.error("%r failed: %r", job, error, exc_info=error if error.__traceback__ else None)
-        await self._settler.failed(job, error, dead=is_last or isinstance(error, Reject | Refused))
+            outcome = "; no attempt follows" if is_dead else ""
+            log.error("%r failed: %r%s", job, error, outcome, exc_info=error if error.__traceback__ else None)
+        await self._settler.failed(job, error, dead=is_dead)
 
     async def _attempt(self, job: Job, task: Task[Any] | None) -> BaseException | None:
         if not task:
