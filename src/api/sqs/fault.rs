@@ -151,8 +151,17 @@ impl From<Status> for Fault {
         let kind = match (status.code(), &*reason) {
             (_, "QUEUE_NOT_FOUND") => return Self::no_queue(),
             (_, "QUEUE_EXISTS") => Kind::QueueNameExists,
-            (_, "TLS_REQUIRED") => Kind::InvalidSecurity,
-            (_, "ANNOTATIONS_FULL") | (Code::InvalidArgument, _) => Kind::InvalidParameterValue,
+            // The native messages of these two name flags and fields that SQS clients lack.
+            (_, "TLS_REQUIRED") => {
+                return Kind::InvalidSecurity.because(
+                    "this replica requires TLS: use an endpoint with https://, and give the client the CA (AWS_CA_BUNDLE)",
+                );
+            }
+            (_, "ANNOTATIONS_FULL") => {
+                return Kind::InvalidParameterValue
+                    .because("the queue has no room for more tags and policies: remove some");
+            }
+            (Code::InvalidArgument, _) => Kind::InvalidParameterValue,
             (Code::PermissionDenied | Code::Unauthenticated, _) => Kind::AccessDenied,
             (Code::Unavailable | Code::ResourceExhausted | Code::DeadlineExceeded, _) => {
                 Kind::Unavailable
