@@ -71,7 +71,9 @@ pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
         Some(most) => {
             let ask = async || says_yes(endpoint, "spare", &credentials, timeout).await;
             let late = "is still needed for a majority; `ftqueue status` says why";
-            tokio::time::timeout(most, spare(endpoint, ask)).await.unwrap_or(Err(late.to_owned()))
+            tokio::time::timeout(most, spare(endpoint, ask))
+                .await
+                .unwrap_or_else(|_| Err(late.to_owned()))
         }
         None => match serving_with(endpoint, &credentials, timeout).await {
             Ok(()) => Ok("SERVING".to_owned()),

@@ -57,9 +57,9 @@ impl fmt::Display for Denial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::TlsRequired { had_token } => {
-                f.write_str("this replica requires TLS: give the client its CA (--tls-ca)")?;
+                f.write_str("this replica requires TLS: give the client its CA (FTQUEUE_TLS_CA, or --tls-ca)")?;
                 if *had_token {
-                    f.write_str("; the token of this call was sent unencrypted, so replace it")?;
+                    f.write_str("; the token of this call was sent unencrypted, so replace it: see `ftqueue token --help`")?;
                 }
                 Ok(())
             }

@@ -153,7 +153,9 @@ impl Gate {
         };
         let advice = match names {
             Some(_) => "no URI or DNS name of its certificate is in the callers file",
-            None => "send a token (--token-file, or the header `authorization: Bearer TOKEN`)",
+            None => {
+                "send a token (FTQUEUE_TOKEN_FILE, --token-file, or the header `authorization: Bearer TOKEN`)"
+            }
         };
         let caller = named.or_else(|| self.anonymous(&roster, purpose));
         caller.cloned().map(Some).ok_or(Denial::CredentialsMissing { advice })

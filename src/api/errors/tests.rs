@@ -115,7 +115,7 @@ fn every_failure() -> Vec<Expected> {
         (
             Failure::Denied(Denial::TlsRequired { had_token: false }),
             (Code::Unauthenticated, "TLS_REQUIRED", "outcome=not_executed"),
-            "this replica requires TLS: give the client its CA (--tls-ca)",
+            "this replica requires TLS: give the client its CA (FTQUEUE_TLS_CA, or --tls-ca)",
         ),
         (
             Failure::Denied(Denial::CredentialsMissing { advice: "send a token" }),

@@ -21,6 +21,8 @@ const LABEL: i64 = 0;
 pub(super) fn how(id: u8, status: ExitStatus) -> String {
     match (status.signal(), status.code()) {
         (Some(signal), _) if signal == Signal::KILL.as_raw() => format!("replica {id} was killed"),
+        // A replica that is stopped during its start has no handler for the signal yet.
+        (Some(signal), _) if signal == Signal::TERM.as_raw() => format!("replica {id} was stopped"),
         (_, Some(0)) => format!("replica {id} was stopped"),
         _ => format!("replica {id} failed ({status})"),
     }

@@ -46,10 +46,14 @@ pub(super) fn introduction(
         format!("{scheme}://{}{also}", address(layout, 0))
     };
     let (page, sqs) = (urls(Layout::page), urls(Layout::sqs));
+    let secured = match starter.certs {
+        Some(_) => "  It needs the two files below: trust the CA, and sign in with the token.\n",
+        None => "",
+    };
     let outcome =
         if directory.is_temporary() { " (removed at the end; --data DIR keeps them)" } else { "" };
     format!(
-        "The page: {page}\n\n\
+        "The page: {page}\n{secured}\n\
          {count} on this machine, until Ctrl-C.\n\n\
          Call the queues from another terminal{place}:\n{calls}\n\
          Kill a replica, and see that calls go on. It comes back by itself:\n{kills}\n\

@@ -417,7 +417,9 @@ impl Cluster {
 
 /// Whether this status means that somebody stopped or killed the replica. Then there is no fault to investigate.
 fn was_ended(status: ExitStatus) -> bool {
-    status.success() || status.signal() == Some(rustix::process::Signal::KILL.as_raw())
+    use rustix::process::Signal;
+    let is = |signal: Signal| status.signal() == Some(signal.as_raw());
+    status.success() || is(Signal::KILL) || is(Signal::TERM)
 }
 
 /// Whether a restart can help after this exit status. Some codes mean that an operator must look at something first.
