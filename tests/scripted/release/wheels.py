@@ -4,7 +4,7 @@ import os
 import re
 from pathlib import Path
 
-from support import bash, run, running, wait_until
+from support import attempt, bash, run, running, wait_until
 
 ACTIVATE = ". ~/ftqueue-venv/bin/activate\n"
 
@@ -13,13 +13,17 @@ def at_home():
     return os.environ | {"HOME": os.getcwd(), "PYTHONPATH": "", "PYTHONUNBUFFERED": "1"}
 
 
+def save_example(page, name):
+    Path(name).write_text(re.search(r"```python\n(.*?)```", page.read_text(), re.DOTALL)[1])
+
+
 def install(checks, release):
     # HOME stays, because pip's settings are there.
     script = release.block("pip install").replace("~", os.getcwd())
     run(*bash(script), cwd=release.folder, env=os.environ | {"PYTHONPATH": "", "PIP_COMPILE": "0"})
     checks.equal("the wheel's program runs", run("ftqueue-venv/bin/ftqueue", "--version").split()[1], release.version)
-    readme = Path("tarball/share/doc/ftqueue/README.md").read_text()
-    Path("tasks.py").write_text(re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1])
+    save_example(Path("tarball/share/doc/ftqueue/README.md"), "tasks.py")
+    save_example(release.page, "own.py")
 
 
 def finish_python_job(checks, what, exports):
@@ -34,8 +38,24 @@ def finish_python_job(checks, what, exports):
     checks.true(f"{what} serves the Python worker, and refuses a caller without a token", "token" in stranger, stranger)
 
 
+def with_own_token(checks, release, exports):
+    make, _, use = release.block("ftqueue token worker").partition("export ")
+    run(*bash(exports + make), env=at_home())
+
+    def as_worker(command):
+        return attempt(*bash(f"{exports}export {use}{command}"), env=at_home())
+
+    wait_until(Path("cluster.log").read_text, lambda: "caller worker lacks" in as_worker("ftqueue peek default").stderr)
+    with running("own.log", *bash(f"{exports}export {use}exec python own.py"), env=at_home()) as wait_for:
+        wait_for("mail to ada@example.com")
+    refused = as_worker("ftqueue send mail x").stderr
+    checks.true("the worker's own token serves only its queue", "lacks the right push on queue mail" in refused, refused)
+
+
 def secured_cluster(checks, release):
     start = f"{ACTIVATE}exec {release.block('cluster --secure')}"
     with running("cluster.log", *bash(start), env=at_home()) as wait_for:
         wait_for("\nData and logs")
-        finish_python_job(checks, "ftqueue cluster --secure", release.block("python tasks.py").replace("python tasks.py", ""))
+        exports = release.block("python tasks.py").replace("python tasks.py", "")
+        finish_python_job(checks, "ftqueue cluster --secure", exports)
+        with_own_token(checks, release, exports)
