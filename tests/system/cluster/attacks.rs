@@ -175,7 +175,13 @@ async fn calls_that_never_end_are_bounded_on_all_connections() {
     client.q_id(QIdRequest { label: 1 }).await.unwrap();
     let before = resident(&cluster, 0);
     let mut attackers = Vec::new();
-    for _ in 0..40 {
+    for number in 1..=40 {
+        if number == 40 {
+            // A replica reads its connections in any order, so the last one could otherwise get places before the others.
+            for earlier in &mut attackers {
+                raw::ping(earlier).await;
+            }
+        }
         let mut stream = raw::begin(target(&cluster), None).await;
         let bytes: Vec<u8> = (0..1_000).flat_map(begin_call).collect();
         stream.write_all(&bytes).await.unwrap();
