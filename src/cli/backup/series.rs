@@ -56,6 +56,9 @@ fn prefix_of(name: &OsStr) -> Option<&[u8]> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Barrier;
+    use std::thread;
+
     use super::*;
 
     #[test]
@@ -87,5 +90,24 @@ mod tests {
         prune(&series[3], 1).unwrap();
         assert_eq!(left(), [false, true, false, false]);
         assert!(strangers.iter().all(|file| file.exists()));
+    }
+
+    #[test]
+    fn two_runs_at_once_leave_one_backup() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = [1, 2].map(|day| name(&directory.path().join("jobs"), day * 86_400_000));
+        let start = Barrier::new(files.len());
+        for round in 0..2_000 {
+            files.iter().for_each(|file| fs::write(file, "").unwrap());
+            thread::scope(|scope| {
+                for file in &files {
+                    scope.spawn(|| {
+                        start.wait();
+                        prune(file, 1).unwrap();
+                    });
+                }
+            });
+            assert_eq!(files.iter().filter(|file| file.exists()).count(), 1, "round {round}");
+        }
     }
 }
