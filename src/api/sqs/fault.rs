@@ -181,6 +181,7 @@ impl From<Failure> for Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::access::denial::Denial;
     use crate::operation::Rejection;
     use crate::runtime::Refusal;
 
@@ -197,6 +198,20 @@ mod tests {
         ] {
             let fault = Fault::from(failure);
             assert_eq!(fault.kind.row().0, status, "{fault:?}");
+        }
+    }
+
+    #[test]
+    fn advice_names_what_an_sdk_has() {
+        let plain = Failure::Denied(Denial::TlsRequired { had_token: false });
+        let rejection = Rejection::AnnotationsFull;
+        let full = Failure::Rejected { rejection, sequence: 1, duplicate: false };
+        for (failure, kind, advice) in [
+            (plain, Kind::InvalidSecurity, "AWS_CA_BUNDLE"),
+            (full, Kind::InvalidParameterValue, "tags and policies"),
+        ] {
+            let fault = Fault::from(failure);
+            assert!(fault.kind == kind && fault.message.contains(advice), "{fault:?}");
         }
     }
 }
