@@ -19,13 +19,20 @@ const LABEL: i64 = 0;
 
 /// How a replica ended.
 pub(super) fn how(id: u8, status: ExitStatus) -> String {
-    match (status.signal(), status.code()) {
-        (Some(signal), _) if signal == Signal::KILL.as_raw() => format!("replica {id} was killed"),
-        // A replica that is stopped during its start has no handler for the signal yet.
-        (Some(signal), _) if signal == Signal::TERM.as_raw() => format!("replica {id} was stopped"),
-        (_, Some(0)) => format!("replica {id} was stopped"),
-        _ => format!("replica {id} failed ({status})"),
+    if !was_ended(status) {
+        format!("replica {id} failed ({status})")
+    } else if status.signal() == Some(Signal::KILL.as_raw()) {
+        format!("replica {id} was killed")
+    } else {
+        format!("replica {id} was stopped")
     }
+}
+
+/// Whether this status means that somebody stopped or killed the replica. Then there is no fault to investigate.
+pub(super) fn was_ended(status: ExitStatus) -> bool {
+    let is = |signal: Signal| status.signal() == Some(signal.as_raw());
+    // A replica that is stopped during its start has no handler for SIGTERM yet.
+    status.success() || is(Signal::KILL) || is(Signal::TERM)
 }
 
 /// Calls the replicas that are left, and says how long that call waited, or that calls still wait after `timeout`.
@@ -61,4 +68,24 @@ pub(super) async fn return_of(id: u8, pid: u32, endpoint: Endpoint, lost: Instan
     }
     let away = lost.elapsed().as_secs_f64();
     format!("replica {id} is back after {away:.1} s, as process {pid}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_replica_that_nobody_ended_has_failed() {
+        let exited = |code: i32| ExitStatus::from_raw(code << 8);
+        let died = |signal: Signal| ExitStatus::from_raw(signal.as_raw());
+        for (status, said) in [
+            (exited(0), "replica 2 was stopped"),
+            (died(Signal::TERM), "replica 2 was stopped"),
+            (died(Signal::KILL), "replica 2 was killed"),
+            (died(Signal::ABORT), "replica 2 failed (signal: 6 (SIGABRT))"),
+            (exited(1), "replica 2 failed (exit status: 1)"),
+        ] {
+            assert_eq!(how(2, status), said);
+        }
+    }
 }

@@ -9,7 +9,6 @@ mod process;
 
 use std::future::pending;
 use std::io::{self, IsTerminal as _, Write as _};
-use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -291,7 +290,7 @@ impl Cluster {
                 return Ok(exit);
             }
             self.show_logs();
-            if !self.take_ended()?.into_iter().all(was_ended) {
+            if !self.take_ended()?.into_iter().all(events::was_ended) {
                 exit = Exit::Refused;
             }
             self.start_again()?;
@@ -413,13 +412,6 @@ impl Cluster {
         }
         Ok(false)
     }
-}
-
-/// Whether this status means that somebody stopped or killed the replica. Then there is no fault to investigate.
-fn was_ended(status: ExitStatus) -> bool {
-    use rustix::process::Signal;
-    let is = |signal: Signal| status.signal() == Some(signal.as_raw());
-    status.success() || is(Signal::KILL) || is(Signal::TERM)
 }
 
 /// Whether a restart can help after this exit status. Some codes mean that an operator must look at something first.

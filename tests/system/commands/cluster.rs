@@ -147,6 +147,16 @@ fn a_port_that_is_taken_is_named() {
 }
 
 #[test]
+fn only_a_secured_cluster_says_how_to_get_into_its_page() {
+    for (flags, is_secured) in [(&["--secure"][..], true), (&[], false)] {
+        let told = &DevCluster::start(1, flags).introduction;
+        for words in ["sign in with the token", "FTQUEUE_TLS_CA=", "FTQUEUE_TOKEN_FILE="] {
+            assert_eq!(told.contains(words), is_secured, "{words}: {told}");
+        }
+    }
+}
+
+#[test]
 fn data_that_was_secured_is_not_served_to_everybody_by_mistake() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().to_str().unwrap();
