@@ -13,7 +13,7 @@ use tracing::{debug, info, warn};
 
 use super::shared::Shared;
 use crate::replica::{Copied, Event, ReadRequest, Snapshot};
-use crate::storage::{self, COPY, Folder, Piece, keep_piece, read_piece};
+use crate::storage::{self, Folder, Piece, keep_piece, read_piece};
 use crate::types::{ReplicaId, Stub};
 use crate::wire::{Chunk, CopyPosition, FragmentNack};
 
@@ -64,7 +64,7 @@ impl CopyThread {
     pub(super) fn start(shared: Shared, most_loose: u64) -> io::Result<Self> {
         let (jobs, given) = std_mpsc::channel();
         let (tell, done) = mpsc::channel(DONE);
-        let copy = Folder::inside(&shared.directory, COPY);
+        let copy = shared.copy();
         let mut worker =
             Worker { shared, copy, most_loose, tell, has_failed: false, last_body: None };
         thread::Builder::new()

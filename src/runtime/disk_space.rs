@@ -3,9 +3,8 @@
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::shared::Shared;
-use crate::journal;
-use crate::storage::{BODIES, COPY, Disk as _, Folder};
+use super::shared::{FOLDERS, Shared};
+use crate::storage::{Disk as _, Folder};
 
 impl Shared {
     /// The size of the disk and its free space for this replica, in bytes. Both are `u64::MAX` if they are unknown.
@@ -19,14 +18,11 @@ impl Shared {
     fn used(&self) -> u64 {
         let length = |folder: Folder| -> u64 {
             let names = folder.list().unwrap_or_default();
-            let files = names
-                .iter()
-                .filter(|name| ![BODIES, COPY, journal::FOLDER].contains(&name.as_str()));
+            let files = names.iter().filter(|name| !FOLDERS.contains(&name.as_str()));
             files.filter_map(|name| folder.length(name).ok()).sum()
         };
-        let copy = Folder::inside(&self.directory, COPY);
         length(self.log())
-            + length(copy)
+            + length(self.copy())
             + self.files.bytes_on_disk()
             + self.journal_size.load(Relaxed)
     }

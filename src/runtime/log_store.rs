@@ -44,7 +44,13 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub(super) fn new(storage: Storage<Folder>, snapshots: SnapshotThread, shared: Shared) -> Self {
+    pub(super) fn new(
+        mut storage: Storage<Folder>,
+        snapshots: SnapshotThread,
+        shared: Shared,
+    ) -> Self {
+        // The log was opened without the quota: a start rewrites its end, which takes no new space.
+        *storage.disk_mut() = shared.log();
         Self {
             storage,
             snapshots,
@@ -192,5 +198,30 @@ fn written(done: Result<Append, Error>) -> Result<(), NotWritten> {
         Ok(Append::Written) => Ok(()),
         Ok(Append::Full) => Err(NotWritten::Full),
         Err(error) => Err(NotWritten::Failed(error.to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::{Disk as _, SEGMENT_LENGTH, SpillLimits};
+
+    #[test]
+    fn every_writer_stops_at_the_quota() {
+        const QUOTA: u64 = 1_000;
+        let path = tempfile::tempdir().unwrap();
+        let shared = Shared::open(path.path(), Some(QUOTA), SpillLimits::default()).unwrap();
+        let opened =
+            Storage::open(Folder::new(path.path()), 1, SEGMENT_LENGTH, &mut |_: Record| {});
+        let snapshots = SnapshotThread::start(shared.clone(), 1, 1).unwrap();
+        let mut log = Log::new(opened.unwrap().0, snapshots, shared.clone());
+
+        let refusal = (0..QUOTA).find_map(|_| log.append(&[Record::Lost]).err());
+        assert!(matches!(refusal, Some(NotWritten::Full)));
+        for mut folder in [shared.log(), shared.bodies(), shared.copy()] {
+            folder.create("file").unwrap();
+            let refusal = folder.write("file", 0, &[7; 100]).unwrap_err();
+            assert_eq!(refusal.kind(), std::io::ErrorKind::QuotaExceeded);
+        }
     }
 }

@@ -11,9 +11,15 @@ use tracing::warn;
 
 use super::progress::Percent;
 use crate::entry::LooseBodies;
+use crate::journal;
 use crate::queue::Stored;
 use crate::replica::{Image, Snapshot};
-use crate::storage::{BODIES, BodyFiles, Error, Folder, SpillLimits, Spilling, Tidying};
+use crate::storage::{
+    BODIES, BodyFiles, COPY, Error, Folder, Quota, SpillLimits, Spilling, Tidying,
+};
+
+/// The folders in a data directory.
+pub(super) const FOLDERS: [&str; 3] = [BODIES, COPY, journal::FOLDER];
 
 /// How often the lengths of files are checked, to find those that have shrunk or vanished.
 pub(super) const LENGTHS_INTERVAL: Duration = Duration::from_secs(10);
@@ -27,6 +33,8 @@ pub(super) struct Shared {
     pub(super) quota: Option<u64>,
     /// How many of them the journal takes.
     pub(super) journal_size: Arc<AtomicU64>,
+    /// What makes writes fail at that quota.
+    enforced: Option<Arc<Quota>>,
     spill_limits: SpillLimits,
     folding: Arc<Mutex<()>>,
     /// How many answers wait for space.
@@ -49,7 +57,10 @@ impl Shared {
         spill_limits: SpillLimits,
     ) -> Result<Self, Error> {
         let files = BodyFiles::open(&mut Folder::inside(directory, BODIES))?;
-        Ok(Self { files, directory: directory.to_owned(), quota, spill_limits, ..Self::default() })
+        let directory = directory.to_owned();
+        let folders = FOLDERS.iter().map(|name| directory.join(name)).chain([directory.clone()]);
+        let enforced = quota.and_then(|limit| Quota::new(folders.collect(), limit)).map(Arc::new);
+        Ok(Self { files, directory, quota, enforced, spill_limits, ..Self::default() })
     }
 
     /// A clone for threads, and a channel that closes once it and all its clones are dropped.
@@ -60,12 +71,17 @@ impl Shared {
 
     /// The folder of the log.
     pub(super) fn log(&self) -> Folder {
-        Folder::new(&self.directory)
+        Folder::new(&self.directory).within(self.enforced.clone())
     }
 
     /// The folder of the body files.
     pub(super) fn bodies(&self) -> Folder {
-        Folder::inside(&self.directory, BODIES)
+        Folder::inside(&self.directory, BODIES).within(self.enforced.clone())
+    }
+
+    /// The folder for a copy of another replica's log.
+    pub(super) fn copy(&self) -> Folder {
+        Folder::inside(&self.directory, COPY).within(self.enforced.clone())
     }
 
     /// A test for whether a body is in a file.

@@ -5,8 +5,11 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
+
+use super::quota::Quota;
 
 /// A flat folder of files. Writes are durable after [`Disk::sync`] of the file. Creations, renames and removals are durable
 /// after [`Disk::sync_names`].
@@ -63,17 +66,23 @@ pub struct Folder {
     is_lazy: bool,
     /// The files that were written to.
     open: BTreeMap<String, File>,
+    quota: Option<Arc<Quota>>,
 }
 
 impl Folder {
     /// The folder at `path`, which must exist.
     pub fn new(path: &Path) -> Self {
-        Self { path: path.to_owned(), is_lazy: false, open: BTreeMap::new() }
+        Self { path: path.to_owned(), is_lazy: false, open: BTreeMap::new(), quota: None }
     }
 
     /// The folder `name` in `parent`. It is made with its first file.
     pub fn inside(parent: &Path, name: &str) -> Self {
         Self { is_lazy: true, ..Self::new(&parent.join(name)) }
+    }
+
+    /// The same folder, whose writes fail at the quota if there is one.
+    pub(crate) fn within(self, quota: Option<Arc<Quota>>) -> Self {
+        Self { quota, ..self }
     }
 
     /// Removes it with all its files, if it is there.
@@ -118,7 +127,7 @@ impl Folder {
 impl Clone for Folder {
     /// The same folder, with no file of it open.
     fn clone(&self) -> Self {
-        Self { is_lazy: self.is_lazy, ..Self::new(&self.path) }
+        Self { is_lazy: self.is_lazy, quota: self.quota.clone(), ..Self::new(&self.path) }
     }
 }
 
@@ -158,6 +167,8 @@ impl Disk for Folder {
     }
 
     fn write(&mut self, name: &str, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let quota = self.quota.clone();
+        let _taken = quota.as_ref().map(|quota| quota.take(bytes.len() as u64)).transpose()?;
         self.file(name)?.write_all_at(bytes, offset)
     }
 
@@ -185,7 +196,8 @@ impl Disk for Folder {
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         self.open.remove(from);
-        fs::rename(self.path.join(from), self.path.join(to))
+        let rename = || fs::rename(self.path.join(from), self.path.join(to));
+        self.quota.as_ref().map_or_else(rename, |quota| quota.between_counts(rename))
     }
 
     fn sync_names(&mut self) -> io::Result<()> {

@@ -92,7 +92,9 @@ impl fmt::Display for Error {
 
 /// The system's error, with a remedy if one is known.
 fn why(error: &io::Error) -> String {
-    if is_full(error) {
+    if error.kind() == io::ErrorKind::QuotaExceeded {
+        format!("{error}; raise the quota, then start again")
+    } else if is_full(error) {
         format!("{error}; free some space outside the data directory, then start again")
     } else {
         error.to_string()

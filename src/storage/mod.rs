@@ -10,7 +10,7 @@
 //! snapshot     the file that replaces old segments      compact      making a snapshot
 //! lost         a disk that cannot be trusted            accept_loss  continuing with what is left of it
 //! copy         a copy of another replica's storage      remains      reading what is left of a damaged log
-//! bodies       long bodies, in separate files
+//! bodies       long bodies, in separate files           quota        a limit on the length of all files
 //! backup       a state in a single file                 restore      a directory that begins with a backup
 //! ```
 #![deny(clippy::unwrap_used, clippy::indexing_slicing, clippy::cast_possible_truncation)]
@@ -29,6 +29,7 @@ mod incarnation;
 mod log;
 mod lost;
 mod names;
+mod quota;
 mod remains;
 mod restore;
 mod rules;
@@ -55,6 +56,7 @@ pub use lost::remove_set_aside;
 pub(crate) use lost::{count_set_aside, distrust};
 pub use names::DISTRUSTED;
 pub(crate) use names::{SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA};
+pub(crate) use quota::Quota;
 pub(crate) use restore::Restore;
 pub(crate) use scan::{Scan, scan};
 pub use snapshot::Made;
