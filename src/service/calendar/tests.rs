@@ -33,10 +33,7 @@ struct Alone {
 
 impl Alone {
     fn start() -> Self {
-        Self::with(Config { log_bytes: 100 << 20, ..Config::new(ReplicaId(0), 1).unwrap() })
-    }
-
-    fn with(config: Config) -> Self {
+        let config = Config { log_bytes: 100 << 20, ..Config::new(ReplicaId(0), 1).unwrap() };
         let key = ClusterKey::new(0, &[1; 32], ClusterId(1));
         let (replica, answers) =
             (Replica::new(config, Incarnation(7), &key, 1, at(0)), BTreeMap::new());
@@ -349,22 +346,6 @@ fn a_push_to_small_queues_can_use_some_of_the_reserve() {
     alone.tell(Event::Space(Space { size: 6_400, free: plenty, stored: 0 }));
     let is_small = |more| alone.replica.service().is_small_on_disk(None, more);
     assert_eq!([100, 101].map(is_small), [true, false]);
-}
-
-#[test]
-fn a_body_file_leaves_space_for_a_snapshot_of_the_loose_bodies() {
-    let config = Config::new(ReplicaId(0), 1).unwrap();
-    let mut alone = Alone::with(Config { log_bytes: 4_000, loose_bytes: 10_000, ..config });
-    alone.tell(Event::Space(Space { size: 1 << 40, free: 1 << 30, stored: 0 }));
-    // How much a file must leave free, once so many more bodies of about 1,000 bytes are loose.
-    let mut kept_after = |count: usize| {
-        alone.call(push(vec![Content::new(1, Vec::new(), &[7; 1_000]); count]));
-        let service = alone.replica.service();
-        ((1 << 30) - service.headroom().for_file, service.state().bodies().loose_bytes())
-    };
-    let (kept, loose) = kept_after(9);
-    assert!(loose >= 9_000 && kept == 1_000 + loose, "{kept} for {loose}");
-    assert_eq!(kept_after(30).0, 1_000 + 20_000, "a surplus must be able to leave the memory");
 }
 
 #[test]

@@ -15,7 +15,6 @@ pub(crate) struct Headroom {
     /// Whether less than the reserve of its disk is free.
     pub(crate) is_short: bool,
     /// How many bytes a new body file can take. The log keeps a quarter of its reserve: without space for acks, nothing drains.
-    /// A snapshot keeps the space for the loose bodies.
     pub(crate) for_file: u64,
     /// The bytes in body files that a sweep would look at. None until storage has told.
     pub(crate) stored: Option<u64>,
@@ -24,11 +23,8 @@ pub(crate) struct Headroom {
 impl Headroom {
     pub(in crate::service) fn of(service: &Service) -> Self {
         let space_usage = &service.space_usage;
-        // A snapshot that began before the file is durable holds the loose bodies too. Only a start or a catch-up can have
-        // more than twice the limit, and those must still get rid of them.
-        let loose = service.state.queues.bodies().loose_bytes().min(2 * service.config.loose_bytes);
-        let kept = |size: u64| loose + service.log_reserve(size) / 4;
-        let for_file = space_usage.space.map(|it| it.free.saturating_sub(kept(it.size)));
+        let for_file =
+            space_usage.space.map(|it| it.free.saturating_sub(service.log_reserve(it.size) / 4));
         Self {
             lack: space_usage.aside,
             can_learn: space_usage.aside.is_none() || space_usage.learns_to_free,
