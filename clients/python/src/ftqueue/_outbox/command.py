@@ -1,0 +1,35 @@
+"""What the relay commands of Django and SQLAlchemy share."""
+
+import contextlib
+import signal
+import threading
+from argparse import ArgumentParser
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from .relay import RelayOptions
+
+HELP = "Send the jobs of the outbox to the cluster."
+
+
+def add_flags(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("--poll", type=float, default=0.2, metavar="SECONDS", help="how often an idle relay reads the table (0.2)")
+    add("--until-empty", action="store_true", help="exit once no row can be sent; with 1 if a failed call leaves rows")
+
+
+@contextlib.contextmanager
+def until_signal(flags: Mapping[str, Any]) -> Iterator[RelayOptions]:
+    """The options of a relay that ends after its batch at SIGTERM or Ctrl-C, and at once at a second one."""
+    stop = threading.Event()
+    numbers = (signal.SIGTERM, signal.SIGINT) if threading.current_thread() is threading.main_thread() else ()
+
+    def handle(*_: object) -> None:
+        for number in numbers:
+            signal.signal(number, signal.SIG_DFL)
+        stop.set()
+
+    with contextlib.ExitStack() as undo:
+        for number in numbers:
+            undo.callback(signal.signal, number, signal.signal(number, handle))
+        yield RelayOptions(poll=flags["poll"], until_empty=flags["until_empty"], stop=stop)

@@ -1,0 +1,135 @@
+"""Moves rows to the cluster. Queues and topics take turns, with one batch each."""
+
+import dataclasses
+import logging
+import math
+import threading
+import time
+from typing import TypedDict
+
+from google.protobuf.message import DecodeError
+
+from .._plain import convert, pb
+from .._plain.steps import run
+from ..client import Client
+from ..errors import Error, InvalidRequest
+from ..values import Seconds
+from .table import Row, Table
+
+log = logging.getLogger("ftqueue")
+# In seconds. Each refusal takes the place of an answer that the replicas remember, so they must not come too often.
+_FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 5.0
+_WARN_EVERY = 60
+
+
+class RelayOptions(TypedDict, total=False):
+    """The options of an outbox's relay."""
+
+    poll: Seconds
+    """How long an idle relay waits before it reads the table again; 0.2 s by default."""
+    until_empty: bool
+    """Return once no row can be sent. If rows are left because a call has failed, its error is raised then."""
+    stop: threading.Event
+    """Ends the relay after its present batch."""
+
+
+@dataclasses.dataclass
+class _Pace:
+    """How a relay treats one queue or topic. Nothing here is needed after a crash."""
+
+    limit: int = convert.MAX_ITEMS
+    pause: float = 0
+    resume: float = -math.inf
+    warned: float = -math.inf
+    error: Error | None = None
+
+
+class Relay:
+    def __init__(self, client: Client, table: Table, options: RelayOptions) -> None:
+        if unknown := options.keys() - RelayOptions.__annotations__.keys():
+            raise TypeError(f"a relay has no option {min(unknown)!r}")
+        self._poll = convert.seconds(options.get("poll", 0.2))
+        if not 0 < self._poll <= 10:
+            raise ValueError("poll must be positive, and at most 10 s")
+        self._client = client
+        self._table = table
+        self._until_empty = options.get("until_empty", False)
+        self._stop = options.get("stop") or threading.Event()
+        self._paces: dict[str, _Pace] = {}
+
+    def run(self, database_errors: tuple[type[Exception], ...]) -> None:
+        warned = -math.inf
+        while not self._stop.is_set():
+            try:
+                if self._round():
+                    continue
+            except database_errors as error:
+                if self._until_empty:
+                    raise
+                if time.monotonic() > warned + _WARN_EVERY:
+                    warned = time.monotonic()
+                    log.warning("a query of the outbox failed; trying again: %s", error)
+            if self._until_empty:
+                if errors := [pace.error for pace in self._paces.values() if pace.error]:
+                    raise errors[0]
+                return
+            # Not `Event.wait`: a signal handler that sets the event could find its lock taken by this thread.
+            time.sleep(self._poll)
+
+    def _round(self) -> bool:
+        """Returns whether the next round can begin at once."""
+        self._paces = {target: self._paces.get(target) or _Pace() for target in self._table.targets()}
+        is_busy = False
+        for target, pace in self._paces.items():
+            if self._stop.is_set() or time.monotonic() < pace.resume:
+                continue
+            if rows := self._table.next_batch(target, pace.limit):
+                pace.error = None
+                self._send(rows, pace)
+                is_busy |= not pace.error
+        return is_busy
+
+    def _send(self, rows: list[Row], pace: _Pace) -> None:
+        first, items = rows[0], []
+        for row in rows:
+            try:
+                items.append(pb.NewItem.FromString(bytes(row.item)))
+            except (DecodeError, TypeError, ValueError):
+                self._set_dead([row], "the column item cannot be decoded")
+                return
+        kind, _, name = first.target.partition(":")
+        batch = pb.Batch(topic=name, items=items) if kind == "topic" else pb.Batch(queue=name, items=items)
+        # Rows with the same request_id go through the same names, and so reach the one that was stored.
+        request_id = f"outbox/{first.request_id}/{first.refusals}" if first.request_id else f"outbox/{first.batch}"
+        try:
+            run(self._client._session.call_once("Commit", pb.CommitRequest(pushes=[batch]), request_id))
+        except Error as error:
+            self._failed(rows, pace, error)
+        else:
+            self._table.delete(first.batch)
+            pace.limit, pace.pause = min(2 * pace.limit, convert.MAX_ITEMS), 0
+
+    def _failed(self, rows: list[Row], pace: _Pace, error: Error) -> None:
+        first, is_invalid = rows[0], isinstance(error, InvalidRequest)
+        if error.reason == "REQUEST_REUSED" or (is_invalid and len(rows) == 1):
+            self._set_dead(rows, str(error))
+            return
+        if is_invalid or error.outcome == "executed":
+            # This name would get the same answer for ever. Fewer rows may fit, or leave the bad row out.
+            self._table.dissolve(first.batch, str(error))
+            pace.limit = 1
+            if len(rows) > 1 or (first.request_id and "duplicate" in error.metadata):
+                return
+        else:
+            # The name must stay, even if this call was not executed: that of a relay that died may have been.
+            self._table.note(first.batch, str(error))
+        pace.error = error
+        pace.pause = min(max(2 * pace.pause, _FIRST_PAUSE), _LONGEST_PAUSE)
+        pace.resume = time.monotonic() + pace.pause
+        if time.monotonic() > pace.warned + _WARN_EVERY:
+            pace.warned = time.monotonic()
+            log.warning("the rows for %r stay in the outbox: %s", first.target, error)
+
+    def _set_dead(self, rows: list[Row], why: str) -> None:
+        self._table.set_dead(rows, why)
+        log.error("the outbox's rows %s for %r are dead: %s", [row.id for row in rows], rows[0].target, why)

@@ -1,0 +1,118 @@
+"""The relay's queries. Each is one short transaction, so no lock is held during a call of the cluster.
+
+A *batch* is the rows of one request. Its random name is committed to its rows before the request is sent, and names
+the request. So any relay can send any batch at any time, and the cluster executes it once. A batch is made only of rows
+that wait for no row outside it, which keeps the order.
+"""
+
+import contextlib
+import secrets
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from .._plain import convert
+
+# Runs a statement with `:name` parameters in a transaction, and returns its rows. Before the commit, it calls the third
+# argument with the number of changed rows.
+Execute = Callable[[str, Mapping[str, Any], Callable[[int], None]], Sequence[Sequence[Any]]]
+# What the cluster adds to the size of a job, at most: its topic, its push time and some lengths.
+_OVERHEAD = 200
+
+
+class Row(NamedTuple):
+    id: int
+    target: str
+    item: bytes
+    batch: str
+    request_id: str | None
+    refusals: int
+
+
+class _Taken(Exception):
+    """Another relay was first."""
+
+
+class Table:
+    """`name` is quoted already."""
+
+    def __init__(self, name: str, execute: Execute, database: str) -> None:
+        # By default MySQL ignores case, and would put the jobs of two queues into one batch.
+        if database not in ("postgresql", "sqlite"):
+            raise ValueError(f"the outbox needs PostgreSQL or SQLite, not {database}")
+        self._name = name
+        self._execute = execute
+
+    def targets(self) -> Iterator[str]:
+        """The queues and topics that have rows. DISTINCT would read the whole backlog of a full queue each time."""
+        last = ""
+        query = "SELECT target FROM {} WHERE dead = FALSE AND target > :last ORDER BY dead, target LIMIT 1"
+        while found := self._run(query, last=last):
+            yield (last := found[0][0])
+
+    def next_batch(self, target: str, limit: int) -> list[Row]:
+        """An unfinished batch, or else a new one of up to `limit` rows. Empty if no row can be sent."""
+        query = "SELECT id, target, item, batch, request_id, refusals FROM {} WHERE batch = :batch ORDER BY id"
+        while first := self._first_rows(target, limit):
+            with contextlib.suppress(_Taken):
+                batch = next((batch for batch, *_ in first if batch), None) or self._new_batch(_one_request(first))
+                if rows := self._run(query, batch=batch):
+                    return [Row(*row) for row in rows]
+        return []
+
+    def delete(self, batch: str) -> None:
+        self._run("DELETE FROM {} WHERE batch = :batch", batch=batch)
+
+    def note(self, batch: str, error: str) -> None:
+        self._run("UPDATE {} SET error = :error WHERE batch = :batch", batch=batch, error=error)
+
+    def dissolve(self, batch: str, error: str) -> None:
+        """Only for a batch that the cluster has not stored and never will."""
+        change = "UPDATE {} SET batch = NULL, refusals = refusals + 1, error = :error WHERE batch = :batch"
+        self._run(change, batch=batch, error=error)
+
+    def set_dead(self, rows: Sequence[Row], error: str) -> None:
+        change = "UPDATE {} SET batch = NULL, dead = TRUE, error = :error WHERE batch = :batch AND "
+        self._run(change + _among([row.id for row in rows]), batch=rows[0].batch, error=error)
+
+    def _first_rows(self, target: str, limit: int) -> Sequence[Sequence[Any]]:
+        query = "SELECT batch, id, LENGTH(item), request_id FROM {0} r WHERE dead = FALSE AND target = :target"
+        if target.startswith("topic:"):
+            # One queue can get the events of several topics, so their groups keep their order across topics.
+            query += """ AND (event_group IS NULL OR (
+                SELECT e.id FROM {0} e
+                WHERE e.event_group = r.event_group AND e.id < r.id AND e.target <> r.target AND e.dead IS NOT TRUE
+                ORDER BY e.id LIMIT 1) IS NULL)"""
+        return self._run(f"{query} ORDER BY id LIMIT {limit:d}", target=target)
+
+    def _new_batch(self, ids: list[int]) -> str:
+        def all_or_none(changed: int) -> None:
+            # The remaining rows could overtake those that the other relay has.
+            if changed != len(ids):
+                raise _Taken
+
+        batch = secrets.token_hex(16)
+        # Written so that no index but that of the ids can serve it: the others would lead to the whole backlog.
+        change = "UPDATE {} SET batch = :batch WHERE COALESCE(batch, '') = '' AND dead IS NOT TRUE AND "
+        self._run(change + _among(ids), all_or_none, batch=batch)
+        return batch
+
+    def _run(
+        self, statement: str, check: Callable[[int], None] = lambda _: None, **values: Any
+    ) -> Sequence[Sequence[Any]]:
+        return self._execute(statement.format(self._name), values, check)
+
+
+def _one_request(first: Sequence[Sequence[Any]]) -> list[int]:
+    """The ids of the first rows that fit into a request. A row with the sender's request_id is a request of its own."""
+    ids: list[int] = []
+    size = 0
+    for _, id, length, request_id in first:
+        size += length + _OVERHEAD
+        if request_id or size > convert.MAX_BYTES:
+            return ids or [id]
+        ids.append(id)
+    return ids
+
+
+def _among(ids: list[int]) -> str:
+    return f"id IN ({', '.join(f'{id:d}' for id in ids)})"

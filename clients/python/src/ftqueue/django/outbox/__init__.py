@@ -1,0 +1,106 @@
+"""A transactional outbox: a job is sent if, and only if, its transaction commits.
+
+Add `ftqueue.django.outbox` to INSTALLED_APPS. It is an app of its own, so only projects that use it get its table.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from typing import Any, ParamSpec, Unpack
+
+from django import db
+from django.apps import apps
+from django.core.exceptions import ImproperlyConfigured
+from django.db import transaction
+
+from ... import ItemOptions, NewItem, Task
+from ..._outbox import rows
+from ..._outbox.relay import Relay, RelayOptions
+from ..._outbox.table import Table
+from .._project import get_app
+
+__all__ = ["Outbox", "RelayOptions", "publish", "relay", "send", "send_many"]
+
+P = ParamSpec("P")
+
+
+class Outbox:
+    """The outbox in the database with this alias. By default, and for this module's functions, the routers choose."""
+
+    def __init__(self, database: str | None = None) -> None:
+        self._database = database
+
+    def send(self, task: Task[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """Writes a job in the open transaction, or commits it at once if there is none. Give options by `task.using`.
+
+        Raises:
+            TypeError: As `Task.send` does.
+            ValueError: The cluster would refuse the job: it is too large, or an option is out of its range.
+            TransactionManagementError: Only another database has an open transaction.
+        """
+        self._push(task, [task.item(*args, **kwargs)])
+
+    def send_many(self, task: Task[Any], arguments: Iterable[Mapping[str, Any]]) -> None:
+        """Writes a job for each mapping of keyword arguments."""
+        self._push(task, [task.item(**each) for each in arguments])
+
+    def publish(
+        self,
+        topic: str,
+        arguments: Mapping[str, Any] | None = None,
+        *,
+        request_id: str | None = None,
+        **options: Unpack[ItemOptions],
+    ) -> None:
+        """Writes an event of `App.publish`, as `send` writes a job."""
+        self._insert(rows.of_event(get_app(), topic, arguments, request_id, options))
+
+    def relay(self, **options: Unpack[RelayOptions]) -> None:
+        """Sends committed rows to the cluster until it is stopped."""
+        connection = self._connection()
+        table = Table(connection.ops.quote_name(_model()._meta.db_table), self._execute, connection.vendor)
+        Relay(get_app().client, table, options).run((db.Error,))
+
+    def _push(self, task: Task[Any], items: list[NewItem]) -> None:
+        self._insert(rows.of_jobs(get_app(), task, items))
+
+    def _insert(self, sending: AbstractContextManager[rows.Rows]) -> None:
+        model, alias = _model(), self._connection().alias
+        in_atomic = [each.alias for each in db.connections.all(initialized_only=True) if each.in_atomic_block]
+        if in_atomic and alias not in in_atomic:
+            message = f"the outbox is in the database {alias!r}, so a rollback of {in_atomic[0]!r} would keep the job"
+            raise transaction.TransactionManagementError(message)
+        with sending as new:
+            model.objects.using(alias).bulk_create([model(**row) for row in new], batch_size=1000)
+
+    def _connection(self) -> Any:
+        return db.connections[self._database or db.router.db_for_write(_model())]
+
+    def _execute(
+        self, statement: str, values: Mapping[str, Any], check: Callable[[int], None]
+    ) -> Sequence[Sequence[Any]]:
+        connection = self._connection()
+        try:
+            with transaction.atomic(connection.alias), connection.cursor() as cursor:
+                cursor.execute(re.sub(r":(\w+)", r"%(\1)s", statement), values)
+                check(cursor.rowcount)
+                return list(cursor.fetchall()) if cursor.description else []
+        except db.Error:
+            # The next query connects again. After a failover, this connection may lead to a read-only server.
+            if not connection.in_atomic_block:
+                connection.close()
+            raise
+
+
+def _model() -> Any:
+    # Django imports this module before it allows models.
+    if not apps.is_installed(__name__):
+        raise ImproperlyConfigured(f"add {__name__!r} to INSTALLED_APPS, and run migrate")
+    return apps.get_model("ftqueue_outbox", "Row")
+
+
+_default = Outbox()
+send = _default.send
+send_many = _default.send_many
+publish = _default.publish
+relay = _default.relay
