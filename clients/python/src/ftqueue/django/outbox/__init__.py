@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager
 from typing import Any, ParamSpec, Unpack
 
 from django import db
-from django.apps import apps
+from django.apps import apps as registry
 from django.core.exceptions import ImproperlyConfigured
 from django.db import transaction
 
@@ -94,9 +94,9 @@ class Outbox:
 
 def _model() -> Any:
     # Django imports this module before it allows models.
-    if not apps.is_installed(__name__):
+    if not registry.is_installed(__name__):
         raise ImproperlyConfigured(f"add {__name__!r} to INSTALLED_APPS, and run migrate")
-    return apps.get_model("ftqueue_outbox", "Row")
+    return registry.get_model("ftqueue_outbox", "Row")
 
 
 _default = Outbox()
