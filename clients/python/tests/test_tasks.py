@@ -164,7 +164,7 @@ def test_failures_are_recorded(app, client):
     assert [(item.state, item.last_error.partition(" (at ")[0]) for item in client.list_items("default")] == [
         ("delayed", "KeyError: 'k'"),
         ("dead", "no such user"),
-        ("delayed", "RuntimeError: coroutine raised StopIteration"),
+        ("delayed", "RuntimeError: coroutine raised StopIteration; caused by StopIteration"),
         ("delayed", "SystemExit: 3"),
         ("delayed", "LookupError: this worker has no task 'newer'"),
         ("dead", "the body is not a JSON object"),
@@ -315,7 +315,7 @@ def test_the_next_stage_frees_space_in_a_full_cluster(cluster, client, app):
     work_during(app, scenario, queues=["a", "b"], concurrency=1)
 
 
-def test_a_worker_whose_jobs_fail_slows_down(app):
+def test_max_backoff_slows_down_a_task_that_fails(app):
     starts = []
 
     @app.task
@@ -324,7 +324,7 @@ def test_a_worker_whose_jobs_fail_slows_down(app):
         raise OSError
 
     broken.send_many([{}] * 50)
-    work_during(app, lambda: until(lambda: len(starts) >= 5), concurrency=1)
+    work_during(app, lambda: until(lambda: len(starts) >= 5), concurrency=1, max_backoff=10)
     assert starts[4] - starts[2] >= 1.4
 
 

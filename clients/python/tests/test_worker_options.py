@@ -12,7 +12,7 @@ from support import TIMEOUT, running, until
 from test_tasks import work_during
 
 import ftqueue
-from ftqueue._tasks import runner
+from ftqueue._tasks import local
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 APP = """
@@ -90,7 +90,7 @@ def test_the_health_probe(cluster, client, worker, tmp_path):
 
 
 def test_a_worker_whose_jobs_all_hang_is_not_live(cluster, caplog, monkeypatch):
-    monkeypatch.setattr(runner, "GRACE", 0.1)
+    monkeypatch.setattr(local, "GRACE", 0.1)
     caplog.set_level("INFO", "ftqueue")
     app, free = ftqueue.App(), threading.Event()
     app.queue("default", max_attempts=1)

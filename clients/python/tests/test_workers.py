@@ -1,5 +1,6 @@
 """Workers as processes: their leases and their signals."""
 
+import functools
 import os
 import signal
 import subprocess
@@ -13,7 +14,12 @@ from support import ROOT, TIMEOUT, counts, running, until
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
 
-def worker(*flags, **options):
+@pytest.fixture(params=["1", "0"], ids=["supervised", "in one process"])
+def worker(request):
+    return functools.partial(start, "--processes", request.param)
+
+
+def start(*flags, **options):
     return running("-m", "ftqueue", "slow_app", *flags, cwd=Path(__file__).parent, **options)
 
 
@@ -23,7 +29,7 @@ def renewer_of(process):
 
 
 @pytest.mark.parametrize("task", [slow_app.hold_the_gil, slow_app.block_the_loop], ids=lambda task: task.name)
-def test_a_job_that_stops_its_process_keeps_its_lease(client, task):
+def test_a_job_that_stops_its_process_keeps_its_lease(worker, client, task):
     task.send(5)
     with worker("--lease", "2", "--concurrency", "1", "--until-empty") as process:
         assert process.stdout.readline() == "started\n"
@@ -35,7 +41,7 @@ def test_a_job_that_stops_its_process_keeps_its_lease(client, task):
 def test_a_renewer_that_dies_is_replaced(client, tmp_path):
     slow_app.wait_for.send(str(tmp_path / "never"))
     # The lease leaves a busy machine time to start the new process.
-    with worker("--lease", "30", "--concurrency", "1") as process:
+    with start("--processes", "0", "--lease", "30", "--concurrency", "1") as process:
         process.stdout.readline()
         os.kill(renewer_of(process), signal.SIGKILL)
         end = client.list_items("default")[0].time_left + time.monotonic()
@@ -44,7 +50,7 @@ def test_a_renewer_that_dies_is_replaced(client, tmp_path):
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=lambda number: number.name)
-def test_the_item_of_a_dead_or_stopped_worker_goes_to_another(client, tmp_path, number):
+def test_the_item_of_a_dead_or_stopped_worker_goes_to_another(worker, client, tmp_path, number):
     slow_app.wait_for.send(str(tmp_path / "never"))
     with worker("--lease", "1", "--concurrency", "1") as process:
         process.stdout.readline()
@@ -52,7 +58,7 @@ def test_the_item_of_a_dead_or_stopped_worker_goes_to_another(client, tmp_path, 
         assert [item.last_error for item in client.receive("default", wait=TIMEOUT)] == ["lease ended"]
 
 
-def test_a_signal_to_the_whole_group_lets_jobs_finish(client, tmp_path):
+def test_a_signal_to_the_whole_group_lets_jobs_finish(worker, client, tmp_path):
     slow_app.wait_for.send(str(tmp_path / "go"))
     with worker("--lease", "2", stderr=subprocess.PIPE, start_new_session=True) as process:
         process.stdout.readline()
@@ -65,7 +71,7 @@ def test_a_signal_to_the_whole_group_lets_jobs_finish(client, tmp_path):
     assert [(item.id, item.attempts) for item in client.list_items("default")] == [(2, 0)]
 
 
-def test_a_second_signal_stops_the_jobs(client, tmp_path):
+def test_a_second_signal_stops_the_jobs(worker, client, tmp_path):
     slow_app.wait_for.send(str(tmp_path / "never"))
     with worker(stderr=subprocess.PIPE) as process:
         process.stdout.readline()
@@ -76,7 +82,7 @@ def test_a_second_signal_stops_the_jobs(client, tmp_path):
     assert client.list_items("default")[0].last_error == "stopped, because its worker had to end"
 
 
-def test_a_job_that_ends_during_an_outage_is_acked_after_it(cluster, client, tmp_path):
+def test_a_job_that_ends_during_an_outage_is_acked_after_it(worker, cluster, client, tmp_path):
     slow_app.wait_for.send(str(tmp_path / "go"))
     with worker() as process:
         process.stdout.readline()

@@ -9,7 +9,7 @@ from . import _generated
 from ._plain.settings import ClientOptions
 from ._tasks.app import App
 from ._tasks.hooks import Hook, Send, add_hook, remove_hook
-from ._tasks.job import Job, JobStopped, Reject, Retry
+from ._tasks.job import Job, JobStopped, Reject, Retry, Snooze
 from ._tasks.result_task import ResultTask
 from ._tasks.results import JobFailed, NoResult
 from ._tasks.task import Task, TaskOptions
@@ -89,6 +89,7 @@ __all__ = [
     "Retry",
     "Schedule",
     "Send",
+    "Snooze",
     "Source",
     "State",
     "Subscription",

@@ -1,30 +1,24 @@
 """Runs a worker: python -m ftqueue shop:app --concurrency 20"""
 
 import argparse
-import asyncio
 import importlib
 import logging
 import sys
-import traceback
 
-from . import App, Error, WorkOptions
-from ._tasks import reload
+from . import App, Error
+from ._supervisor import command, logs
 
 
 def main() -> None:
     parser = _parser()
     arguments = parser.parse_args()
-    if arguments.reload:
-        if arguments.declare or arguments.until_empty:
-            parser.error("--reload is for a worker that keeps running")
-        _work_and_reload(parser, arguments)
-        return
-    app = _load(parser, arguments.app)
+    if arguments.reload and (arguments.declare or arguments.until_empty):
+        parser.error("--reload is for a worker that keeps running")
     try:
         if arguments.declare:
-            app.declare(prune=True)
+            _load(parser, arguments.app).declare(prune=True)
         else:
-            app.run(**_options(arguments))
+            command.work(lambda: _load(parser, arguments.app), vars(arguments), arguments.app.partition(":")[0])
     except (Error, ValueError) as error:
         sys.exit(f"error: {error}")
 
@@ -33,12 +27,7 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m ftqueue", description="Run the tasks of an ftqueue.App.")
     add = parser.add_argument
     add("app", metavar="MODULE[:NAME]", help="where the app is; NAME is `app` by default")
-    add("--concurrency", type=int, default=8, metavar="N", help="how many jobs run at once (8)")
-    add("--queues", metavar="A,B", help="only these queues, earlier ones first (all, in turns)")
-    add("--lease", type=float, metavar="SECONDS", help="how soon another worker takes over")
-    add("--name", help="how operators see this worker (host:pid)")
-    add("--max-backoff", type=float, metavar="SECONDS", help="the longest pause for a failing task; 0 for none (10)")
-    add("--health", metavar="HOST:PORT", help="answer /livez and /readyz over HTTP")
+    command.add_flags(parser)
     add("--reload", action="store_true", help="restart when a .py file changes; for development")
     add("--until-empty", action="store_true", help="exit once no job runs and no item is ready")
     add = parser.add_mutually_exclusive_group().add_argument
@@ -47,46 +36,18 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _options(arguments: argparse.Namespace) -> WorkOptions:
-    options = WorkOptions(
-        concurrency=arguments.concurrency,
-        queues=arguments.queues.split(",") if arguments.queues else None,
-        lease=arguments.lease,
-        name=arguments.name,
-        health=arguments.health,
-        until_empty=arguments.until_empty,
-        declare=not arguments.no_declare,
-    )
-    if arguments.max_backoff is not None:
-        options["max_backoff"] = arguments.max_backoff
-    return options
-
-
 def _load(parser: argparse.ArgumentParser, place: str) -> App:
     module, _, name = place.partition(":")
-    app = getattr(importlib.import_module(module), name or "app", None)
+    try:
+        app = getattr(importlib.import_module(module), name or "app", None)
+    except (Error, ValueError) as error:
+        # Unlike a wrong flag, a mistake in the application needs its traceback.
+        raise ImportError(f"cannot import {module}: {error}") from error
     if not isinstance(app, App):
         parser.error(f"{module} has no ftqueue.App named {name or 'app'}")
     # After the import, so that the app's own logging settings win.
-    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+    logging.basicConfig(level=logging.INFO, format=logs.FORMAT)
     return app
-
-
-def _work_and_reload(parser: argparse.ArgumentParser, arguments: argparse.Namespace) -> None:
-    # Before the import, so that no change is missed.
-    sources = reload.Sources(arguments.app.partition(":")[0])
-    try:
-        app = _load(parser, arguments.app)
-        if not asyncio.run(reload.work_until_change(app, _options(arguments), sources)):
-            return
-    except Exception:  # noqa: BLE001 - the next edit may mend it
-        traceback.print_exc()
-        print("waiting for a file to change", file=sys.stderr, flush=True)
-        try:
-            sources.wait()
-        except KeyboardInterrupt:
-            return
-    reload.restart()
 
 
 if __name__ == "__main__":

@@ -1,18 +1,23 @@
-"""The child process of a `LeaseKeeper`. Both speak JSON, one message a line."""
+"""Renews leases: on a thread of a supervisor, or as the child of a `LeaseKeeper`, which speaks lines of JSON with it."""
 
 import json
+import logging
 import math
 import os
 import sys
 import threading
 import time
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Protocol
 
 from ._cancellations import Cancellations
 from .client import Client
 from .errors import Error
+from .values import Item
 
+log = logging.getLogger("ftqueue")
 # Seconds between two checks of the leases. The shortest lease is renewed after a third of a second.
 _STEP = 0.1
 _WARN_EVERY = 10
@@ -27,34 +32,85 @@ class _Lease:
     received: float
 
 
+class Keeper(Protocol):
+    """What a worker needs of a `LeaseKeeper` or a `ThreadKeeper`."""
+
+    def start(self) -> None: ...
+
+    def hold(self, items: Iterable[Item]) -> None: ...
+
+    def drop(self, leases: Iterable[Item | int]) -> None: ...
+
+    def close(self) -> None: ...
+
+
+class ThreadKeeper:
+    """A `LeaseKeeper` for a process that runs no jobs, where a thread is enough."""
+
+    def __init__(self, client: Client, on_lost: Callable[[int], object], on_cancelled: Callable[[int], object]) -> None:
+        self._client, self._on_lost, self._on_cancelled = client, on_lost, on_cancelled
+        self._held: dict[int, _Lease] = {}
+        self._is_open = True
+
+    def start(self) -> None:
+        arguments = (self._client, self._held, os.getpid(), lambda: self._is_open, self._hear)
+        threading.Thread(target=_keep, args=arguments, name="ftqueue-leases", daemon=True).start()
+
+    def hold(self, items: Iterable[Item]) -> None:
+        now = time.monotonic()
+        for item in items:
+            self._held.setdefault(item.lease, _Lease(max(item.time_left, 1), now, None, now))
+
+    def drop(self, leases: Iterable[Item | int]) -> None:
+        for lease in leases:
+            self._held.pop(lease.lease if isinstance(lease, Item) else lease, None)
+
+    def close(self) -> None:
+        self._is_open = False
+        self._held.clear()
+
+    def _hear(self, warning: str = "", lost: Iterable[int] = (), cancelled: Iterable[int] = ()) -> None:
+        if warning:
+            log.warning("%s", warning)
+        for lease in lost:
+            self._on_lost(lease)
+        for lease in cancelled:
+            self._on_cancelled(lease)
+
+
 def main() -> None:
     start = json.loads(sys.stdin.readline())
     client = Client(**start["settings"])
     held: dict[int, _Lease] = {}
     threading.Thread(target=_read, args=(held,), daemon=True).start()
     _tell(ready=True)
+    # A process that the parent has forked can keep the pipe open after the parent's death.
+    _keep(client, held, start["parent"], lambda: os.name != "posix" or os.getppid() == start["parent"], _tell)
+    os._exit(0)
 
+
+def _keep(
+    client: Client, held: dict[int, _Lease], worker: int, goes_on: Callable[[], bool], tell: Callable[..., None]
+) -> None:
     def cancelled(numbers: list[int]) -> None:
         for number in numbers:
             held.pop(number, None)
-        _tell(cancelled=numbers)
+        tell(cancelled=numbers)
 
     def received() -> dict[int, float]:
         return {number: lease.received for number, lease in held.copy().items()}
 
-    cancellations = Cancellations(client, received, cancelled, lambda numbers: _tell(lost=numbers))
+    cancellations = Cancellations(client, received, cancelled, lambda numbers: tell(lost=numbers))
 
     warned = -math.inf
-    # A process that the parent has forked can keep the pipe open after the parent's death.
-    while os.name != "posix" or os.getppid() == start["parent"]:
+    while goes_on():
         time.sleep(_STEP)
         try:
-            cancellations.explain(_renew(client, held, start["parent"]))
+            cancellations.explain(_renew(client, held, worker))
         except Error as error:
             if time.monotonic() > warned + _WARN_EVERY:
                 warned = time.monotonic()
-                _tell(warning=f"leases are not renewed, so other workers may get the items: {error}")
-    os._exit(0)
+                tell(warning=f"leases are not renewed, so other workers may get the items: {error}")
 
 
 def _renew(client: Client, held: dict[int, _Lease], parent: int) -> list[int]:

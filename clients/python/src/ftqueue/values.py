@@ -82,6 +82,8 @@ class Item:
         topic: The topic to which it was published; empty if it was pushed.
         source: Where it died, if the setting `dead_queue` has brought it here.
         move_time: When `move_items` last moved it.
+        suspect: Its last two attempts both ended with their leases. It may be what crashes its workers.
+        max_attempts: For a received item, its queue's limit; 0 for none. None from a replica before 0.5.0.
     """
 
     id: int
@@ -105,6 +107,8 @@ class Item:
     topic: str = ""
     source: Source | None = None
     move_time: datetime | None = None
+    suspect: bool = False
+    max_attempts: int | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

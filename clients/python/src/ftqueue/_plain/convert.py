@@ -154,6 +154,8 @@ def item(message: pb.Item) -> Item:
         topic=message.topic,
         source=Source(queue=source.queue, id=source.id, attempts=source.attempts) if source.queue else None,
         move_time=_time(message, "move_time"),
+        suspect=message.suspect,
+        max_attempts=message.max_attempts if message.HasField("max_attempts") else None,
     )
 
 

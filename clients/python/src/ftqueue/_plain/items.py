@@ -163,14 +163,17 @@ def release(
     delay: Seconds | None = None,
     untried: bool = False,
     dead: bool = False,
+    snooze: bool = False,
 ) -> Steps[list[int]]:
     """Gives any number of leased items back.
 
     Args:
         error: What went wrong. Its first 1,000 bytes are kept.
-        delay: When the next attempt may begin: up to 12 h. By default, as the queue's policy says.
+        delay: When the next attempt may begin: up to 366 days, or 12 h until all replicas run 0.5.0. By default, as the
+            queue's policy says.
         untried: The job was not begun, so this does not count as an attempt.
         dead: Another attempt would not help.
+        snooze: The job asks to run later. This is `untried`, but outside a group the item joins the end of the queue.
 
     Returns:
         The leases that no longer count. After a failover, these can include leases that the first try has released.
@@ -178,7 +181,9 @@ def release(
     text = error.encode(errors="backslashreplace")[:1000].decode(errors="ignore")
     lost: list[int] = []
     for some in hundreds(_numbers(leases)):
-        request = pb.ReleaseRequest(leases=some, error=text, delay=convert.duration(delay), untried=untried, dead=dead)
+        request = pb.ReleaseRequest(
+            leases=some, error=text, delay=convert.duration(delay), untried=untried or snooze, dead=dead, snooze=snooze
+        )
         lost += (yield from session.call("Release", request)).lost
     return lost
 

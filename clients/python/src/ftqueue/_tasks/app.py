@@ -33,6 +33,8 @@ class App:
         queue: The queue of tasks that name none.
         name: Lets workers undo the schedules and settings that other releases with this name have declared. No other app
             of the cluster may have it. Without a name, workers only add and overwrite.
+        strict: All arguments and results follow their annotations. Otherwise those that are JSON arrive as JSON: a
+            `StrEnum` as text, a tuple as a list.
 
     Attributes:
         tasks: By name.
@@ -46,10 +48,12 @@ class App:
         *,
         queue: str = "default",
         name: str | None = None,
+        strict: bool = False,
         **options: Unpack[ClientOptions],
     ):
         self.default_queue = queue
         self.tasks: dict[str, Task[Any]] = {}
+        self._strict = strict
         self._declared = Declared(name or "")
         self._hooks: list[Hook] = []
         self._clients = _both(Client(endpoints, **options))
@@ -199,7 +203,7 @@ class App:
         return around_send(self._hooks, send, request_id)
 
     def _worker(self, options: WorkOptions) -> Worker:
-        return Worker(self.async_client, self.tasks, self._queues(), self._declared, options)
+        return Worker((self.client, self.async_client), self.tasks, self._queues(), self._declared, options)
 
     def _queues(self) -> list[str]:
         return list(dict.fromkeys([*(task.queue for task in self.tasks.values()), *self._declared.queue_names()]))

@@ -6,52 +6,71 @@ import contextvars
 import functools
 import inspect
 import json
+import time
 import traceback
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
+from .causes import leaves, longest_retry, only_retries
 from .hooks import around_job, follow_up_event
-from .job import Job, JobStopped, Reject
+from .job import Job, JobStopped, Reject, Retry, Snooze
 from .misfit import misfit
+from .offshoots import Offshoots
 from .task import Task
 from .threads import Threads
+from .time_limit import TimeLimit
 
 
-async def call_task(task: Task[Any], job: Job, threads: Threads) -> BaseException | None:
-    """Returns what the job raised. Cancel this call to stop the job."""
-    job._hooked = functools.partial(follow_up_event, task._app._hooks)
+class Call:
+    """One call. It does nothing if `may_begin` says no."""
 
-    def begin() -> tuple[object, contextlib.ExitStack]:
+    def __init__(self, task: Task[Any], job: Job, limit: TimeLimit | None, may_begin: Callable[[], bool]) -> None:
+        self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
+        self.offshoots = Offshoots()
+        job._hooked = functools.partial(follow_up_event, task._app._hooks)
+
+    async def run(self, threads: Threads) -> BaseException | None:
+        """Returns what the job raised. Cancel this call to stop the job."""
+        try:
+            if inspect.iscoroutinefunction(self.task.function):
+                return await self._finish(*rest) if (rest := self._begin()) else None
+            context = contextvars.copy_context()
+            # A plain function can return an awaitable too, such as a decorator's wrapper around an async one.
+            if rest := await threads.run(lambda: context.run(self._begin)):
+                return await asyncio.create_task(self._finish(*rest), context=context)
+        except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
+            return error
+        return None
+
+    def _begin(self) -> tuple[Awaitable[object], contextlib.ExitStack] | None:
         """Leaves the hooks, unless the job goes on in an awaitable."""
+        task, job = self.task, self.job
+        if not self._may_begin():
+            return None
+        job._has_begun = True
+        began = time.thread_time() if self.limit else 0
         with contextlib.ExitStack() as hooks:
             hooks.enter_context(around_job(task._app._hooks, job))
-            hooks.enter_context(_explaining_stop(job))
+            hooks.enter_context(_plain_to_hooks(job))
+            hooks.enter_context(self.offshoots.collecting())
             result = task.function(job, **hooks.enter_context(_arguments(task, job)))
             if inspect.isawaitable(result):
                 return result, hooks.pop_all()
+            if self.limit:
+                self.limit.check(time.thread_time() - began)
             task._returned(job, result)
-            return result, hooks
+        return None
 
-    try:
-        if inspect.iscoroutinefunction(task.function):
-            return await _finish(task, job, *begin())
-        context = contextvars.copy_context()
-        result, hooks = await threads.run(lambda: context.run(begin))
-        # A plain function can return an awaitable too, such as a decorator's wrapper around an async one.
-        if inspect.isawaitable(result):
-            return await asyncio.create_task(_finish(task, job, result, hooks), context=context)
-    except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
-        return error
-    return None
-
-
-async def _finish(task: Task[Any], job: Job, result: Any, hooks: contextlib.ExitStack) -> BaseException | None:
-    try:
-        with hooks:
-            task._returned(job, await result)
-    except BaseException as error:  # noqa: BLE001 - SystemExit would leave an asyncio task and end the event loop
-        return error
-    return None
+    async def _finish(self, work: Awaitable[object], hooks: contextlib.ExitStack) -> BaseException | None:
+        try:
+            with hooks:
+                result = await (self.limit.watch(work) if self.limit else work)
+                if self.limit:
+                    self.limit.check()
+                self.task._returned(self.job, result)
+        except BaseException as error:  # noqa: BLE001 - SystemExit would leave an asyncio task and end the event loop
+            return error
+        return None
 
 
 @contextlib.contextmanager
@@ -82,10 +101,17 @@ def _arguments(task: Task[Any], job: Job) -> Iterator[dict[str, Any]]:
 
 
 @contextlib.contextmanager
-def _explaining_stop(job: Job) -> Iterator[None]:
-    """Gives hooks the same exception for both kinds of stopped job. Its traceback shows where the job was."""
+def _plain_to_hooks(job: Job) -> Iterator[None]:
+    """Gives hooks one `Retry` for a group of them, and `JobStopped` for both kinds of stopped job."""
     try:
         yield
+    except BaseExceptionGroup as group:
+        retries = leaves(group)
+        if not only_retries(group) or (longest := longest_retry(retries)) is None:
+            raise
+        if isinstance(longest, Snooze) and not all(isinstance(each, Snooze) for each in retries):
+            raise Retry(delay=longest.delay) from group
+        raise longest from longest.__cause__
     except (asyncio.CancelledError, JobStopped) as error:
         if not job._stopped:
             raise

@@ -1,28 +1,51 @@
 """What a task's function gets, and what it can raise."""
 
+import logging
 from collections.abc import Callable, Mapping
+from datetime import timedelta
 from typing import Any, ParamSpec, Protocol, Unpack
 
 from .._plain import convert
 from ..values import Item, ItemOptions, NewItem, Seconds
 from . import events, limits
 
+log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 _MAX_QUEUES = 8
-_LONGEST_DELAY = 12 * 3600
+_LONGEST_DELAY = 366 * 86_400
 
 
 class Retry(Exception):
-    """Raise it to end this attempt and choose when the next one begins, up to 12 h from now.
+    """Raise it to end this attempt and choose when the next one begins, up to 366 days from now.
 
-    The attempt counts. Without `delay`, the queue's policy decides, as for any other exception.
+    The attempt counts. Without `delay`, the queue's policy decides, as for any other exception. A negative delay is over.
+
+    Raises:
+        ValueError: The delay is too long. Unless the job catches this, it is dead at once.
     """
 
     def __init__(self, why: str = "", *, delay: Seconds | None = None) -> None:
-        if delay is not None and not 0 <= convert.seconds(delay) <= _LONGEST_DELAY:
-            raise ValueError(f"the delay of a retry must be 0 to 12 h, not {delay!r}")
+        if delay is None and (isinstance(why, int | float | timedelta) or str(why).isdecimal()):
+            log.warning("Retry(%r) takes that as the reason: for a delay, write Retry(delay=%r)", why, why)
         super().__init__(why)
-        self.delay = delay
+        self.delay = None if delay is None else _checked(delay)
+
+
+class Snooze(Retry):
+    """Raise it to run the job again after `delay`, up to 366 days from now. Unlike `Retry`, it costs no attempt."""
+
+    def __init__(self, delay: Seconds, why: str = "") -> None:
+        super().__init__(why, delay=_checked(delay))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.delay, *self.args), self.__dict__
+
+
+def _checked(delay: Seconds) -> Seconds:
+    if not (length := convert.seconds(delay)) <= _LONGEST_DELAY:
+        # An ordinary failure would run the job again after a second, which is the opposite of what it asks.
+        raise Refused(f"a job can wait for up to 366 days, not for {delay!r}")
+    return delay if length >= 0 else 0
 
 
 class Reject(Exception):
@@ -30,7 +53,7 @@ class Reject(Exception):
 
 
 class Refused(ValueError):
-    """The cluster would refuse a follow-up at every attempt. Unless the job catches this, its item is dead at once."""
+    """The cluster would refuse a follow-up or a delay at every attempt. Unless the job catches this, it is dead at once."""
 
 
 class JobStopped(BaseException):
@@ -67,6 +90,9 @@ class Job:
         self.cancelled = False
         # Why the worker stops the job, if it does.
         self._stopped = ""
+        self._has_begun = False
+        # The task's own limit; 0 for none.
+        self._max_attempts = 0
         self._follow_up_bytes = 0
         # For how many seconds its result is kept, once that is among the follow-ups.
         self._keep_result = 0.0
@@ -118,4 +144,5 @@ class Job:
         among.setdefault(target, []).append(item)
 
     def __repr__(self) -> str:
-        return f"item {self.id} of queue {self.item.queue!r}, attempt {self.attempts}"
+        task = f"task {self.task!r}, " if self.task else ""
+        return f"{task}item {self.id} of queue {self.item.queue!r}, attempt {self.attempts}"

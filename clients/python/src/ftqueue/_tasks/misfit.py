@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 
 from ..values import Item
 from .job import Retry
+from .task import HEADER
 
 # In seconds: how long after it was due an item waits like that, and the range of the delay between two offers.
 _PATIENCE = 86_400
@@ -19,6 +20,11 @@ class Misfit(Retry):
     def __init__(self, error: Exception, wait: float) -> None:
         super().__init__(f"{type(error).__name__}: {error}")
         self.wait = wait
+
+
+def unknown_task(item: Item) -> Exception:
+    which = f"for the topic {item.topic!r}" if item.topic else repr(item.headers.get(HEADER, ""))
+    return misfit(item, LookupError(f"this worker has no task {which}"))
 
 
 def misfit(item: Item, error: Exception) -> Exception:

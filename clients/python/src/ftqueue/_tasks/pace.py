@@ -1,16 +1,17 @@
-"""A task whose jobs keep failing is slowed down. Other tasks are not.
+"""A task whose jobs keep failing is slowed down, if `max_backoff` asks for that. Other tasks are not.
 
 Failing is usually quicker than working, so a broken worker would otherwise take most items and use up their attempts.
 """
 
+import logging
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
+from .host import TaskFacts
 from .job import Job
-from .task import Task
 
+log = logging.getLogger("ftqueue")
 # How many different items must fail in a row. An item that fails again says nothing new about the task.
 _SUSPICIOUS = 3
 _FIRST_PAUSE = 0.5
@@ -29,7 +30,7 @@ class _Streak:
 class Pace:
     """Keeps a streak of failures for each task in each queue. `longest` is the longest pause, in seconds."""
 
-    def __init__(self, longest: float, tasks: Mapping[str, Task[Any]]) -> None:
+    def __init__(self, longest: float, tasks: Mapping[str, TaskFacts]) -> None:
         self._longest = longest
         self._tasks = tasks
         self._streaks: dict[str, dict[str, _Streak]] = {}
@@ -65,9 +66,13 @@ class Pace:
 
     def failed(self, job: Job) -> None:
         streak = self._streak(job)
+        before = self._pause(streak)
         if len(streak.failed) < _REMEMBERED:
             streak.failed.add(job.id)
         streak.since = time.monotonic()
+        if (pause := self._pause(streak)) > before:
+            message = "jobs of task %r keep failing: max_backoff pauses for %g s before each, until one succeeds"
+            log.warning(message, job.task, pause)
 
     def _pause(self, streak: _Streak) -> float:
         doublings = len(streak.failed) - _SUSPICIOUS

@@ -6,7 +6,7 @@ import logging
 import os
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NoReturn
 
@@ -35,6 +35,12 @@ class Sources:
         while not self.have_changed():
             time.sleep(_POLL)
 
+    async def watch(self, on_change: Callable[[], None]) -> None:
+        while not await asyncio.to_thread(self.have_changed):
+            await asyncio.sleep(_POLL)
+        log.info("a file has changed; restarting")
+        on_change()
+
     def _stamps(self) -> dict[Path, tuple[int, int]]:
         stamps = {}
         for path in [*self._files, *(path for folder in self._folders for path in _walk(folder))]:
@@ -49,14 +55,7 @@ class Sources:
 async def work_until_change(app: App, options: WorkOptions, sources: Sources) -> bool:
     """Lets the jobs finish once a file has changed. Returns False if a signal has asked the worker to end."""
     worker = app._worker(options)
-
-    async def watch() -> None:
-        while not await asyncio.to_thread(sources.have_changed):
-            await asyncio.sleep(_POLL)
-        log.info("a file has changed; restarting")
-        worker.drain()
-
-    watching = asyncio.create_task(watch())
+    watching = asyncio.create_task(sources.watch(worker.drain))
     try:
         with handle_signals(worker) as signals:
             await worker.run(None)
@@ -65,10 +64,10 @@ async def work_until_change(app: App, options: WorkOptions, sources: Sources) ->
     return not signals
 
 
-def restart() -> NoReturn:
+def restart(command: list[str]) -> NoReturn:
     sys.stdout.flush()
     sys.stderr.flush()
-    os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
+    os.execv(command[0], command)
 
 
 def _walk(top: Path) -> Iterator[Path]:

@@ -8,15 +8,14 @@ import math
 import time
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
-from typing import Any
 
 from .._plain import queues
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait
 from ..errors import Denied, NotFound, Unavailable
 from ..values import Item, NewItem
+from .host import TaskFacts
 from .limits import shortened
-from .task import Task
 
 # Ready items would set off the alert for items that wait.
 _DELAY = timedelta(days=366)
@@ -107,7 +106,7 @@ class Bounds:
         self._longest: dict[str, float] = {}
         self._checked: dict[str, tuple[float, float]] = {}
 
-    def extend(self, tasks: Iterable[Task[Any]]) -> Steps[None]:
+    def extend(self, tasks: Iterable[TaskFacts]) -> Steps[None]:
         """Keeps results at least as long as these tasks ask."""
         for task in tasks:
             if task.keep_result:

@@ -1,18 +1,21 @@
 """Reports how jobs ended. It retries for as long as the cluster is down, so that a finished job does not run again."""
 
 import asyncio
+import dataclasses
 import logging
 import math
 import time
-import traceback
+from collections import Counter
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from .._plain.steps import run_async
 from ..client import AsyncClient
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost, Unavailable, Unsupported
+from . import outcome
 from .declared import Declared
-from .job import Job, JobStopped, Reject, Retry
+from .job import Job
+from .outcome import GiveBack
 from .results import Bounds
 
 log = logging.getLogger("ftqueue")
@@ -20,6 +23,7 @@ T = TypeVar("T")
 # In seconds.
 _PAUSE = 0.5
 _WARN_EVERY = 10
+_LONGEST_OLD_DELAY = 12 * 3600
 # So that a test ends even if its queue allows any number of attempts.
 _MOST_AT_ONCE = 100
 
@@ -30,6 +34,7 @@ class Settler:
     ) -> None:
         self._declared = declared
         self._retry_at_once = retry_at_once
+        self._hurried: Counter[tuple[str, int]] = Counter()
         self._client = client
         self.bounds = Bounds(client._session)
         self._draining = draining
@@ -69,27 +74,40 @@ class Settler:
         except LeaseLost:
             pass
         except Error as error:
-            log.error("%r is done, but the cluster refuses its result: %s", job, error)
-            if has_follow_ups:
+            why = f"its {'result or ' if job._keep_result else ''}follow-ups were refused: {error}"
+            if not has_follow_ups:
+                log.error("%r is done, but the cluster refuses its ack: %s", job, error)
+            elif isinstance(error, Full):
+                await self.release(job, outcome.excused(job, why))
+            else:
                 # Another attempt would only repeat the job's work and get the same answer.
                 is_final = isinstance(error, InvalidRequest | Denied | Unsupported) or error.reason == "TOO_MANY_COPIES"
-                why = f"its {'result or ' if job._keep_result else ''}follow-ups were refused: {error}"
-                await self.release(job, why, untried=isinstance(error, Full), dead=is_final)
+                await self.release(job, outcome.failed(job, why, is_final=is_final))
             return error
         log.warning("%r is done, but its lease no longer counts: it may run again", job)
         return None
 
-    async def failed(self, job: Job, error: BaseException, *, dead: bool) -> None:
-        delay = error.delay if isinstance(error, Retry) else None
-        if self._retry_at_once and job.attempts < _MOST_AT_ONCE:
-            delay = 0
-        await self.release(job, describe(error), delay=None if dead else delay, dead=dead)
-
-    async def release(self, job: Job, why: str, **how: Any) -> None:
+    async def release(self, job: Job, back: GiveBack) -> None:
+        if self._retry_at_once and not back.dead and (back.snooze or not back.untried):
+            self._hurried[job.item.queue, job.id] += 1
+            if self._hurried[job.item.queue, job.id] < _MOST_AT_ONCE:
+                back = dataclasses.replace(back, delay=0)
         try:
-            await self.persist(lambda: self._client.release([job.item], error=why, **how))
+            await self.persist(lambda: self._release(job, back, back.delay))
         except Error as error:
             log.error("%r returns only when its lease ends: %s", job, error)
+
+    async def _release(self, job: Job, back: GiveBack, delay: float | None) -> None:
+        try:
+            await self._client.release(
+                [job.item], error=back.error, delay=delay, untried=back.untried, snooze=back.snooze, dead=back.dead
+            )
+        except Error as error:
+            is_too_old = isinstance(error, InvalidRequest) or error.reason == "UPGRADE_UNDER_WAY"
+            if not is_too_old or (delay or 0) <= _LONGEST_OLD_DELAY:
+                raise
+            log.warning("%r waits for only 12 h: a longer delay needs 0.5.0 on all replicas", job)
+            await self._release(job, back, _LONGEST_OLD_DELAY)
 
     async def _commit(self, job: Job) -> None:
         async def commit() -> None:
@@ -129,12 +147,3 @@ class Settler:
         async with self._acking:
             self._next_acks = None
             return await self.persist(lambda: self._client.ack(leases))
-
-
-def describe(error: BaseException) -> str:
-    """An item's last error: the exception, and where it was raised. Equal failures get equal text."""
-    if isinstance(error, Retry | Reject | JobStopped):
-        return str(error) or type(error).__name__
-    text = "".join(traceback.format_exception_only(error)).strip()
-    frames = traceback.extract_tb(error.__traceback__)[-1:]
-    return text[:700] + "".join(f" (at {frame.filename}:{frame.lineno}, in {frame.name})" for frame in frames)

@@ -75,7 +75,10 @@ class Threads:
             await call.ended.wait()
         self._busy -= 1
         if call.error is not None:
-            raise call.error
+            try:
+                raise call.error
+            finally:
+                call.error = None
         return cast(T, call.result)
 
     def close(self) -> None:
@@ -85,3 +88,5 @@ class Threads:
     def _serve(self) -> None:
         while call := self._calls.get():
             call.run()
+            # An idle thread must not keep what its last job has raised.
+            del call

@@ -12,20 +12,25 @@ from typing import Any, TypedDict
 
 from .._plain.convert import MAX_ITEMS, seconds
 from .._plain.steps import run_async
-from ..client import AsyncClient
+from .._renewer import Keeper, ThreadKeeper
+from ..client import AsyncClient, Client
 from ..errors import Error, NotFound, Unavailable
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
 from .declared import Declared
 from .health import serve_health
+from .host import GRACE, Host
 from .job import Job
+from .local import Local
+from .outcome import CANCELLED, FORCED, LOST, is_suspect
 from .pace import Pace
 from .release import Release
-from .runner import GRACE, Runner
+from .runner import Runner
 from .settle import Settler
 from .task import Task
 
 log = logging.getLogger("ftqueue")
+CONCURRENCY = 8
 _MAX_QUEUES = 8
 _DEFAULT_ATTEMPTS = 20
 # In seconds: the wait of a Receive, and that of a worker whose Receive does not name all its queues.
@@ -33,6 +38,8 @@ _WAIT = 8.0
 _POLL = 0.5
 # Seconds for the last calls of a worker that ends.
 _LAST_CALL = 1.0
+# Seconds that a suspect waits for other jobs to end. One of them may never end, or wait for the suspect.
+_CLEARING = 30.0
 
 
 class WorkOptions(TypedDict, total=False):
@@ -47,7 +54,7 @@ class WorkOptions(TypedDict, total=False):
     name: str | None
     """How operators see this worker; `host:pid` by default."""
     max_backoff: Seconds
-    """The longest pause before each job of a task that keeps failing; 10 s by default, 0 for none."""
+    """Slows down a task that keeps failing, by up to this pause before each job. By default nothing is slowed down."""
     declare: bool
     """Whether it keeps the app's settings and schedules stored, which needs the right `manage`; True by default."""
     until_empty: bool
@@ -61,10 +68,12 @@ class WorkOptions(TypedDict, total=False):
 
 
 class Worker:
+    """`runs` is either the tasks that it runs in this process, or a host that runs them in others."""
+
     def __init__(
         self,
-        client: AsyncClient,
-        tasks: Mapping[str, Task[Any]],
+        clients: tuple[Client, AsyncClient],
+        runs: Mapping[str, Task[Any]] | Host,
         queues: list[str],
         declared: Declared,
         options: WorkOptions,
@@ -73,15 +82,16 @@ class Worker:
             raise TypeError(f"a worker has no option {min(unknown)!r}")
         chosen = options.get("queues")
         self._queues = queues if chosen is None else [chosen] if isinstance(chosen, str) else list(chosen)
-        self._concurrency = options.get("concurrency", 8)
-        if not tasks or not self._queues or self._concurrency < 1:
+        concurrency = options.get("concurrency", CONCURRENCY)
+        tasks = runs if isinstance(runs, Mapping) else runs.tasks
+        if not tasks or not self._queues or concurrency < 1:
             raise ValueError("a worker needs a task, a queue, and a concurrency of at least 1")
-        self._client = client
+        self._client = client = clients[1]
         self._options = options
         self._name = options.get("name") or f"{socket.gethostname()[:80]}:{os.getpid()}"
         self._loop = asyncio.get_running_loop()
         self._draining, self._aborting = asyncio.Event(), asyncio.Event()
-        max_backoff = seconds(options.get("max_backoff", 0 if options.get("until_empty") else 10))
+        max_backoff = seconds(options.get("max_backoff", 0))
         if not max_backoff >= 0:
             raise ValueError("max_backoff cannot be negative")
         self._tasks = tasks
@@ -90,15 +100,32 @@ class Worker:
         # Only a name tells an earlier release from another app, whose schedules must stay.
         self._release = Release(client._session, declared, self._queues) if self._declared and declared.app else None
         self._rounds: asyncio.Task[None] | None = None
-        self._keeper = LeaseKeeper(client, self._lost, on_cancelled=self._cancelled)
+        self._host, self._keeper = (
+            self._in_this_process(runs, concurrency)
+            if isinstance(runs, Mapping)
+            else (runs, ThreadKeeper(clients[0], self._lost, self._cancelled))
+        )
         self._settler = Settler(client, declared, self._draining, retry_at_once=options.get("retry_at_once", False))
-        self._runner = Runner(tasks, self._keeper, self._settler, self._pace, self._job_failed)
+        self._runner = Runner(self._host, self._keeper, self._settler, self._pace, self._job_failed)
         self._first_error: BaseException | None = None
         self._has_started = False
         # When the Receive in flight began.
         self._asked = 0.0
         # How many items of the last Receive went back with a delay.
         self._skipped = 0
+        # Suspects come in a row, and all but one of a Receive would go back.
+        self._had_suspect = False
+
+    def _in_this_process(self, tasks: Mapping[str, Task[Any]], concurrency: int) -> tuple[Host, Keeper]:
+        keeper = LeaseKeeper(self._client, self._lost, on_cancelled=self._cancelled)
+
+        def on_limit(job: Job, seconds: float | None) -> None:
+            # If the job blocks this process, nothing here can stop it. The keeper then lets its lease end.
+            if not job.cancelled and not self._aborting.is_set():
+                keeper.hold([job.item], limit=seconds)
+
+        on_error = self._job_failed if self._options.get("raise_errors") else None
+        return Local(tasks, concurrency, on_error=on_error, on_limit=on_limit), keeper
 
     def drain(self) -> None:
         """Receives no more items, and ends when the jobs have."""
@@ -109,9 +136,11 @@ class Worker:
         """Also stops the jobs."""
         self.drain()
         self._aborting.set()
+        self._runner.stop_all(FORCED)
 
     async def run(self, stop: asyncio.Event | None) -> None:
-        address, checks = self._options.get("health"), {"/livez": self._why_not_live, "/readyz": self._why_not_ready}
+        address = self._options.get("health")
+        checks = {"/livez": self._host.why_not_live, "/readyz": self._why_not_ready}
         async with serve_health(address, checks) if address else contextlib.nullcontext():
             await self._work(stop)
         if self._first_error is not None:
@@ -139,7 +168,6 @@ class Worker:
         try:
             self.abort()
             receiving.cancel()
-            self._runner.stop_all("stopped, because its worker had to end")
             if self._runner.running:
                 await asyncio.wait(self._runner.running, timeout=GRACE + 2 * _LAST_CALL)
             await self._leave()
@@ -160,7 +188,7 @@ class Worker:
         await self._settler.persist(lambda: run_async(self._settler.bounds.extend(own)))
         await self._settler.persist(self._check_attempts)
         self._has_started = True
-        log.info("worker %s runs up to %d jobs of %s", self._name, self._concurrency, ", ".join(self._queues))
+        log.info("worker %s runs up to %d jobs of %s", self._name, self._host.slots(), ", ".join(self._queues))
 
     async def _check_attempts(self) -> None:
         """Warns of tasks whose queue allows fewer attempts than they do."""
@@ -190,7 +218,8 @@ class Worker:
             self._runner.changed.clear()
             rests = {queue: self._pace.rest_of_queue(queue) for queue in self._queues}
             queues = [queue for queue, rest in rests.items() if not rest]
-            free = min(self._concurrency - len(self._runner), 1 if all(map(self._pace.is_slow, queues)) else MAX_ITEMS)
+            one_by_one = self._had_suspect or all(map(self._pace.is_slow, queues))
+            free = min(self._runner.free(), 1 if one_by_one else MAX_ITEMS)
             if free <= 0 or not queues:
                 if not queues or not await self._free_space():
                     await self._changed(min(rests.values()) or _POLL)
@@ -200,7 +229,7 @@ class Worker:
             most, self._skipped = min(max(free, 2 * self._skipped), MAX_ITEMS), 0
             items = await self._settler.persist(functools.partial(self._receive, queues, most))
             if items:
-                await self._start(items, free)
+                await self._take(items, free)
             elif self._options.get("until_empty"):
                 if was_idle and not any(rests.values()):
                     return
@@ -217,7 +246,7 @@ class Worker:
         if not queues or len(waiting) < len(self._runner.running):
             return False
         if items := await self._settler.persist(lambda: self._receive_from(queues, 1, 0)):
-            await self._start(items, 1)
+            await self._take(items, 1)
         return bool(items)
 
     async def _changed(self, timeout: float) -> None:
@@ -242,9 +271,32 @@ class Worker:
         lease = self._options.get("lease")
         return await self._client.receive(queues, max_items=most, lease=lease, wait=wait, worker=self._name)
 
+    async def _take(self, items: list[Item], free: int) -> None:
+        self._keeper.hold(items)
+        suspects = [] if self._host.isolates else [it for it in items if is_suspect(it) and not self._runner.rest(it)]
+        self._had_suspect = bool(suspects)
+        if suspects:
+            items.remove(suspects[0])
+            await self._run_alone(suspects[0], items)
+        else:
+            await self._start(items, free)
+
+    async def _run_alone(self, suspect: Item, others: list[Item]) -> None:
+        """A crash costs every job that this process has leased an attempt. So it holds no other, and asks for none."""
+        try:
+            await _complete(self._give_back(others, 0))
+            if self._runner.running:
+                await asyncio.wait(self._runner.running, timeout=_CLEARING)
+        except asyncio.CancelledError:
+            await _complete(self._give_back([suspect], 0))
+            raise
+        await self._start([suspect], 1)
+        while self._runner.attempts(suspect):
+            self._runner.changed.clear()
+            await self._runner.changed.wait()
+
     async def _start(self, items: list[Item], free: int) -> None:
         """Starts up to `free` jobs, and gives the other items back."""
-        self._keeper.hold(items)
         slowed: list[Item] = []
         try:
             # The answer can be old: this process may have been paused or blocked while it waited.
@@ -285,27 +337,24 @@ class Worker:
 
     def _job_failed(self, job: Job, error: BaseException) -> None:
         if self._options.get("raise_errors") and self._first_error is None:
-            error.add_note(f"in task {job.task!r}, {job!r}")
+            error.add_note(f"in {job!r}")
             self._first_error = error
             self.drain()
-
-    def _why_not_live(self) -> str:
-        return "all its jobs hang, and cannot be stopped" if len(self._runner.stuck) >= self._concurrency else ""
 
     def _why_not_ready(self) -> str:
         if self._draining.is_set():
             return "it is stopping"
         if self._settler.is_cut_off:
             return "no replica answers"
-        return self._why_not_live() if self._has_started else "it is starting"
+        return self._host.why_not_live() if self._has_started else "it is starting"
 
     def _lost(self, lease: int) -> None:
         with contextlib.suppress(RuntimeError):
-            self._loop.call_soon_threadsafe(self._runner.stop, lease, "stopped, because its lease was lost")
+            self._loop.call_soon_threadsafe(self._runner.stop, lease, LOST)
 
     def _cancelled(self, lease: int) -> None:
         with contextlib.suppress(RuntimeError):
-            self._loop.call_soon_threadsafe(self._runner.cancel, lease)
+            self._loop.call_soon_threadsafe(self._runner.stop, lease, CANCELLED)
 
 
 async def _first(task: asyncio.Task[Any], *events: asyncio.Event) -> None:

@@ -1,18 +1,16 @@
 """`manage.py ftqueue_worker`, with the flags of `python -m ftqueue`."""
 
-import asyncio
 import logging
-import traceback
 from argparse import ArgumentParser
-from typing import Any, cast
+from typing import Any
 
 import django
 from django.conf import settings
 from django.core.management import BaseCommand, CommandError
 from django.utils.module_loading import autodiscover_modules
 
-from .... import App, Error, WorkOptions
-from ...._tasks import reload
+from .... import App, Error
+from ...._supervisor import command, logs
 from ..._project import get_app
 
 
@@ -24,13 +22,7 @@ class Command(BaseCommand):
     stealth_options = ("raise_errors", "retry_at_once")
 
     def add_arguments(self, parser: ArgumentParser) -> None:
-        add = parser.add_argument
-        add("--concurrency", type=int, metavar="N", help="how many jobs run at once (8)")
-        add("--queues", type=_names, metavar="A,B", help="only these queues, earlier ones first (all, in turns)")
-        add("--lease", type=float, metavar="SECONDS", help="how soon another worker takes over")
-        add("--name", help="how operators see this worker (host:pid)")
-        add("--max-backoff", type=float, metavar="SECONDS", help="the longest pause for a failing task (10)")
-        add("--health", metavar="HOST:PORT", help="answer /livez and /readyz over HTTP")
+        command.add_flags(parser)
         add = parser.add_mutually_exclusive_group().add_argument
         add("--reload", action="store_true", help="restart when a .py file changes; for development")
         add("--until-empty", action="store_true", help="exit once no job runs and no item is ready")
@@ -40,15 +32,16 @@ class Command(BaseCommand):
     def handle(self, *_: str, **flags: Any) -> None:
         if flags["declare"] and flags["no_declare"]:
             raise CommandError("--declare and --no-declare exclude each other")
-        given = {name: flags[name] for name in WorkOptions.__annotations__ if flags.get(name) is not None}
-        options = cast(WorkOptions, given | {"declare": not flags["no_declare"]})
+        if not self._called_from_command_line:
+            # A child would run the caller's whole program again, and would not see a test's database.
+            if flags["processes"]:
+                raise CommandError("--processes works only on the command line")
+            flags["processes"] = 0
         try:
-            if flags["reload"]:
-                self._work_and_reload(options)
-            elif flags["declare"]:
+            if flags["declare"]:
                 self._load().declare(prune=True)
             else:
-                self._load().run(**options)
+                command.work(self._load, flags, settings.SETTINGS_MODULE or "__main__", is_loaded=True)
         except (Error, ValueError) as error:
             raise CommandError(str(error)) from error
 
@@ -63,21 +56,7 @@ class Command(BaseCommand):
         # Only if the project's LOGGING sends these lines nowhere. A handler at the root would double Django's lines.
         if not (log := logging.getLogger("ftqueue")).hasHandlers():
             handler = logging.StreamHandler()
-            handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
+            handler.setFormatter(logging.Formatter(logs.FORMAT))
             log.addHandler(handler)
             log.setLevel(log.level or logging.INFO)
         return app
-
-    def _work_and_reload(self, options: WorkOptions) -> None:
-        sources = reload.Sources(settings.SETTINGS_MODULE or "__main__")
-        try:
-            if not asyncio.run(reload.work_until_change(self._load(), options, sources)):
-                return
-        except Exception:  # noqa: BLE001 - the next edit may mend it
-            self.stderr.write(f"{traceback.format_exc()}waiting for a file to change")
-            sources.wait()
-        reload.restart()
-
-
-def _names(text: str) -> list[str]:
-    return text.split(",")

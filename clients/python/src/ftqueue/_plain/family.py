@@ -1,0 +1,96 @@
+"""Finds and kills a process that leads a session, with all its descendants.
+
+As a program, this is the supervisor's sentinel. It imports only the standard library, so that it stays small.
+"""
+
+import contextlib
+import os
+import signal
+import sys
+import time
+from collections.abc import Iterable
+
+# Descendants inherit this variable, also those that leave the session and lose their parent.
+MARK = "_FTQUEUE_FAMILY"
+# Seconds to wait for killed processes. One that hangs in the kernel runs no more code of its own.
+_WAIT = 2.0
+
+
+def mark_of(leader: int, supervisor: int) -> str:
+    return f"{supervisor}.{leader}"
+
+
+def kill(leader: int, supervisor: int) -> set[int]:
+    """Returns their ids when they have ended. Without Linux's /proc, it reaches only the leader's process group."""
+    found: set[int] = set()
+    deadline = time.monotonic() + _WAIT
+    # Stopped processes neither fork nor make orphans while the search goes on.
+    while (new := _members(_living(), leader, mark_of(leader, supervisor)) - found) and time.monotonic() < deadline:
+        found |= new
+        _signal(new, signal.SIGSTOP)
+    found |= new
+    _signal([-leader, *found], signal.SIGKILL)
+    deadline = time.monotonic() + _WAIT
+    while any(map(_status, found)) and time.monotonic() < deadline:
+        time.sleep(0.005)
+    return found
+
+
+def may_live_on(children: Iterable[int]) -> bool:
+    """For a leader: whether one of these children runs, or an orphan that can be from them."""
+    living, me = _living(), os.getpid()
+    members = _members(living, me, os.environ.get(MARK, ""))
+    return not living or not members.isdisjoint(children) or bool(members - _with_descendants(living, {me}))
+
+
+def _members(living: dict[int, tuple[int, int]], leader: int, mark: str) -> set[int]:
+    entry = f"{MARK}={mark}\0".encode()
+    known = {pid for pid, (_, session) in living.items() if session == leader or entry in _read(pid, "environ")}
+    return _with_descendants(living, known)
+
+
+def _with_descendants(living: dict[int, tuple[int, int]], found: set[int]) -> set[int]:
+    while more := {pid for pid, (parent, _) in living.items() if parent in found} - found:
+        found = found | more
+    return found
+
+
+def _living() -> dict[int, tuple[int, int]]:
+    names = os.listdir("/proc") if os.path.isdir("/proc") else []
+    return {int(name): status for name in names if name.isdecimal() and (status := _status(int(name)))}
+
+
+def _status(pid: int) -> tuple[int, int] | None:
+    """Its parent and its session, unless it has ended."""
+    fields = _read(pid, "stat").rpartition(b") ")[2].split()
+    return (int(fields[1]), int(fields[3])) if fields and fields[0] not in b"ZX" else None
+
+
+def _read(pid: int, name: str) -> bytes:
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/{name}", "rb") as file:
+        return file.read()
+    return b""
+
+
+def _signal(pids: Iterable[int], number: int) -> None:
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            os.kill(pid, number)
+
+
+def _stand_guard() -> None:
+    """Each line of the input lists the supervisor's children. The input ends when the supervisor does, however."""
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
+        signal.signal(number, signal.SIG_IGN)
+    # It leaves the supervisor's tree, so that it outlasts a kill of that process with its children.
+    if os.fork():
+        return
+    leaders: list[str] = []
+    for line in sys.stdin:
+        leaders = line.split()
+    for leader in leaders:
+        kill(int(leader), int(sys.argv[1]))
+
+
+if __name__ == "__main__":
+    _stand_guard()

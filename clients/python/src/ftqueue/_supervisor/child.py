@@ -1,0 +1,143 @@
+"""A child of the supervisor. It runs the jobs that it is given, and calls the cluster only if they do."""
+
+import asyncio
+import contextlib
+import faulthandler
+import io
+import logging
+import os
+import signal
+import socket
+import sys
+import time
+import traceback
+from collections.abc import Callable
+
+from .._plain import family
+from .._tasks import offshoots
+from .._tasks.app import App
+from .._tasks.job import Job
+from .._tasks.local import Local
+from .._tasks.outcome import CANCELLED, GiveBack
+from . import messages
+from .channel import Channel
+from .messages import Beat, Began, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, TaskSummary
+
+log = logging.getLogger("ftqueue")
+# Seconds between two heartbeats.
+_BEAT = 0.25
+
+
+def serve(load: Callable[[], App], *, measures: bool) -> None:
+    """Returns when the supervisor says so. With `measures`, it reports its memory after each job."""
+    channel = Channel(socket.socket(fileno=int(os.environ.pop(messages.CHANNEL))))
+    channel.socket.set_inheritable(False)
+    channel.socket.setblocking(True)
+    os.environ[family.MARK] = family.mark_of(os.getpid(), os.getppid())
+    # What a job has printed must not be lost with its process.
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(line_buffering=True)
+    with contextlib.suppress(OSError, ValueError, RuntimeError, AttributeError):
+        faulthandler.enable()
+        faulthandler.register(messages.dump_signal())
+    app = load()
+    offshoots.follow_all()
+    asyncio.run(_Child(app, channel, measures).run())
+
+
+class _Killable(Local):
+    def does_not_stop(self, job: Job) -> GiveBack:
+        """The supervisor judges and logs that, once it has killed this process."""
+        return GiveBack(job._stopped)
+
+
+class _Child:
+    def __init__(self, app: App, channel: Channel, measures: bool) -> None:
+        self._app, self._channel, self._measures = app, channel, measures
+        self._host = _Killable(app.tasks)
+        self._jobs: dict[int, tuple[Job, asyncio.Future[str], asyncio.Task[None]]] = {}
+        self._exits = asyncio.Event()
+
+    async def run(self) -> None:
+        loop = asyncio.get_running_loop()
+        self._handle_signals(loop)
+        self._channel.send(self._ready())
+        loop.add_reader(self._channel.socket, self._read)
+        while not self._exits.is_set():
+            self._channel.send(Beat())
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._exits.wait(), _BEAT)
+        self._host.close()
+
+    def _ready(self) -> Ready:
+        app = self._app
+        tasks = {
+            name: TaskSummary(name, task.queue, task.topics, task.max_attempts, task.keep_result)
+            for name, task in app.tasks.items()
+        }
+        others = (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2)
+        handled = [int(number) for number in others if signal.getsignal(number) != signal.SIG_DFL]
+        return Ready(app.client._session.shared.settings, tasks, app._queues(), app._declared, handled)
+
+    def _handle_signals(self, loop: asyncio.AbstractEventLoop) -> None:
+        """systemd signals all processes of a service, so a signal must not end the jobs."""
+        process = os.getpid()
+
+        def handle(number: int, _: object) -> None:
+            # A process that a job has forked inherits this handler.
+            if os.getpid() != process:
+                signal.signal(number, signal.SIG_DFL)
+                signal.raise_signal(number)
+            with contextlib.suppress(RuntimeError):
+                loop.call_soon_threadsafe(self._channel.send, Leave())
+
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, handle)
+
+    def _read(self) -> None:
+        for message in self._channel.receive():
+            match message:
+                case Run(item, task, deadline):
+                    job, stop = Job(item, task=task), asyncio.Future[str]()
+                    self._jobs[item.lease] = (job, stop, asyncio.create_task(self._run(job, stop, deadline)))
+                case Stop(lease, why) if lease in self._jobs:
+                    job, stop, _ = self._jobs[lease]
+                    job.cancelled = why == CANCELLED
+                    stop.set_result(why)
+                case Log(record):
+                    asyncio.get_running_loop().call_soon(self._log, logging.makeLogRecord(record))
+                case Exit():
+                    self._exits.set()
+        if self._channel.is_closed:
+            # No lease is renewed any more. The sentinel does this too, unless it was killed with the supervisor.
+            os.killpg(0, signal.SIGKILL)
+
+    def _log(self, record: logging.LogRecord) -> None:
+        if log.isEnabledFor(record.levelno):
+            log.handle(record)
+        self._channel.send(Logged())
+
+    async def _run(self, job: Job, stop: asyncio.Future[str], deadline: float) -> None:
+        def may_begin() -> bool:
+            # In this order, a supervisor that has heard nothing by the deadline knows that the job never begins.
+            self._channel.send(Began(job.item.lease, self._app.tasks[job.task].time_limit))
+            return time.monotonic() < deadline
+
+        try:
+            back = await self._host.run(job, stop, may_begin)
+            follow_ups, events = ({}, {}) if back else (job.follow_ups, job.events)
+            memory = _peak_memory() if self._measures else 0
+            self._channel.send(Ended(job.item.lease, back, follow_ups, events, job._keep_result, memory))
+            del self._jobs[job.item.lease]
+        except BaseException:  # noqa: BLE001 - the supervisor would hold the job for ever, but it can deal with a crash
+            traceback.print_exc()
+            os._exit(1)
+
+
+def _peak_memory() -> int:
+    """On Linux, `getrusage` would include the peak of the supervisor."""
+    with contextlib.suppress(OSError, IndexError), open("/proc/self/status", "rb") as status:
+        return int(status.read().partition(b"VmHWM:")[2].split()[0]) << 10
+    import resource  # Windows has none.
+
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)

@@ -1,0 +1,98 @@
+"""What a supervisor and a child tell each other. Both read the same monotonic clock."""
+
+import signal
+from dataclasses import dataclass
+from typing import Any
+
+from .._plain.settings import Settings
+from .._tasks.declared import Declared
+from .._tasks.outcome import GiveBack
+from ..values import Item, NewItem
+
+# A process with this variable is a child. It has the file descriptor of its channel.
+CHANNEL = "_FTQUEUE_CHANNEL"
+
+
+def dump_signal() -> int:
+    """Makes a child print the stacks of its threads, even while one holds the GIL."""
+    return signal.SIGVTALRM
+
+
+@dataclass
+class Run:
+    """From the parent. The job must not begin after `deadline`, because the parent then gives it back."""
+
+    item: Item
+    task: str
+    deadline: float
+
+
+@dataclass
+class Stop:
+    """From the parent."""
+
+    lease: int
+    why: str
+
+
+@dataclass
+class Log:
+    """From the parent: the attributes of a log record, for the application's handlers. The answer is `Logged`."""
+
+    record: dict[str, Any]
+
+
+class Exit:
+    """From the parent, to a child without jobs."""
+
+
+@dataclass
+class TaskSummary:
+    name: str
+    queue: str
+    topics: list[str]
+    max_attempts: int
+    keep_result: float
+
+
+@dataclass
+class Ready:
+    """The child has loaded the application, which has handlers for `signals`."""
+
+    settings: Settings
+    tasks: dict[str, TaskSummary]
+    queues: list[str]
+    declared: Declared
+    signals: list[int]
+
+
+@dataclass
+class Began:
+    """It is sent before any of the job's code runs."""
+
+    lease: int
+    time_limit: float | None
+
+
+@dataclass
+class Ended:
+    """`back` is None for a job that succeeded. `memory` is the child's peak so far, in bytes."""
+
+    lease: int
+    back: GiveBack | None
+    follow_ups: dict[str, list[NewItem]]
+    events: dict[str, list[NewItem]]
+    keep_result: float
+    memory: int
+
+
+class Beat:
+    """The child's event loop runs."""
+
+
+class Logged:
+    """The answer to `Log`."""
+
+
+class Leave:
+    """A signal has asked the child to end."""

@@ -1,0 +1,102 @@
+"""The supervisor, from its start to its end."""
+
+import asyncio
+import contextlib
+import dataclasses
+import os
+import signal
+import sys
+from typing import NoReturn
+
+from .._tasks import reload
+from .._tasks.app import App
+from .._tasks.worker import Worker, WorkOptions
+from ..errors import Error
+from . import logs
+from .messages import Ready
+from .pool import Pool, Size
+
+# Seconds after the third signal in which jobs can still be given back.
+_LAST_CALLS = 2.0
+
+
+def supervise(command: list[str], size: Size, options: WorkOptions, watched: str | None) -> NoReturn:
+    """Runs a worker whose children run `command`. With `watched`, it starts again when that module's sources change."""
+    sources = reload.Sources(watched) if watched else None
+    supervisor = _Supervisor(options)
+    try:
+        code = asyncio.run(supervisor.run(command, size, sources))
+    except (Error, ValueError) as error:
+        print(f"error: {error}", file=sys.stderr)
+        code = 1
+    if len(supervisor.signals) > 2:
+        _die_of(supervisor.signals[-1])
+    if sources and not supervisor.signals:
+        with contextlib.suppress(KeyboardInterrupt):
+            if not sources.have_changed():
+                print("waiting for a file to change", file=sys.stderr, flush=True)
+                sources.wait()
+            reload.restart(command)
+        code = 0
+    sys.exit(code)
+
+
+class _Supervisor:
+    def __init__(self, options: WorkOptions) -> None:
+        self._options = options
+        self._worker: Worker | None = None
+        self._stop = asyncio.Event()
+        self.signals: list[int] = []
+
+    async def run(self, command: list[str], size: Size, sources: reload.Sources | None) -> int:
+        for number in (signal.SIGTERM, signal.SIGINT):
+            asyncio.get_running_loop().add_signal_handler(number, self._signalled, number)
+        self._pool = Pool(command, size)
+        children = self._pool.children
+        children.gave_up.add_done_callback(lambda _: self._drain())
+        watching = sources and asyncio.create_task(sources.watch(self._drain))
+        try:
+            async with logs.relayed(children):
+                await children.until(lambda: self._stop.is_set() or any(child.ready for child in children.all))
+                if not self._stop.is_set():
+                    await self._work(next(child.ready for child in children.all if child.ready))
+        finally:
+            if watching:
+                watching.cancel()
+            self._pool.drain()
+            await children.end()
+        return children.gave_up.result() if children.gave_up.done() and not self.signals else 0
+
+    async def _work(self, ready: Ready) -> None:
+        for number in ready.signals:
+            asyncio.get_running_loop().add_signal_handler(number, self._pass_on, number)
+        self._pool.tasks = ready.tasks
+        clients = App(**dataclasses.asdict(ready.settings))._clients
+        self._worker = Worker(clients, self._pool, ready.queues, ready.declared, self._options)
+        await self._worker.run(self._stop)
+
+    def _drain(self) -> None:
+        self._stop.set()
+        self._pool.drain()
+
+    def _signalled(self, number: int) -> None:
+        """The first signal lets the jobs finish, the second stops them, and the third kills them."""
+        self.signals.append(number)
+        self._drain()
+        if len(self.signals) > 1 and self._worker:
+            self._worker.abort()
+        if len(self.signals) > 2:
+            self._pool.children.kill()
+            asyncio.get_running_loop().call_later(_LAST_CALLS, _die_of, number)
+
+    def _pass_on(self, number: int) -> None:
+        for child in self._pool.children.all:
+            if child.ready:
+                child.send_signal(number)
+
+
+def _die_of(number: int) -> None:
+    signal.signal(number, signal.SIG_DFL)
+    signal.raise_signal(number)
+    # Process 1 of a container gets no signal without a handler.
+    os._exit(128 + number)

@@ -1,0 +1,158 @@
+"""Which child runs which job, and how many children there are."""
+
+import asyncio
+import logging
+import time
+from dataclasses import dataclass
+
+from .._tasks import outcome
+from .._tasks.job import Job
+from .._tasks.outcome import NOT_BEGUN, GiveBack
+from ..values import Item
+from .children import Children
+from .messages import TaskSummary
+from .process import BEGIN_WITHIN, Attempt, Process
+
+log = logging.getLogger("ftqueue")
+# In seconds: how often the children are checked, and after which silence of all of them the worker is not live.
+_TICK = 0.1
+_NOT_LIVE = 5.0
+
+
+@dataclass(frozen=True)
+class Size:
+    """How many children there are, how many jobs each runs at once, and after how many jobs or bytes it is replaced."""
+
+    processes: int
+    concurrency: int
+    recycle_jobs: int | None
+    recycle_memory: int | None
+
+
+class Pool:
+    """A `Host`. Suspects run one after the other in a child that is set aside, while other jobs go on."""
+
+    isolates = True
+
+    def __init__(self, command: list[str], size: Size) -> None:
+        self.tasks: dict[str, TaskSummary] = {}
+        self.children = Children(command, self._arrange)
+        self._size = size
+        # The jobs that wait for a child.
+        self._ordinary: list[Attempt] = []
+        self._suspects: list[Attempt] = []
+        self._aside: Process | None = None
+        self._is_draining = False
+        self._tick()
+
+    def slots(self) -> int:
+        each = self._size.concurrency
+        unusable = sum(each - len(it.attempts) for it in self._regular() if it.ready and not it.is_sound())
+        # All suspects share one slot.
+        suspects = len(self._suspects) + bool(self._aside and self._aside.attempts)
+        return self._size.processes * each - unusable + max(suspects - 1, 0)
+
+    def admits(self, item: Item) -> bool:
+        # No crash makes more suspects. Further ones are left to other workers.
+        return not outcome.is_suspect(item) or len(self._suspects) < self._size.processes * self._size.concurrency
+
+    def why_not_live(self) -> str:
+        silence = min((child.silence() for child in self.children.all), default=0)
+        return f"jobs have blocked all its processes for {silence:.0f} s" if silence > _NOT_LIVE else ""
+
+    async def run(self, job: Job, stop: asyncio.Future[str]) -> GiveBack | None:
+        attempt = Attempt(job, deadline=time.monotonic() + BEGIN_WITHIN)
+        (self._suspects if outcome.is_suspect(job.item) else self._ordinary).append(attempt)
+        stop.add_done_callback(lambda stop: self._stop(attempt, stop.result()))
+        self._arrange()
+        return await attempt.result
+
+    def drain(self) -> None:
+        """Starts no more jobs and no more children."""
+        self._is_draining = True
+        self._arrange()
+
+    def close(self) -> None:
+        self.drain()
+
+    def _stop(self, attempt: Attempt, why: str) -> None:
+        if why == outcome.CANCELLED:
+            log.warning("%r was cancelled", attempt.job)
+        self._withdraw(attempt)
+        for child in self.children.all:
+            if attempt.job.item.lease in child.attempts:
+                child.stop(attempt, why)
+
+    def _withdraw(self, attempt: Attempt) -> None:
+        for line in (self._ordinary, self._suspects):
+            if attempt in line:
+                line.remove(attempt)
+                attempt.end(NOT_BEGUN)
+
+    def _tick(self) -> None:
+        asyncio.get_running_loop().call_later(_TICK, self._tick)
+        self.children.watch()
+        while self._ordinary and self._ordinary[0].deadline < time.monotonic():
+            self._withdraw(self._ordinary[0])
+
+    def _arrange(self) -> None:
+        if self._is_draining:
+            for attempt in self._ordinary + self._suspects:
+                self._withdraw(attempt)
+            return
+        for child in self.children.all:
+            self._recycle(child)
+        self._place_suspect()
+        self._place_ordinary()
+        self._resize()
+
+    def _regular(self) -> list[Process]:
+        return [it for it in self.children.all if it is not self._aside and not it.is_leaving and not it.is_ending]
+
+    def _recycle(self, child: Process) -> None:
+        uses = ((child.jobs_so_far, self._size.recycle_jobs), (child.memory, self._size.recycle_memory))
+        if not child.is_leaving and any(most and used >= most for used, most in uses):
+            peak = f", at {child.memory >> 20} MiB" if child.memory else ""
+            log.info("replacing process %d after %d jobs%s", child.pid, child.jobs_so_far, peak)
+            child.is_leaving = True
+        if child.is_leaving and not child.attempts:
+            child.exit()
+
+    def _place_suspect(self) -> None:
+        if (aside := self._aside) and not aside.attempts and (aside.is_ending or not self._suspects):
+            self._aside = None
+        if not self._suspects:
+            return
+        regular = self._regular()
+        if not self._aside and (child := _least_busy(regular)):
+            is_spare = not child.attempts and (not self._ordinary or len(regular) > self._size.processes)
+            # If no further process can start, the suspect waits until this one is empty.
+            if is_spare or self.children.failures:
+                self._aside = child
+        if self._aside and not self._aside.attempts and self._aside.is_sound():
+            self._aside.run(self._suspects.pop(0))
+
+    def _place_ordinary(self) -> None:
+        while self._ordinary and (child := _least_busy(self._regular())):
+            if len(child.attempts) >= self._size.concurrency:
+                return
+            child.run(self._ordinary.pop(0))
+            self._recycle(child)
+
+    def _resize(self) -> None:
+        regular, wanted = self._regular(), self._size.processes
+        # A further process costs memory, so it starts only if suspects and other jobs both need one.
+        if self._aside:
+            needed = wanted - (not self._ordinary)
+        else:
+            needed = wanted + bool(self._suspects and not self.children.is_starting())
+        # A child that ends can still hold a port or a lock that its replacement needs.
+        ending = sum(child.is_ending for child in self.children.all)
+        if len(regular) + ending < needed and len(self.children.all) <= 2 * wanted:
+            self.children.start()
+        elif len(regular) > wanted and not self._suspects and not self.children.is_starting():
+            min(reversed(regular), key=lambda child: len(child.attempts)).is_leaving = True
+
+
+def _least_busy(children: list[Process]) -> Process | None:
+    return min(filter(Process.is_sound, children), key=lambda child: len(child.attempts), default=None)

@@ -1,0 +1,235 @@
+"""The supervisor's view of one child: its jobs, when it must be killed, and whose fault its end was."""
+
+import asyncio
+import contextlib
+import logging
+import math
+import os
+import signal
+import socket
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from .._plain import family
+from .._tasks import outcome
+from .._tasks.host import GRACE
+from .._tasks.job import Job
+from .._tasks.outcome import GiveBack
+from .._tasks.time_limit import reached
+from . import messages
+from .channel import Channel
+from .messages import Began, Ended, Exit, Leave, Logged, Ready, Run, Stop
+
+log = logging.getLogger("ftqueue")
+# In seconds. A job that cannot begin within this time goes back to its queue.
+BEGIN_WITHIN = 5.0
+# A child gets no jobs once it has been silent for this long, or one of its jobs has been overdue.
+TROUBLE = 1.0
+# For a child to print its stacks, and to run its exit handlers.
+_DUMP = 0.1
+_EXIT = 30.0
+
+
+@dataclass(eq=False)
+class Attempt:
+    """A job in the supervisor's care.
+
+    Attributes:
+        deadline: By when it must begin.
+        due: When it must stop, for the reason `why`.
+    """
+
+    job: Job
+    deadline: float
+    result: asyncio.Future[GiveBack | None] = field(default_factory=asyncio.Future)
+    due: float = math.inf
+    why: str = ""
+    is_stuck: bool = False
+
+    def end(self, back: GiveBack | None) -> None:
+        if not self.result.done():
+            self.result.set_result(back)
+
+
+class Process:
+    """Starts a child. `changed` is called after each of its messages, and when it has ended.
+
+    Attributes:
+        ready: What it has said of the application, once it has loaded that.
+        attempts: By lease.
+        is_leaving: It gets no more jobs, and ends after those that it has.
+        code: Its exit code, once it has ended and its jobs are judged; negative for a signal.
+
+    Raises:
+        OSError: The system cannot start it.
+    """
+
+    def __init__(self, command: list[str], changed: Callable[[], None]) -> None:
+        ours, theirs = socket.socketpair()
+        with theirs:
+            variables = os.environ | {messages.CHANNEL: str(theirs.fileno())}
+            self._child = subprocess.Popen(command, env=variables, pass_fds=[theirs.fileno()], start_new_session=True)
+        self.pid = self._child.pid
+        self.channel = Channel(ours)
+        self.ready: Ready | None = None
+        self.attempts: dict[int, Attempt] = {}
+        self.jobs_so_far = self.memory = self.logged = 0
+        self.is_leaving = False
+        self.code: int | None = None
+        self._changed = changed
+        self._loop = asyncio.get_running_loop()
+        self._heard = time.monotonic()
+        self._exit_by = math.inf
+        self._is_killed = False
+        self._killing = threading.Lock()
+        self._family: set[int] = set()
+        self._loop.add_reader(ours, self._read)
+        # The channel does not tell, because a process that a job has forked keeps it open.
+        threading.Thread(target=self._wait, name="ftqueue-child", daemon=True).start()
+
+    @property
+    def is_ending(self) -> bool:
+        return self._is_killed or self._exit_by < math.inf or self._child.returncode is not None
+
+    def silence(self) -> float:
+        """For how many seconds a job has blocked it."""
+        return time.monotonic() - self._heard if self.ready else 0
+
+    def listens(self) -> bool:
+        return bool(self.ready) and not self.is_ending and self.silence() < TROUBLE
+
+    def is_sound(self) -> bool:
+        """Whether a job would begin at once, and no kill is in sight."""
+        late = time.monotonic() - TROUBLE
+        return self.listens() and all(attempt.due > late for attempt in self.attempts.values())
+
+    def run(self, attempt: Attempt) -> None:
+        attempt.deadline = time.monotonic() + BEGIN_WITHIN
+        self.attempts[attempt.job.item.lease] = attempt
+        self.jobs_so_far += 1
+        self.channel.post(Run(attempt.job.item, attempt.job.task, attempt.deadline))
+
+    def stop(self, attempt: Attempt, why: str) -> None:
+        if attempt.due > (now := time.monotonic()) or why == outcome.CANCELLED:
+            attempt.due, attempt.why = min(attempt.due, now), why
+        self.channel.post(Stop(attempt.job.item.lease, why))
+
+    def exit(self) -> None:
+        if not self.ready:
+            self.kill()
+        elif not self.is_ending:
+            self._exit_by = time.monotonic() + _EXIT
+            self.channel.post(Exit())
+
+    def kill(self, *, dump: bool = False) -> None:
+        if not self._is_killed and self._child.returncode is None:
+            self._is_killed = True
+            if dump:
+                self.send_signal(messages.dump_signal())
+            threading.Timer(_DUMP if dump else 0, self._kill_family).start()
+
+    def send_signal(self, number: int) -> None:
+        with contextlib.suppress(OSError):
+            os.kill(self.pid, number)
+
+    def watch(self) -> None:
+        """Does what a blocked child cannot do. Call it several times a second."""
+        now = time.monotonic()
+        # After the clock, so that no job has begun unseen before `now`.
+        self._read()
+        for lease, attempt in list(self.attempts.items()):
+            if not attempt.job._has_begun and attempt.deadline < now:
+                self.attempts.pop(lease).end(outcome.NOT_BEGUN)
+            elif attempt.due + GRACE < now and self.silence() > 2 * TROUBLE:
+                self._kill_for(attempt)
+        if self._exit_by < now:
+            self.kill(dump=True)
+
+    def _kill_for(self, attempt: Attempt) -> None:
+        if not self.is_ending:
+            log.warning("killing process %d, because %r does not stop", self.pid, attempt.job)
+            self.kill(dump=True)
+
+    def _read(self) -> None:
+        for message in self.channel.receive():
+            self._hear(message)
+        if self.channel.is_closed:
+            self._loop.remove_reader(self.channel.socket)
+        self._changed()
+
+    def _hear(self, message: object) -> None:
+        self._heard = time.monotonic()
+        match message:
+            case Began(lease, limit) if attempt := self.attempts.get(lease):
+                attempt.job._has_begun = True
+                if limit and not attempt.why:
+                    attempt.due, attempt.why = self._heard + limit, reached(limit)
+            case Ended(lease, back) if attempt := self.attempts.get(lease):
+                self.memory = message.memory
+                if back and back.is_stuck:
+                    attempt.is_stuck = True
+                    self._kill_for(attempt)
+                    return
+                job = attempt.job
+                job.follow_ups, job.events, job._keep_result = message.follow_ups, message.events, message.keep_result
+                self.attempts.pop(lease).end(back)
+            case Ready():
+                self.ready = message
+            case Logged():
+                self.logged += 1
+            case Leave():
+                self.is_leaving = True
+
+    def _kill_family(self) -> None:
+        with self._killing:
+            self._family |= family.kill(self.pid, os.getpid())
+
+    def _wait(self) -> None:
+        code = self._child.wait()
+        # What a finished job has left in the background can stay, as it does without a supervisor.
+        if code or self._exit_by == math.inf:
+            self._kill_family()
+        for pid in self._family - {self.pid}:
+            # As process 1 of a container, the supervisor inherits them.
+            with contextlib.suppress(OSError):
+                os.waitpid(pid, os.WNOHANG)
+        with contextlib.suppress(RuntimeError):
+            self._loop.call_soon_threadsafe(self._ended, code)
+
+    def _ended(self, code: int) -> None:
+        self._read()
+        self.channel.close()
+        if self.ready and not self._is_killed and self._exit_by == math.inf:
+            log.error("process %d %s", self.pid, ending(code))
+        begun = [attempt for attempt in self.attempts.values() if attempt.job._has_begun]
+        for attempt in self.attempts.values():
+            attempt.end(self._judge(attempt, code, is_alone=len(begun) == 1))
+        self.attempts.clear()
+        self.code = code
+        self._changed()
+
+    def _judge(self, attempt: Attempt, code: int, *, is_alone: bool) -> GiveBack:
+        job = attempt.job
+        if not job._has_begun or attempt.why in (outcome.CANCELLED, outcome.FORCED, outcome.LOST):
+            return outcome.stopped(job, attempt.why)
+        is_overdue = self._is_killed and attempt.due < time.monotonic()
+        if is_overdue or attempt.is_stuck:
+            why = f"{attempt.why}, by killing its process"
+        elif self._is_killed:
+            return outcome.shared_process(job, "its process was killed to stop another job", is_likely=False)
+        else:
+            why = f"its process {ending(code)}"
+        # In a blocked process all jobs are late, and only a run alone shows which one blocks.
+        if is_alone or attempt.is_stuck:
+            return outcome.ended_process(job, why)
+        return outcome.shared_process(job, why, is_likely=is_overdue)
+
+
+def ending(code: int) -> str:
+    if code >= 0:
+        return f"exited with code {code}"
+    name = next((f" ({each.name})" for each in signal.Signals if each == -code), "")
+    return f"was killed by signal {-code}{name}" + (", perhaps for lack of memory" if -code == signal.SIGKILL else "")

@@ -1,0 +1,127 @@
+"""What follows from an attempt that did not succeed. Each function here also logs it."""
+
+import dataclasses
+import logging
+
+from .._plain.convert import seconds
+from ..values import Item
+from .causes import describe, leaves, longest_retry, only_retries
+from .job import Job, Refused, Reject, Retry, Snooze
+from .misfit import Misfit
+
+log = logging.getLogger("ftqueue")
+# Why a worker stops a job, besides its time limit.
+FORCED = "stopped, because its worker had to end"
+LOST = "stopped, because its lease was lost"
+CANCELLED = "cancelled"
+# The last error carries these marks to whichever worker gets the job next.
+_INTERRUPTED = "interrupted: "
+_ALONE = "; it runs alone next time"
+# The cluster's own errors.
+_LEASE_ENDED = "lease ended"
+_NOT_KEPT = "the error was not kept"
+
+
+@dataclasses.dataclass(frozen=True)
+class GiveBack:
+    """The arguments of a job's `Client.release`, and two facts for the worker.
+
+    Attributes:
+        is_fault: It counts towards slowing the task down.
+        is_stuck: The job was stopped, but some of its work goes on.
+    """
+
+    error: str = ""
+    delay: float | None = None
+    untried: bool = False
+    snooze: bool = False
+    dead: bool = False
+    is_fault: bool = False
+    is_stuck: bool = False
+
+
+NOT_BEGUN = GiveBack(untried=True)
+
+
+def is_suspect(item: Item) -> bool:
+    """Whether it must run alone, because it may end its process."""
+    return item.suspect or item.last_error.endswith(_ALONE)
+
+
+def raised(job: Job, error: BaseException) -> GiveBack:
+    """The job has ended with this exception."""
+    if isinstance(error, Misfit):
+        # Only once for each item: its last error shows that this has happened before.
+        level = logging.DEBUG if job.item.last_error else logging.WARNING
+        log.log(level, "%r waits for another worker: %s", job, str(error))
+        return GiveBack(str(error), error.wait, untried=True)
+    text, inner = describe(error), leaves(error)
+    retry = longest_retry(inner)
+    delay = None if retry is None or retry.delay is None else seconds(retry.delay)
+    if all(isinstance(each, Snooze) for each in inner):
+        log.info("%r runs again in %.0f s: %s", job, delay, text)
+        return GiveBack(text, delay, untried=True, snooze=True)
+    is_fault = not all(isinstance(each, Retry | Reject) for each in inner)
+    is_final = any(isinstance(each, Reject | Refused) for each in inner)
+    level = logging.INFO if only_retries(error) and not _is_last(job) else logging.ERROR
+    trace = error if is_fault and error.__traceback__ else None
+    back = failed(job, text, is_final=is_final, level=level, trace=trace)
+    return dataclasses.replace(back, delay=None if back.dead else delay, is_fault=is_fault)
+
+
+def failed(
+    job: Job, why: str, *, is_final: bool = False, level: int = logging.ERROR, trace: BaseException | None = None
+) -> GiveBack:
+    """The attempt counts."""
+    ending = "; no attempt follows" if is_final or _is_last(job) else ""
+    details = None if trace is None else (type(trace), trace, trace.__traceback__)
+    log.log(level, "%r failed: %s%s", job, _one_line(why), ending, exc_info=details)
+    # The cluster applies the queue's limit, which an operator may have raised meanwhile.
+    return GiveBack(why, dead=is_final or 0 < job._max_attempts <= job.attempts, is_fault=True)
+
+
+def stopped(job: Job, why: str) -> GiveBack:
+    """The worker has stopped the job, for this reason."""
+    if why == CANCELLED:
+        return GiveBack(why)
+    if not job._has_begun:
+        return NOT_BEGUN
+    return excused(job, why) if why == FORCED else failed(job, why)
+
+
+def excused(job: Job, why: str, mark: str = "") -> GiveBack:
+    """The job has begun, and could not finish through no fault of its own. That costs no attempt, unless it has only one."""
+    if job._max_attempts == 1 or job.item.max_attempts == 1:
+        return failed(job, why, is_final=True)
+    if job.item.max_attempts is None and job.attempts == 1:
+        # A replica before 0.5.0 does not say whether this was the only attempt.
+        return dataclasses.replace(failed(job, why + mark), delay=0, is_fault=False)
+    log.warning("%r does not count: %s", job, why + mark)
+    return GiveBack(why + mark, untried=True)
+
+
+def ended_process(job: Job, why: str) -> GiveBack:
+    """The job has crashed its process, or had to be killed with it."""
+    return failed(job, why if _is_last(job) else why + _ALONE)
+
+
+def shared_process(job: Job, why: str, *, is_likely: bool) -> GiveBack:
+    """The job's process has ended, and it may not be to blame.
+
+    Once can be bad luck. After the second time in a row it runs alone, so that it either finishes or is found out.
+    """
+    before = job.item.last_error
+    if before.startswith(_NOT_KEPT):
+        # A full cluster drops the marks, so only the count of attempts can end a series of crashes.
+        return failed(job, _INTERRUPTED + why)
+    is_again = before.startswith(_INTERRUPTED) or before == _LEASE_ENDED
+    return excused(job, _INTERRUPTED + why, _ALONE if is_likely or is_again else "")
+
+
+def _is_last(job: Job) -> bool:
+    return any(most and most <= job.attempts for most in (job._max_attempts, job.item.max_attempts))
+
+
+def _one_line(text: str) -> str:
+    """A message can come from outside, and must not pose as another log line."""
+    return text if text.isprintable() else repr(text)[1:-1]
