@@ -77,6 +77,8 @@ class _Supervisor:
 
     def _drain(self) -> None:
         self._stop.set()
+        if self._worker:
+            self._worker.drain()
         self._pool.drain()
 
     def _signalled(self, number: int) -> None:

@@ -203,7 +203,7 @@ class Process:
         self._read()
         self.channel.close()
         if self.ready and not self._is_killed and self._exit_by == math.inf:
-            log.error("process %d %s", self.pid, ending(code))
+            log.warning("process %d %s", self.pid, ending(code))
         begun = [attempt for attempt in self.attempts.values() if attempt.job._has_begun]
         for attempt in self.attempts.values():
             attempt.end(self._judge(attempt, code, is_alone=len(begun) == 1))

@@ -1,7 +1,7 @@
 """Reads an exception together with those inside it and behind it."""
 
 import contextlib
-import inspect
+import gc
 import os
 import sysconfig
 import traceback
@@ -18,7 +18,6 @@ _MOST_SHOWN = 8
 # These are decisions, not faults, so their reason says all.
 _CHOSEN = (Retry, Reject, JobStopped)
 _STANDARD = (sysconfig.get_path("stdlib") + os.sep, "<frozen ")
-_CAN_RESUME = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 
 
 def leaves(error: BaseException) -> list[BaseException]:
@@ -60,7 +59,8 @@ def free_frames(error: BaseException) -> None:
     for _, each in list(_related(error, hidden=True)):
         for frame, _ in traceback.walk_tb(each.__traceback__):
             # Clearing would close a coroutine that has only passed the exception on, and still waits.
-            if not frame.f_code.co_flags & _CAN_RESUME:
+            # Python tracks a frame only once it has ended.
+            if gc.is_tracked(frame):
                 with contextlib.suppress(RuntimeError):
                     frame.clear()
                     # Before Python 3.13, this read empties the copy that an error reporter has made.

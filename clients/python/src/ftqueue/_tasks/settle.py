@@ -41,6 +41,8 @@ class Settler:
         self._warned = -math.inf
         self._acking = asyncio.Lock()
         self._next_acks: tuple[list[int], asyncio.Task[list[int]]] | None = None
+        # Set once the worker has no Receive in flight, and makes no more.
+        self.receives_ended = asyncio.Event()
         # Whether the last call got no answer.
         self.is_cut_off = False
         # By lease, the jobs that wait for space: the item's queue, and the queues whose jobs can free some.
@@ -88,6 +90,9 @@ class Settler:
         return None
 
     async def release(self, job: Job, back: GiveBack) -> None:
+        if self._draining.is_set():
+            # Otherwise the worker's last Receive could get the item just as it is cancelled, which costs an attempt.
+            await self.receives_ended.wait()
         if self._retry_at_once and not back.dead and (back.snooze or not back.untried):
             self._hurried[job.item.queue, job.id] += 1
             if self._hurried[job.item.queue, job.id] < _MOST_AT_ONCE:

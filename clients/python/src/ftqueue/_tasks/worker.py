@@ -148,6 +148,7 @@ class Worker:
 
     async def _work(self, stop: asyncio.Event | None) -> None:
         receiving = asyncio.create_task(self._receive_all())
+        receiving.add_done_callback(lambda _: self._settler.receives_ended.set())
         try:
             await _first(receiving, self._draining, stop or self._draining)
             self.drain()
