@@ -1,0 +1,175 @@
+"""The app of test_supervisor.py. Its jobs note what they do in the file `notes` of the current folder."""
+
+import asyncio
+import contextlib
+import ctypes
+import enum
+import fcntl
+import logging
+import os
+import re
+import resource
+import signal
+import subprocess
+import threading
+import time
+from datetime import datetime, timedelta, tzinfo
+from pathlib import Path
+
+import ftqueue
+
+app = ftqueue.App()
+kept = []
+
+
+def note(what, number=None):
+    with open("notes", "a") as notes:
+        notes.write(f"{what} {os.getpid() if number is None else number}\n")
+
+
+def wait_until(file):
+    while not Path(file).exists():
+        time.sleep(0.02)
+
+
+def locked(name):
+    """Raises if an earlier attempt, or what it has started, still has the lock."""
+    file = os.open(name, os.O_CREAT)
+    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    return file
+
+
+def sleep_with_lock():
+    locked("lock")
+    time.sleep(600)
+
+
+@app.task
+def neighbour(job, file="go"):
+    note("neighbour", job.attempts)
+    wait_until(file)
+    note("done", job.attempts)
+
+
+@app.task(time_limit=2)
+def regex(job):
+    note("bad")
+    re.match(r"(\w+\s?)+$", "a" * 50 + "!")
+
+
+app.task(regex.function, name="unlimited_regex")
+
+
+@app.task(time_limit=2)
+def command(job):
+    subprocess.run(["sleep", "600"], pass_fds=[locked("lock")], check=True)
+
+
+@app.task(time_limit=2)
+def orphan(job):
+    subprocess.run("sleep 600 &", shell=True, pass_fds=[locked("lock")], start_new_session=True, check=True)
+    wait_until("never")
+
+
+@app.task(time_limit=2)
+def thread(job):
+    locked("lock")
+    threading.Thread(target=time.sleep, args=[600]).start()
+    wait_until("never")
+
+
+@app.task(time_limit=2)
+async def to_thread(job):
+    await asyncio.to_thread(sleep_with_lock)
+
+
+@app.task(time_limit=2)
+async def async_command(job):
+    await (await asyncio.create_subprocess_exec("sleep", "600", pass_fds=[locked("lock")])).wait()
+
+
+@app.task(time_limit=2)
+async def block(job, seconds):
+    time.sleep(seconds)  # noqa: ASYNC251 - the mistake that is tested
+
+
+@app.task(time_limit=2)
+async def nap(job):
+    await asyncio.sleep(0.2)
+    await asyncio.sleep(0.2)
+    note("done", job.attempts)
+
+
+@app.task(time_limit=0.5)
+async def tidy(job):
+    await asyncio.to_thread(subprocess.run, ["true"])
+    await asyncio.sleep(600)
+
+
+@app.task
+def crash(job, file="."):
+    wait_until(file)
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    ctypes.string_at(0)
+
+
+@app.task
+def family(job):
+    note("pid", subprocess.Popen(["sleep", "600"], start_new_session=True, env={}).pid)
+    note("pid", int(subprocess.check_output("sleep 600 >/dev/null & echo $!", shell=True, start_new_session=True)))
+    note("pid")
+    regex.function(job)
+
+
+@app.task
+def pid(job, leak=0, file="."):
+    kept.append(b"x" * (leak << 20))
+    note("pid")
+    wait_until(file)
+
+
+class Zone(tzinfo):
+    def utcoffset(self, _):
+        return timedelta(hours=1)
+
+
+@app.task(keep_result=60)
+def stage(job, text):
+    Name, Level = enum.StrEnum("Name", ["later"]), enum.IntEnum("Level", ["high"])
+    due = datetime(2020, 1, 1, 1, tzinfo=Zone())
+    job.then(pid.using(queue=Name.later, priority=Level.high, headers={Name.later: Name.later}, due_time=due))
+    return text
+
+
+class Noting(ftqueue.Hook):
+    @contextlib.contextmanager
+    def around_job(self, job):
+        note("hook")
+        yield
+
+
+def start_sentry():
+    import sentry_sdk
+    from sentry_sdk.integrations.logging import LoggingIntegration
+
+    from ftqueue.integrations.sentry import FTQueueIntegration
+
+    class File(sentry_sdk.Transport):
+        def capture_envelope(self, envelope):
+            if event := envelope.get_event():
+                with open("sentry", "a") as file:
+                    print(event.get("logentry") or event["exception"]["values"][0]["type"], file=file)
+
+    integrations = [FTQueueIntegration(), LoggingIntegration(event_level=logging.ERROR)]
+    sentry_sdk.init("http://key@127.0.0.1/1", transport=File, integrations=integrations, default_integrations=False)
+
+
+if Path("sentry").exists():
+    start_sentry()
+app.add_hook(Noting())
+logging.basicConfig(filename="log", level=logging.INFO, format="%(levelname)s|%(message)s")
+signal.signal(signal.SIGUSR1, lambda *_: note("signal"))
+assert not Path("broken").exists(), "a broken deploy"
+if Path("port").exists():
+    locked("port")
+note("import")

@@ -1,0 +1,252 @@
+"""Jobs that crash, hang or block, under `python -m ftqueue`. The suite of all workers has the common cases."""
+
+import contextlib
+import json
+import os
+import re
+import signal
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+from support import TIMEOUT, counts, running, until
+from test_worker_options import probe
+
+import ftqueue
+
+pytestmark = pytest.mark.ftqueue(replicas=1)
+KILLED = "stopped at its time limit of 2 s, by killing its process"
+
+
+class Site:
+    def __init__(self, client, folder):
+        self.client, self.folder = client, folder
+        client.set_queue("default", max_attempts=2)
+        self.touch("notes")
+        self.touch("log")
+
+    def worker(self, *flags):
+        path = os.pathsep.join([str(Path(__file__).parent), os.environ.get("PYTHONPATH", "")])
+        return running("-m", "ftqueue", "bad_app", *flags, cwd=self.folder, env=os.environ | {"PYTHONPATH": path})
+
+    def send(self, task, times=1, group="", **arguments):
+        item = ftqueue.NewItem(json.dumps(arguments), headers={"task": task}, group=group)
+        return self.client.push("default", [item] * times)[0]
+
+    def touch(self, name):
+        (self.folder / name).touch()
+
+    def noted(self, what):
+        return [int(it) for it in re.findall(rf"^{what} (\d+)$", (self.folder / "notes").read_text(), re.MULTILINE)]
+
+    def log(self):
+        return (self.folder / "log").read_text()
+
+    def left(self):
+        return [(item.state, item.attempts, item.last_error) for item in self.client.list_items("default")]
+
+    def settle(self):
+        until(lambda: counts(self.client, "default")[:3] == (0, 0, 0))
+        return self.left()
+
+
+@pytest.fixture
+def site(client, tmp_path):
+    return Site(client, tmp_path)
+
+
+def lives(pid):
+    with contextlib.suppress(OSError):
+        return ") Z " not in Path(f"/proc/{pid}/stat").read_text()
+    return False
+
+
+@pytest.mark.parametrize("task", ["regex", "command", "orphan", "thread", "to_thread", "async_command"])
+def test_a_job_that_ignores_its_time_limit_ends_with_all_that_it_has_started(site, task):
+    site.send("neighbour", 3)
+    with site.worker():
+        until(lambda: len(site.noted("neighbour")) == 3)
+        site.send(task, group="ordered")
+        until(lambda: counts(site.client, "default")[3])
+        site.touch("go")
+        # An attempt that overlapped the one before would have failed on the lock.
+        assert site.settle() == [("dead", 2, KILLED)]
+    assert site.noted("done") == [1, 1, 1]
+
+
+def test_a_job_that_obeys_its_time_limit_costs_no_process(site):
+    site.send("tidy")
+    with site.worker():
+        assert site.settle() == [("dead", 2, "stopped at its time limit of 0.5 s")]
+    assert len(site.noted("import")) == 1
+
+
+@pytest.mark.parametrize(("seconds", "flags"), [(40, []), (3, []), (3, ["--processes", "0"])])
+def test_a_job_that_blocks_the_event_loop_fails_and_its_neighbours_do_not(site, seconds, flags):
+    site.send("nap", 3)
+    site.send("block", seconds=seconds)
+    site.send("nap", 3)
+    with site.worker(*flags):
+        [(state, attempts, error)] = site.settle()
+    assert (state, attempts, site.noted("done")) == ("dead", 2, [1] * 6)
+    assert error.startswith("stopped at its time limit of 2 s")
+
+
+def test_a_frozen_job_fails_the_probe_keeps_no_other_job_and_can_be_cancelled(site):
+    frozen = site.send("unlimited_regex")
+    with site.worker("--health", "127.0.0.1:0"):
+        [pid] = until(lambda: site.noted("bad"))
+        port = int(re.search(r"127.0.0.1:(\d+)", site.log())[1])
+        other = site.send("pid")
+        until(lambda: probe(port, "/livez")[0] == 503)
+        [item] = site.client.receive("default", wait=TIMEOUT)
+        assert (item.id, item.attempts) == (other, 1)
+        site.client.release([item], untried=True)
+        site.client.change_items("default", "cancel", [frozen])
+        assert site.settle() == [("dead", 1, "cancelled")]
+        assert not lives(pid) and probe(port, "/livez")[0] == 200
+    assert len(site.noted("pid")) == 1
+
+
+@pytest.mark.parametrize(("signals", "code"), [(2, 0), (3, -signal.SIGTERM)])
+def test_signals_stop_a_frozen_job_at_no_cost(site, signals, code):
+    site.send("unlimited_regex")
+    with site.worker() as worker:
+        [pid] = until(lambda: site.noted("bad"))
+        for _ in range(signals):
+            worker.terminate()
+            # Signals that are pending together count as one.
+            until(lambda: re.search(r"ShdPnd:\s0+\n", Path(f"/proc/{worker.pid}/status").read_text()))
+        assert worker.wait(TIMEOUT) == code
+    assert not lives(pid)
+    assert site.left() == [("ready", 0, "stopped, because its worker had to end")]
+
+
+def test_nothing_outlives_a_killed_supervisor(site):
+    site.send("family")
+    with site.worker() as worker:
+        until(lambda: site.noted("bad"))
+        assert list(map(lives, site.noted("pid"))) == [True] * 3
+        worker.kill()
+        until(lambda: not any(map(lives, site.noted("pid"))))
+
+
+def test_a_crash_names_its_signal_in_the_error_and_in_the_log_of_the_application(site):
+    site.send("crash")
+    with site.worker():
+        error = "its process was killed by signal 11 (SIGSEGV)"
+        assert site.settle() == [("dead", 2, error)]
+        line = f"ERROR|task 'crash', item 1 of queue 'default', attempt 2 failed: {error}; no attempt follows"
+        until(lambda: line in site.log())
+
+
+def test_the_jobs_of_a_child_that_dies_once_run_together_again(site):
+    site.send("neighbour", 100)
+    with site.worker("--concurrency", "100"):
+        until(lambda: len(site.noted("neighbour")) == 100)
+        os.kill(site.noted("import")[0], signal.SIGKILL)
+        until(lambda: site.noted("neighbour") == [1] * 200)
+
+
+def test_a_neighbour_with_a_single_attempt_does_not_run_again(site):
+    site.client.set_queue("default", max_attempts=1)
+    site.send("neighbour")
+    with site.worker():
+        until(lambda: site.noted("neighbour"))
+        site.send("crash")
+        assert site.settle() == [("dead", 1, "interrupted: its process was killed by signal 11 (SIGSEGV)")] * 2
+    assert site.noted("neighbour") == [1]
+
+
+def test_other_jobs_go_on_beside_a_suspect_and_the_further_process_ends(site):
+    site.send("pid", file="go")
+    with site.worker():
+        os.kill(until(lambda: site.noted("pid"))[0], signal.SIGKILL)
+        until(lambda: len(site.noted("pid")) == 2)
+        site.send("pid", 20)
+        until(lambda: len(site.noted("pid")) == 22)
+        _, suspect, *others = site.noted("pid")
+        assert suspect not in others
+        site.touch("go")
+        assert site.settle() == []
+        until(lambda: sum(map(lives, site.noted("import"))) == 1)
+
+
+def test_a_suspect_runs_even_if_the_application_cannot_be_loaded_twice(site):
+    site.touch("port")
+    site.send("neighbour")
+    site.send("pid")
+    first, second = site.client.receive("default", max_items=2)
+    site.client.release([first], untried=True)
+    site.client.release([second], untried=True, error="crashed; it runs alone next time")
+    with site.worker():
+        until(lambda: "cannot load the application" in site.log())
+        assert site.noted("pid") == []
+        site.touch("go")
+        assert site.settle() == []
+
+
+def test_a_worker_that_cannot_replace_its_child_gives_its_jobs_back_and_fails(site):
+    site.send("neighbour", 2)
+    with site.worker() as worker:
+        until(lambda: len(site.noted("neighbour")) == 2)
+        site.touch("broken")
+        os.kill(site.noted("import")[0], signal.SIGKILL)
+        assert worker.wait(TIMEOUT) == 1
+    assert [left[:2] for left in site.left()] == [("ready", 0)] * 2
+
+
+@pytest.mark.parametrize(("flag", "leak"), [("--recycle-jobs=3", 0), ("--recycle-memory=300MiB", 100)])
+def test_children_are_recycled(site, flag, leak):
+    site.send("pid", 9, leak=leak)
+    with site.worker(flag, "--concurrency", "1", "--until-empty") as worker:
+        assert worker.wait(TIMEOUT) == 0
+    pids = site.noted("pid")
+    assert ([pids.count(pid) for pid in set(pids)], site.left()) == ([3, 3, 3], [])
+
+
+def test_a_long_job_holds_up_no_recycling(site):
+    site.send("neighbour")
+    site.send("pid", 5)
+    with site.worker("--recycle-jobs=2"):
+        until(lambda: len(site.noted("pid")) == 5)
+        site.touch("go")
+        assert (site.settle(), site.noted("neighbour")) == ([], [1])
+
+
+def test_each_child_has_its_slots_hooks_and_signals_and_finishes_when_all_are_signalled(site):
+    site.send("pid", 4, file="go")
+    with site.worker("--processes", "2", "--concurrency", "2") as worker:
+        until(lambda: len(site.noted("pid")) == 4)
+        children = sorted(site.noted("import"))
+        assert sorted(site.noted("pid")) == sorted(site.noted("hook")) == sorted(2 * children)
+        worker.send_signal(signal.SIGUSR1)
+        until(lambda: sorted(site.noted("signal")) == children)
+        for pid in [worker.pid, *children]:
+            os.kill(pid, signal.SIGTERM)
+        until(lambda: "waiting for 4 jobs" in site.log())
+        site.touch("go")
+        assert worker.wait(TIMEOUT) == 0
+    assert (site.left(), len(site.noted("pid"))) == ([], 4)
+
+
+def test_long_results_and_options_of_any_class_reach_a_parent_that_imports_nothing(site):
+    text = "x" * 900_000
+    site.send("stage", 8, text=text)
+    with site.worker("--until-empty") as worker:
+        assert worker.wait(TIMEOUT) == 0
+    assert worker.pid not in site.noted("import")
+    assert ftqueue.App().task(lambda job: None, name="stage", keep_result=60).result(8) == text
+    item = site.client.get_item("later", id=8)
+    assert (item.priority, item.headers["later"], item.due_time) == (1, "later", datetime(2020, 1, 1, tzinfo=UTC))
+
+
+def test_sentry_gets_each_failure_once_and_also_a_crash(site):
+    site.touch("sentry")
+    site.client.set_queue("default", max_attempts=1)
+    site.send("crash")
+    site.send("pid", leak="a text")
+    with site.worker("--concurrency", "1", "--until-empty") as worker:
+        assert worker.wait(TIMEOUT) == 0
+    events = (site.folder / "sentry").read_text().splitlines()
+    assert [sum(word in event for event in events) for word in ("SIGSEGV", "TypeError")] == [1, 1]
