@@ -1,11 +1,12 @@
 """Which functions can be tasks."""
 
+import contextlib
 import inspect
 import logging
 import re
 from collections.abc import Callable
 
-from .job import Job
+from .job import Job, Reject
 
 log = logging.getLogger("ftqueue")
 _NAMES_OF_A_JOB = re.compile(r".*job.*|_.*|j|t|self|task|ctx|context|attempt|unused", re.IGNORECASE)
@@ -15,8 +16,9 @@ _TYPES_OF_ARGUMENTS = re.compile(r"(str|int|float|bool|bytes|list|dict|tuple|set
 
 def signature_without_job(function: Callable[..., object], name: str) -> inspect.Signature:
     """Raises `TypeError` if the function cannot be a task. Warns if it seems to lack the job."""
-    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+    if is_generator(function):
         raise TypeError(f"the task {name} cannot be a generator")
+    warn_of_wrapped_generator(function, name)
     parameters = list(inspect.signature(function).parameters.values())
     if not parameters or parameters[0].kind > inspect.Parameter.POSITIONAL_OR_KEYWORD:
         raise TypeError(f"the first parameter of the task {name} must take the job, as in def {name}(job, ...)")
@@ -26,6 +28,28 @@ def signature_without_job(function: Callable[..., object], name: str) -> inspect
         message = "the parameter %r of the task %s gets the job: add `job` before it, or annotate it with ftqueue.Job"
         log.warning(message, parameters[0].name, name)
     return inspect.Signature(parameters[1:])
+
+
+def is_generator(function: Callable[..., object]) -> bool:
+    calls = (function, type(function).__call__)
+    return any(inspect.isgeneratorfunction(each) or inspect.isasyncgenfunction(each) for each in calls)
+
+
+def warn_of_wrapped_generator(function: Callable[..., object], name: str) -> None:
+    """Only warns, because the decorator may run the generator. If it returns it, `check_ran` refuses the job."""
+    if is_generator(inspect.unwrap(function, stop=is_generator)):
+        log.warning("the task %s wraps a generator, whose code runs only if the decorator iterates over it", name)
+
+
+def check_ran(returned: object, name: str) -> None:
+    """Raises `Reject` if a task's function has returned its work undone."""
+    if isinstance(returned, contextlib.ContextDecorator | contextlib.AsyncContextDecorator):
+        returned = getattr(returned, "gen", None)
+    if (inspect.isgenerator(returned) and returned.gi_frame) or (inspect.isasyncgen(returned) and returned.ag_frame):
+        raise Reject(f"the task {name} returned a generator, so its code did not run: a task cannot yield")
+    if inspect.iscoroutine(returned) and inspect.getcoroutinestate(returned) == inspect.CORO_CREATED:
+        returned.close()
+        raise Reject(f"the task {name} returned a coroutine, so its code did not run: an await is missing")
 
 
 def _looks_like_job(first: inspect.Parameter, function: Callable[..., object]) -> bool:

@@ -14,6 +14,7 @@ from django.utils import timezone
 
 from .. import Job, Retry
 from .._tasks.misfit import misfit
+from .._tasks.signature import check_ran
 from ._results import as_json, blank, record, update, update_from_item
 
 
@@ -76,6 +77,7 @@ def _call(result: TaskResult) -> Any:
 
 def _succeeded(result: TaskResult, value: object, keeps: bool) -> object:
     """Returns what the backend keeps, if anything."""
+    check_ran(value, result.task.module_path)
     value = as_json(value) if keeps else value
     update(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now(), _return_value=value)
     return record(result) if keeps else None
