@@ -64,7 +64,7 @@ class Login(pydantic.BaseModel):
     password: pydantic.SecretStr
 
 
-ORDER = Order(orderId=ID, at=NOON)
+ORDER = Order(orderId=ID, at=NOON, count=1)
 
 
 def codec(hint):
@@ -109,6 +109,9 @@ def arrives(hint, value):
         (UUID | Literal["all"], ID, str(ID)),
         (UUID | str, str(ID), str(ID)),
         (Decimal | float, 1, 1),
+        (Line, Discount(Decimal(1)), {"price": "1", "place": [0, 0], "code": ""}),
+        (Line | Refund, Refund(Decimal(1)), {"price": "1", "place": [0, 0]}),
+        (UUID | str, ID, str(ID)),
     ],
 )
 def test_a_value_arrives_as_it_was_sent(hint, value, plain):
@@ -143,15 +146,15 @@ def test_a_malformed_header_is_named(header):
     ("hint", "value", "message"),
     [
         (Any, ID, "UUID is not JSON"),
-        (str, NOON, "datetime is not JSON"),
+        (str, NOON, "datetime fits no type"),
         (float, float("nan"), "Out of range"),
         (list[UUID], [ID, "seven"], "argument 'x'"),
         (UUID | None, NOON, "fits no type"),
         (date, NOON, "argument 'x'"),
         (tuple[UUID, UUID], (ID,), "expected 2 values"),
-        (Line, Discount(Decimal(1)), "Discount would arrive as a Line"),
-        (Line | Refund, Refund(Decimal(1)), "Refund would arrive as a Line"),
-        (UUID | str, ID, "UUID would arrive as a str"),
+        (Line, Refund(Decimal(1)), "Refund fits no type"),
+        (Line, {"price": Decimal(1)}, "dict fits no type"),
+        (list[int], {1}, "would change"),
         (Login, Login(password="secret"), "would change"),
     ],
 )

@@ -43,7 +43,7 @@ def test_each_handler_gets_the_arguments_that_it_takes(cluster):
     cluster.run(app, concurrency=1, queues=["default", "audit"])
     assert seen == [(id, [line], {id}), "greeted", ("order.paid", str(id)), ("user.new", None)]
     assert [each.lossy for each in app.client.list_subscriptions("audit")] == [True]
-    with pytest.raises(TypeError, match="cannot publish to 't': a object"):
+    with pytest.raises(TypeError, match="cannot publish to 't': argument 'a': a object"):
         app.publish("t", {"a": object()})
 
 

@@ -16,12 +16,17 @@ def run_examples(page, capsys):
 
 
 def test_the_examples_run_in_order(cluster, capsys):
-    run_examples("python.md", capsys)["test_an_invoice_is_mailed"](cluster, capsys)
+    assert "mail" in run_examples("python.md", capsys)
 
 
 @pytest.mark.ftqueue(replicas=1)
 def test_the_example_of_results_runs(cluster, capsys):
     assert "quote" in run_examples("results.md", capsys)
+
+
+@pytest.mark.ftqueue(replicas=1)
+def test_the_examples_of_arguments_run(cluster, capsys):
+    assert "refund" in run_examples("python-arguments.md", capsys)
 
 
 @pytest.mark.ftqueue(replicas=1)

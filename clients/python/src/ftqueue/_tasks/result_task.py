@@ -26,7 +26,7 @@ class ResultTask(Task[P], Generic[P, R]):
         if isinstance(keep_result, bool) or not 1 <= convert.seconds(keep_result) <= results.LONGEST_KEPT:
             raise ValueError(f"keep_result must be a time of 1 s to 366 days, not {keep_result!r}")
         self.keep_result = convert.seconds(keep_result)
-        self._return_codec = ReturnCodec(function)
+        self._return_codec = ReturnCodec(function, self.name, strict=self._strict)
 
     def result(self, id: int | None = None, *, key: str | None = None, timeout: Seconds | None = 60) -> R:
         """Waits until a job has ended, and returns what it returned. Any number of callers can ask, in any process.
@@ -66,6 +66,7 @@ class ResultTask(Task[P], Generic[P, R]):
         return cast(R, self._return_codec.decode(plain, found.headers)[RETURNED])
 
     def _returned(self, job: Job, value: object) -> None:
+        super()._returned(job, value)
         try:
             body, typed = self._return_codec.encode({RETURNED: value})
             if len(body) > convert.MAX_BYTES:

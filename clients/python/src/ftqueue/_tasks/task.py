@@ -17,7 +17,7 @@ from .arguments import TYPED, Codec
 from .declared import Declared
 from .hooks import Hook, Send, around_send
 from .job import Job
-from .signature import signature_without_job
+from .signature import check_ran, signature_without_job
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
@@ -47,12 +47,15 @@ class TaskOptions(ItemOptions, total=False):
     """The task handles the events of these topics. Each is a name, or a prefix followed by `*`."""
     lossy: bool
     """Its queue loses events that do not fit into it. Otherwise their publisher is refused."""
+    strict: bool
+    """All arguments and the result follow their annotations, also those that are JSON. By default as in the app."""
 
 
 class Owner(Protocol):
     """What a task needs of its `App`. It looks the clients up at each send, because tests can redirect them."""
 
     default_queue: str
+    _strict: bool
     _declared: Declared
     _hooks: list[Hook]
 
@@ -90,7 +93,8 @@ class Task(Generic[P]):
         self.__doc__ = function.__doc__
         self._app = app
         self._signature = signature_without_job(function, self.name)
-        self._codec = Codec(function)
+        self._strict = options.get("strict", app._strict)
+        self._codec = Codec(function, self.name, strict=self._strict)
         self._options: dict[str, Any] = {key: value for key, value in options.items() if key in _ITEM_OPTIONS}
         self._templates: dict[str, str] = {key: self._options.pop(key) for key in ("key", "group") if key in options}
         self._check_templates()
@@ -174,6 +178,7 @@ class Task(Generic[P]):
 
     def _returned(self, job: Job, value: object) -> None:
         """Gets what the function has returned. Only a `ResultTask` keeps it."""
+        check_ran(value, self.name)
 
     def _taken(self, arguments: dict[str, Any]) -> dict[str, Any]:
         """The arguments that the function takes. So an event can get a new field without a change to its handlers."""

@@ -1,0 +1,151 @@
+"""What annotations say."""
+
+import dataclasses
+import enum
+import functools
+import inspect
+import sys
+import types
+import typing
+from collections import abc
+from collections.abc import Callable, Iterable
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+ATOMS = frozenset([str, int, float, bool, types.NoneType])
+# By class: how to write a value, how to read it, and from which types of JSON. A datetime is also a date.
+SCALARS: dict[type, tuple[Callable[[Any], object], Callable[[Any], object], tuple[type, ...]]] = {
+    UUID: (str, UUID, (str,)),
+    Decimal: (str, lambda number: Decimal(str(number)), (str, int, float)),
+    datetime: (lambda value: value.isoformat(), datetime.fromisoformat, (str,)),
+    date: (lambda value: value.isoformat(), date.fromisoformat, (str,)),
+    time: (lambda value: value.isoformat(), time.fromisoformat, (str,)),
+    timedelta: (timedelta.total_seconds, lambda seconds: timedelta(seconds=seconds), (int, float)),
+}
+_SETS = {set: set, frozenset: frozenset, abc.Set: frozenset, abc.MutableSet: set}
+ARRAYS = _SETS | {tuple: tuple} | dict.fromkeys([list, abc.Sequence, abc.Collection, abc.Iterable], list)
+OBJECTS = (dict, abc.Mapping, abc.MutableMapping)
+
+
+def split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
+    """The class and the parameters of an annotation. It looks through `NewType` and the aliases of `type`."""
+    if isinstance(hint, typing.NewType):
+        return split(hint.__supertype__)
+    if type(hint).__name__ == "TypeAliasType":
+        return split(resolve("alias.__value__", {"alias": hint}))
+    kind = typing.get_origin(hint) or hint
+    return types.UnionType if kind is typing.Union else kind, typing.get_args(hint)
+
+
+def needs_conversion(hint: Any, outer: tuple[Any, ...] = ()) -> bool:
+    # An alias can contain itself.
+    if hint in outer:
+        return False
+    kind, parts = split(hint)
+    if kind is types.UnionType or kind in ARRAYS or kind in OBJECTS:
+        return kind in _SETS or any(needs_conversion(part, (*outer, hint)) for part in parts)
+    return is_converted(kind)
+
+
+def choices(hints: Iterable[Any]) -> list[Any]:
+    """The annotations without their unions. One that no value can be checked against becomes `Any`."""
+    found = []
+    for hint in hints:
+        kind, parts = split(hint)
+        if kind in (types.UnionType, typing.Final):
+            found += choices(parts or [Any])
+        elif kind is typing.Literal:
+            found += [type(part) if isinstance(part, enum.Enum) else hint for part in parts]
+        elif isinstance(kind, typing.TypeVar):
+            found += choices(kind.__constraints__ or [kind.__bound__ or Any])
+        elif getattr(kind, "_is_protocol", False):
+            found += [hint, Any]
+        else:
+            found.append(hint if isinstance(kind, type) and kind is not object else Any)
+    return list(dict.fromkeys(found))
+
+
+def exceeds_json(hint: Any, outer: tuple[Any, ...] = ()) -> bool:
+    """Whether the annotation asks for anything that parsed JSON cannot be, such as a tuple or a number as a key."""
+    if hint in outer:
+        return False
+    for kind, parts in map(split, choices([hint])):
+        if kind in (Any, typing.Literal, *ATOMS):
+            continue
+        if is_typed_dict(kind):
+            parts = tuple(class_hints(kind).values())
+        elif kind in OBJECTS:
+            if {int, float, bool, types.NoneType}.intersection(choices(parts[:1])):
+                return True
+        elif ARRAYS.get(kind) is not list:
+            return True
+        if any(exceeds_json(part, (*outer, hint)) for part in parts):
+            return True
+    return False
+
+
+def is_converted(kind: Any) -> bool:
+    return isinstance(kind, type) and (kind in SCALARS or issubclass(kind, enum.Enum) or is_object(kind))
+
+
+def is_typed_dict(kind: Any) -> bool:
+    """`typing.is_typeddict` misses those of `typing_extensions`, which Pydantic asks for."""
+    return isinstance(kind, type) and hasattr(kind, "__required_keys__")
+
+
+def is_object(kind: type) -> bool:
+    return dataclasses.is_dataclass(kind) or is_model(kind)
+
+
+def is_model(kind: type) -> bool:
+    # A program that has a model has imported Pydantic.
+    return "pydantic" in sys.modules and hasattr(kind, "model_validate_json")
+
+
+@functools.lru_cache(maxsize=1024)
+def class_hints(kind: Any) -> dict[str, Any]:
+    """The annotations of a class and its bases."""
+    hints: dict[str, Any] = {}
+    for base in reversed(kind.__mro__):
+        if not base.__module__.startswith("pydantic."):
+            names = _names_of_module(base) | {base.__name__: base}
+            hints |= {name: resolve(each, names) for name, each in inspect.get_annotations(base).items()}
+    if is_model(kind):
+        hints |= {name: resolve(field.annotation, {}) for name, field in kind.model_fields.items()}
+    return hints
+
+
+@functools.lru_cache(maxsize=1024)
+def init_hints(kind: Any) -> dict[str, Any]:
+    """The annotations of the fields that a dataclass's constructor takes."""
+    hints = {}
+    for field in dataclasses.fields(kind):
+        if field.init:
+            owner = next((base for base in kind.__mro__ if field.name in inspect.get_annotations(base)), kind)
+            hints[field.name] = resolve(field.type, _names_of_module(owner) | {owner.__name__: owner})
+    return hints
+
+
+def names_of_function(function: Callable[..., object]) -> dict[str, Any]:
+    inner = inspect.unwrap(function)
+    while isinstance(inner, functools.partial):
+        inner = inspect.unwrap(inner.func)
+    return getattr(inner, "__globals__", None) or _names_of_module(inner)
+
+
+def _names_of_module(member: object) -> dict[str, Any]:
+    return getattr(sys.modules.get(member.__module__), "__dict__", {})
+
+
+def resolve(annotation: Any, names: dict[str, Any]) -> Any:
+    """Evaluates one annotation. It is `Any` if that fails, as for a name that only type checkers import."""
+    if isinstance(annotation, type):
+        return Any if annotation is inspect.Parameter.empty else annotation
+    try:
+        hint = typing.get_type_hints(types.SimpleNamespace(__annotations__={"it": annotation}), names)["it"]
+        hash(hint)
+    except Exception:  # noqa: BLE001 - an annotation can be any expression
+        return Any
+    return hint
