@@ -1,6 +1,7 @@
 """The backend for `django.tasks`."""
 
 import asyncio
+import functools
 import json
 from datetime import UTC, datetime, timedelta
 
@@ -10,6 +11,7 @@ from django.core.exceptions import ImproperlyConfigured
 from django.core.management import call_command
 from django.db import transaction
 from django.tasks import default_task_backend, signals, task
+from django.tasks.exceptions import InvalidTask
 from django.test import override_settings
 from ftqueue.django import get_app
 from ftqueue.django.backend import Backend
@@ -54,6 +56,49 @@ def foreign():
 
 def not_a_task():
     calls.append("not a task")
+
+
+def steps():
+    yield
+
+
+async def steps_async():
+    yield
+
+
+def hidden(function):
+    return functools.wraps(function)(lambda: function())
+
+
+@task
+@hidden
+def hidden_steps():
+    yield
+
+
+@task
+@hidden
+async def hidden_coroutine():
+    calls.append("coroutine")
+
+
+@task(backend="dummy")
+async def returns_steps():
+    return steps_async()
+
+
+@pytest.mark.parametrize("function", [steps, steps_async])
+def test_a_generator_cannot_be_a_task(function):
+    with pytest.raises(InvalidTask, match="generator"):
+        task(function)
+
+
+@pytest.mark.parametrize("undone", [hidden_steps, hidden_coroutine, returns_steps])
+def test_a_task_that_returns_its_work_undone_is_dead(client, undone):
+    undone.using(backend="default").enqueue()
+    work()
+    [item] = waiting(client)
+    assert item.state == "dead" and "its code did not run" in item.last_error
 
 
 def test_tasks_run_with_their_arguments(postgres, client):

@@ -10,11 +10,13 @@ from typing import Any, cast
 from django.core.exceptions import ImproperlyConfigured
 from django.tasks import Task, TaskResult, task_backends
 from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.exceptions import InvalidTask
 from django.tasks.signals import task_enqueued
 from django.utils import timezone
 
 from .. import App, TaskOptions
 from .. import Task as NativeTask
+from .._tasks.signature import is_generator, warn_of_wrapped_generator
 from ._attempt import function_for, new_result
 from ._commit import after_commit
 from ._project import get_app
@@ -45,6 +47,12 @@ class Backend(BaseTaskBackend):
         if unknown := self.options.keys() - _TASK_OPTIONS - {"on_commit", "keep_result"}:
             raise ImproperlyConfigured(f"the task backend {alias!r} has no option {min(unknown)!r}")
         self.supports_get_result = self.options.get("keep_result") is not None
+
+    def validate_task(self, task: Task) -> None:
+        """Django calls this when a task is defined."""
+        super().validate_task(task)
+        if is_generator(task.func):
+            raise InvalidTask(f"the task {task.module_path} cannot be a generator")
 
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         """Sends the task. The result's `enqueued_at` is None until the cluster has stored it.
@@ -88,7 +96,8 @@ class Backend(BaseTaskBackend):
 
     def _options_of(self, task: Task) -> TaskOptions:
         options = cast(TaskOptions, {name: value for name, value in self.options.items() if name in _TASK_OPTIONS})
-        return TaskOptions(name=task.module_path, queue=task.queue_name) | options
+        # Django has its own rules for arguments.
+        return TaskOptions(name=task.module_path, queue=task.queue_name, strict=False) | options
 
 
 def add_tasks(app: App) -> None:
@@ -108,4 +117,5 @@ def add_tasks(app: App) -> None:
         options = backend._options_of(task)
         if backend.queues and task.queue_name not in backend.queues:
             options["queue"] = min(backend.queues)
+        warn_of_wrapped_generator(task.func, task.module_path)
         app.task(function_for(task, backend), keep_result=backend.options.get("keep_result"), **options)
