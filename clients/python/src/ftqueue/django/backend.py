@@ -21,6 +21,7 @@ from ._attempt import function_for, new_result
 from ._commit import after_commit
 from ._project import get_app
 from ._results import imported_tasks, load, new_id, update
+from .outbox import Outbox
 
 __all__ = ["Backend", "add_tasks"]
 
@@ -34,6 +35,7 @@ class Backend(BaseTaskBackend):
 
     OPTIONS:
         on_commit: Inside `atomic`, `enqueue` sends as `send_on_commit` does. True by default.
+        outbox: True, or the alias of a database: `enqueue` writes to the outbox, in the open transaction.
         keep_result: For how long results are kept. Without it, `get_result` is not supported.
         max_attempts, time_limit, ttl: As for `App.task`, for all tasks of this backend.
     """
@@ -44,7 +46,7 @@ class Backend(BaseTaskBackend):
 
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
         super().__init__(alias, params)
-        if unknown := self.options.keys() - _TASK_OPTIONS - {"on_commit", "keep_result"}:
+        if unknown := self.options.keys() - _TASK_OPTIONS - {"on_commit", "outbox", "keep_result"}:
             raise ImproperlyConfigured(f"the task backend {alias!r} has no option {min(unknown)!r}")
         self.supports_get_result = self.options.get("keep_result") is not None
 
@@ -55,7 +57,7 @@ class Backend(BaseTaskBackend):
             raise InvalidTask(f"the task {task.module_path} cannot be a generator")
 
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
-        """Sends the task. The result's `enqueued_at` is None until the cluster has stored it.
+        """Sends the task. The result's `enqueued_at` is None until the cluster or the outbox has it.
 
         Raises:
             TypeError: The arguments are not JSON, or do not fit the function.
@@ -71,9 +73,12 @@ class Backend(BaseTaskBackend):
         native = NativeTask(get_app(), function_for(task, self), self._options_of(task))
         native = native.using(priority=priority, due_time=due, key=key if self.supports_get_result else "")
         item = native.item(args=result.args, kwargs=result.kwargs, id=result.id)
+        if outbox := self.options.get("outbox"):
+            Outbox(None if outbox is True else outbox)._push(native, [item])
 
         def send() -> None:
-            native._push([item])
+            if not outbox:
+                native._push([item])
             update(result, enqueued_at=timezone.now())
             task_enqueued.send(type(self), task_result=result)
 
