@@ -18,7 +18,14 @@ from pathlib import Path
 
 import ftqueue
 
-app = ftqueue.App()
+
+class App(ftqueue.App):
+    async def work(self, **options):
+        note("wrapped")
+        await super().work(**options)
+
+
+app = App()
 kept = []
 
 
@@ -57,6 +64,7 @@ def regex(job):
     re.match(r"(\w+\s?)+$", "a" * 50 + "!")
 
 
+app.task(neighbour.function, name="single", max_attempts=1)
 app.task(regex.function, name="unlimited_regex")
 
 
@@ -81,6 +89,11 @@ def thread(job):
 @app.task(time_limit=2)
 async def to_thread(job):
     await asyncio.to_thread(sleep_with_lock)
+
+
+@app.task(time_limit=2)
+async def own_timeout(job):
+    await asyncio.wait_for(asyncio.to_thread(sleep_with_lock), 0.5)
 
 
 @app.task(time_limit=2)
@@ -170,6 +183,8 @@ app.add_hook(Noting())
 logging.basicConfig(filename="log", level=logging.INFO, format="%(levelname)s|%(message)s")
 signal.signal(signal.SIGUSR1, lambda *_: note("signal"))
 assert not Path("broken").exists(), "a broken deploy"
+if Path("hang").exists():
+    wait_until("go")
 if Path("port").exists():
     locked("port")
 note("import")

@@ -74,6 +74,32 @@ def test_a_job_that_ignores_its_time_limit_ends_with_all_that_it_has_started(sit
     assert site.noted("done") == [1, 1, 1]
 
 
+def test_no_attempt_overlaps_the_thread_that_a_failed_one_has_left(site):
+    site.send("own_timeout")
+    with site.worker():
+        [(_, attempts, error)] = site.settle()
+    assert attempts == 2 and error.startswith("TimeoutError")
+
+
+def test_a_kill_waits_for_a_neighbour_with_a_single_attempt(site):
+    site.send("single")
+    site.send("thread")
+    with site.worker():
+        until(lambda: len(site.noted("import")) == 2)
+        site.touch("go")
+        until(lambda: site.noted("done"))
+
+
+def test_a_worker_whose_new_child_hangs_is_not_ready(site):
+    with site.worker("--health", "127.0.0.1:0"):
+        port = int(until(lambda: re.search(r"127.0.0.1:(\d+)", site.log()))[1])
+        site.touch("hang")
+        os.kill(site.noted("import")[0], signal.SIGKILL)
+        until(lambda: probe(port, "/readyz") == (503, "no process can take a job"))
+        site.touch("go")
+        until(lambda: probe(port, "/readyz")[0] == 200)
+
+
 def test_a_job_that_obeys_its_time_limit_costs_no_process(site):
     site.send("tidy")
     with site.worker():
@@ -205,13 +231,13 @@ def test_children_are_recycled(site, flag, leak):
     assert ([pids.count(pid) for pid in set(pids)], site.left()) == ([3, 3, 3], [])
 
 
-def test_a_long_job_holds_up_no_recycling(site):
-    site.send("neighbour")
+def test_long_jobs_in_recycled_children_hold_up_no_other(site):
+    site.send("neighbour", 7)
     site.send("pid", 5)
     with site.worker("--recycle-jobs=2"):
         until(lambda: len(site.noted("pid")) == 5)
         site.touch("go")
-        assert (site.settle(), site.noted("neighbour")) == ([], [1])
+        assert (site.settle(), site.noted("neighbour")) == ([], [1] * 7)
 
 
 def test_each_child_has_its_slots_hooks_and_signals_and_finishes_when_all_are_signalled(site):
@@ -220,6 +246,7 @@ def test_each_child_has_its_slots_hooks_and_signals_and_finishes_when_all_are_si
         until(lambda: len(site.noted("pid")) == 4)
         children = sorted(site.noted("import"))
         assert sorted(site.noted("pid")) == sorted(site.noted("hook")) == sorted(2 * children)
+        assert sorted(site.noted("wrapped")) == children
         worker.send_signal(signal.SIGUSR1)
         until(lambda: sorted(site.noted("signal")) == children)
         for pid in [worker.pid, *children]:

@@ -151,7 +151,7 @@ export function queueFindings(queue) {
       ],
       chart: "ready",
     },
-    // Failing jobs slow their workers down, so they are the cause of a backlog, and come before it.
+    // Failing jobs come back, so they are the cause of a backlog, and come before it.
     failed >= FAILING &&
       !queue.paused && {
         tag: "jobs fail",

@@ -36,6 +36,10 @@ def kill(leader: int, supervisor: int) -> set[int]:
     return found
 
 
+def any_is_child(pids: Iterable[int]) -> bool:
+    return any(status[0] == os.getpid() for status in map(_status, pids) if status)
+
+
 def may_live_on(children: Iterable[int]) -> bool:
     """For a leader: whether one of these children runs, or an orphan that can be from them."""
     living, me = _living(), os.getpid()

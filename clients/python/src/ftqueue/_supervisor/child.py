@@ -19,6 +19,7 @@ from .._tasks.app import App
 from .._tasks.job import Job
 from .._tasks.local import Local
 from .._tasks.outcome import CANCELLED, GiveBack
+from .._tasks.worker import WorkOptions
 from . import messages
 from .channel import Channel
 from .messages import Beat, Began, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, TaskSummary
@@ -28,7 +29,7 @@ log = logging.getLogger("ftqueue")
 _BEAT = 0.25
 
 
-def serve(load: Callable[[], App], *, measures: bool) -> None:
+def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> None:
     """Returns when the supervisor says so. With `measures`, it reports its memory after each job."""
     channel = Channel(socket.socket(fileno=int(os.environ.pop(messages.CHANNEL))))
     channel.socket.set_inheritable(False)
@@ -40,15 +41,20 @@ def serve(load: Callable[[], App], *, measures: bool) -> None:
     with contextlib.suppress(OSError, ValueError, RuntimeError, AttributeError):
         faulthandler.enable()
         faulthandler.register(messages.dump_signal())
+    for number in (signal.SIGUSR1, signal.SIGUSR2):
+        # The supervisor always passes these on, because Python cannot see a handler that C code has set.
+        if signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, lambda *_: None)
     app = load()
     offshoots.follow_all()
-    asyncio.run(_Child(app, channel, measures).run())
+    app._work_as_child = _Child(app, channel, measures).run
+    app.run(**options)
 
 
 class _Killable(Local):
     def does_not_stop(self, job: Job) -> GiveBack:
         """The supervisor judges and logs that, once it has killed this process."""
-        return GiveBack(job._stopped)
+        return GiveBack()
 
 
 class _Child:
@@ -58,10 +64,10 @@ class _Child:
         self._jobs: dict[int, tuple[Job, asyncio.Future[str], asyncio.Task[None]]] = {}
         self._exits = asyncio.Event()
 
-    async def run(self) -> None:
+    async def run(self, options: WorkOptions) -> None:
         loop = asyncio.get_running_loop()
         self._handle_signals(loop)
-        self._channel.send(self._ready())
+        self._channel.send(self._ready(options))
         loop.add_reader(self._channel.socket, self._read)
         while not self._exits.is_set():
             self._channel.send(Beat())
@@ -69,15 +75,14 @@ class _Child:
                 await asyncio.wait_for(self._exits.wait(), _BEAT)
         self._host.close()
 
-    def _ready(self) -> Ready:
+    def _ready(self, options: WorkOptions) -> Ready:
         app = self._app
         tasks = {
             name: TaskSummary(name, task.queue, task.topics, task.max_attempts, task.keep_result)
             for name, task in app.tasks.items()
         }
-        others = (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2)
-        handled = [int(number) for number in others if signal.getsignal(number) != signal.SIG_DFL]
-        return Ready(app.client._session.shared.settings, tasks, app._queues(), app._declared, handled)
+        settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL
+        return Ready(settings, tasks, app._queues(), app._declared, options, takes_hangup)
 
     def _handle_signals(self, loop: asyncio.AbstractEventLoop) -> None:
         """systemd signals all processes of a service, so a signal must not end the jobs."""

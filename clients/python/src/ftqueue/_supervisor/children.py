@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import inspect
 import logging
+import math
 import os
 import subprocess
 import sys
@@ -18,6 +19,8 @@ log = logging.getLogger("ftqueue")
 _LONGEST_PAUSE = 30
 # After so many failed starts in a row without any child, the worker leaves the rest to its orchestrator.
 _TRIES = 3
+# A start hangs if it takes so many seconds more than three times the first one.
+_SLOW_START = 60
 
 
 class Children:
@@ -38,6 +41,7 @@ class Children:
         # A mistake in the application shows at the first start.
         self._tries_left = 1
         self._next_start = 0.0
+        self._longest_start = math.inf
         self._event = asyncio.Event()
         # The source travels as a variable, because the package can be in an archive.
         sentinel = [sys.executable, "-I", "-S", "-c", "import os; exec(os.environ['SENTINEL'])", str(os.getpid())]
@@ -72,6 +76,9 @@ class Children:
     def watch(self) -> None:
         for child in self.all.copy():
             child.watch()
+            if not child.ready and not child.is_ending and time.monotonic() > child.started + self._longest_start:
+                log.warning("killing process %d: it hangs while it loads the application", child.pid)
+                child.kill(dump=True)
         self._note()
 
     def kill(self) -> None:
@@ -79,7 +86,7 @@ class Children:
             child.kill()
 
     async def end(self) -> None:
-        self._next_start = float("inf")
+        self._next_start = math.inf
         self._starting.clear()
         for child in self.all:
             (child.kill if child.attempts else child.exit)()
@@ -94,6 +101,8 @@ class Children:
                 self._starting.remove(child)
                 if child.ready:
                     self.failures, self._tries_left = 0, _TRIES
+                    if self._longest_start == math.inf:
+                        self._longest_start = _SLOW_START + 3 * (time.monotonic() - child.started)
                 else:
                     self._failed(child.code or 0, f"it {ending(child.code or 0)}")
         self._changed()

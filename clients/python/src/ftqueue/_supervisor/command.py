@@ -13,7 +13,7 @@ from typing import Any, cast
 
 from .._tasks import reload
 from .._tasks.app import App
-from .._tasks.worker import CONCURRENCY, WorkOptions
+from .._tasks.worker import WorkOptions
 from . import child, messages
 from .parent import supervise
 from .pool import Size
@@ -51,15 +51,15 @@ def work(load: Callable[[], App], flags: Mapping[str, Any], module: str, *, is_l
         ValueError: A flag is out of its range.
         ftqueue.Error: The cluster refuses a worker that has no supervisor.
     """
-    if messages.CHANNEL in os.environ:
-        child.serve(load, measures=bool(flags["recycle_memory"]))
-        return
     given = {name: flags[name] for name in WorkOptions.__annotations__ if flags.get(name) is not None}
     options = cast(WorkOptions, given | {"declare": not flags["no_declare"]})
+    if messages.CHANNEL in os.environ:
+        child.serve(load, options, measures=bool(flags["recycle_memory"]))
+        return
     can_supervise = os.name == "posix" and not getattr(sys, "frozen", False)
     processes = int(can_supervise) if flags["processes"] is None else flags["processes"]
-    size = Size(processes, options.get("concurrency", CONCURRENCY), flags["recycle_jobs"], flags["recycle_memory"])
-    command, watched = [sys.executable, *sys.orig_argv[1:]], module if flags["reload"] else None
+    size = Size(processes, flags["recycle_jobs"], flags["recycle_memory"])
+    command, watched = _command_line(), module if flags["reload"] else None
     if not processes:
         if size.recycle_jobs or size.recycle_memory:
             raise ValueError("--recycle-jobs and --recycle-memory need the supervisor")
@@ -67,15 +67,21 @@ def work(load: Callable[[], App], flags: Mapping[str, Any], module: str, *, is_l
     elif not can_supervise:
         raise ValueError("--processes needs a Unix system, and a program that is not frozen")
     elif is_loaded:
-        os.environ[_PLAN] = json.dumps([list(map(str, sys.path)), dataclasses.asdict(size), options, watched])
+        os.environ[_PLAN] = json.dumps([list(map(str, sys.path)), dataclasses.asdict(size), watched])
         reload.restart([sys.executable, "-P", "-c", _FRESH, *command])
     else:
-        supervise(command, size, options, watched)
+        supervise(command, size, watched)
 
 
-def resume(size: dict[str, Any], options: WorkOptions, watched: str | None) -> None:
+def resume(size: dict[str, Any], watched: str | None) -> None:
     """Continues `work` after the process has replaced itself."""
-    supervise(sys.argv[1:], Size(**size), options, watched)
+    supervise(sys.argv[1:], Size(**size), watched)
+
+
+def _command_line() -> list[str]:
+    # Django's settings may have changed the folder, and with it the meaning of a script's relative path.
+    script = getattr(sys.modules["__main__"], "__file__", sys.argv[0])
+    return [sys.executable, *(script if word == sys.argv[0] else word for word in sys.orig_argv[1:])]
 
 
 def _work_here(load: Callable[[], App], options: WorkOptions, command: list[str], watched: str | None) -> None:

@@ -7,6 +7,7 @@ from typing import Any
 from .._plain.settings import Settings
 from .._tasks.declared import Declared
 from .._tasks.outcome import GiveBack
+from .._tasks.worker import WorkOptions
 from ..values import Item, NewItem
 
 # A process with this variable is a child. It has the file descriptor of its channel.
@@ -57,13 +58,14 @@ class TaskSummary:
 
 @dataclass
 class Ready:
-    """The child has loaded the application, which has handlers for `signals`."""
+    """The child has loaded the application. With `takes_hangup`, that handles or ignores SIGHUP."""
 
     settings: Settings
     tasks: dict[str, TaskSummary]
     queues: list[str]
     declared: Declared
-    signals: list[int]
+    options: WorkOptions
+    takes_hangup: bool
 
 
 @dataclass

@@ -10,7 +10,7 @@ from typing import NoReturn
 
 from .._tasks import reload
 from .._tasks.app import App
-from .._tasks.worker import Worker, WorkOptions
+from .._tasks.worker import CONCURRENCY, Worker
 from ..errors import Error
 from . import logs
 from .messages import Ready
@@ -20,10 +20,10 @@ from .pool import Pool, Size
 _LAST_CALLS = 2.0
 
 
-def supervise(command: list[str], size: Size, options: WorkOptions, watched: str | None) -> NoReturn:
+def supervise(command: list[str], size: Size, watched: str | None) -> NoReturn:
     """Runs a worker whose children run `command`. With `watched`, it starts again when that module's sources change."""
     sources = reload.Sources(watched) if watched else None
-    supervisor = _Supervisor(options)
+    supervisor = _Supervisor()
     try:
         code = asyncio.run(supervisor.run(command, size, sources))
     except (Error, ValueError) as error:
@@ -42,8 +42,7 @@ def supervise(command: list[str], size: Size, options: WorkOptions, watched: str
 
 
 class _Supervisor:
-    def __init__(self, options: WorkOptions) -> None:
-        self._options = options
+    def __init__(self) -> None:
         self._worker: Worker | None = None
         self._stop = asyncio.Event()
         self.signals: list[int] = []
@@ -68,11 +67,15 @@ class _Supervisor:
         return children.gave_up.result() if children.gave_up.done() and not self.signals else 0
 
     async def _work(self, ready: Ready) -> None:
-        for number in ready.signals:
-            asyncio.get_running_loop().add_signal_handler(number, self._pass_on, number)
-        self._pool.tasks = ready.tasks
+        loop = asyncio.get_running_loop()
+        # Under `nohup`, later children must inherit that SIGHUP is ignored.
+        hangup = [signal.SIGHUP] if ready.takes_hangup and signal.getsignal(signal.SIGHUP) == signal.SIG_DFL else []
+        for number in (signal.SIGUSR1, signal.SIGUSR2, *hangup):
+            loop.add_signal_handler(number, self._pass_on, number)
+        loop.add_signal_handler(signal.SIGTSTP, self._suspend)
+        self._pool.tasks, self._pool.concurrency = ready.tasks, ready.options.get("concurrency", CONCURRENCY)
         clients = App(**dataclasses.asdict(ready.settings))._clients
-        self._worker = Worker(clients, self._pool, ready.queues, ready.declared, self._options)
+        self._worker = Worker(clients, self._pool, ready.queues, ready.declared, ready.options)
         await self._worker.run(self._stop)
 
     def _drain(self) -> None:
@@ -90,6 +93,12 @@ class _Supervisor:
         if len(self.signals) > 2:
             self._pool.children.kill()
             asyncio.get_running_loop().call_later(_LAST_CALLS, _die_of, number)
+
+    def _suspend(self) -> None:
+        """Ctrl-Z reaches only the supervisor. Its leases then end, so its jobs must not go on."""
+        self._pass_on(signal.SIGSTOP)
+        signal.raise_signal(signal.SIGSTOP)
+        self._pass_on(signal.SIGCONT)
 
     def _pass_on(self, number: int) -> None:
         for child in self._pool.children.all:

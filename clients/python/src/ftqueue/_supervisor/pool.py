@@ -14,17 +14,18 @@ from .messages import TaskSummary
 from .process import BEGIN_WITHIN, Attempt, Process
 
 log = logging.getLogger("ftqueue")
-# In seconds: how often the children are checked, and after which silence of all of them the worker is not live.
+# In seconds: how often the children are checked, and after which silence of one the worker is not live.
 _TICK = 0.1
 _NOT_LIVE = 5.0
+# A suspect that has waited this long for its turn is offered to other workers.
+_TURN_WITHIN = 30.0
 
 
 @dataclass(frozen=True)
 class Size:
-    """How many children there are, how many jobs each runs at once, and after how many jobs or bytes it is replaced."""
+    """How many children there are, and after how many jobs or bytes each is replaced."""
 
     processes: int
-    concurrency: int
     recycle_jobs: int | None
     recycle_memory: int | None
 
@@ -36,6 +37,8 @@ class Pool:
 
     def __init__(self, command: list[str], size: Size) -> None:
         self.tasks: dict[str, TaskSummary] = {}
+        # How many jobs a child runs at once.
+        self.concurrency = 0
         self.children = Children(command, self._arrange)
         self._size = size
         # The jobs that wait for a child.
@@ -46,23 +49,27 @@ class Pool:
         self._tick()
 
     def slots(self) -> int:
-        each = self._size.concurrency
-        unusable = sum(each - len(it.attempts) for it in self._regular() if it.ready and not it.is_sound())
+        each = self.concurrency
+        late = time.monotonic() - BEGIN_WITHIN
+        # Jobs can wait for a child that has just started.
+        unsound = [it for it in self._regular() if not it.is_sound() and (it.ready or it.started < late)]
+        unusable = sum(each - len(child.attempts) for child in unsound)
         # All suspects share one slot.
         suspects = len(self._suspects) + bool(self._aside and self._aside.attempts)
-        return self._size.processes * each - unusable + max(suspects - 1, 0)
+        processes = self._size.processes
+        return min(max(processes, len(self._regular())) * each - unusable, processes * each) + max(suspects - 1, 0)
 
     def admits(self, item: Item) -> bool:
         # No crash makes more suspects. Further ones are left to other workers.
-        return not outcome.is_suspect(item) or len(self._suspects) < self._size.processes * self._size.concurrency
+        return not outcome.is_suspect(item) or len(self._suspects) < self._size.processes * self.concurrency
 
     def why_not_live(self) -> str:
-        silence = min((child.silence() for child in self.children.all), default=0)
-        return f"jobs have blocked all its processes for {silence:.0f} s" if silence > _NOT_LIVE else ""
+        silence = max((child.silence() for child in self.children.all if not child.is_ending), default=0)
+        return f"a job has blocked a process for {silence:.0f} s" if silence > _NOT_LIVE else ""
 
     async def run(self, job: Job, stop: asyncio.Future[str]) -> GiveBack | None:
-        attempt = Attempt(job, deadline=time.monotonic() + BEGIN_WITHIN)
-        (self._suspects if outcome.is_suspect(job.item) else self._ordinary).append(attempt)
+        line, wait = (self._suspects, _TURN_WITHIN) if outcome.is_suspect(job.item) else (self._ordinary, BEGIN_WITHIN)
+        line.append(attempt := Attempt(job, deadline=time.monotonic() + wait))
         stop.add_done_callback(lambda stop: self._stop(attempt, stop.result()))
         self._arrange()
         return await attempt.result
@@ -92,8 +99,9 @@ class Pool:
     def _tick(self) -> None:
         asyncio.get_running_loop().call_later(_TICK, self._tick)
         self.children.watch()
-        while self._ordinary and self._ordinary[0].deadline < time.monotonic():
-            self._withdraw(self._ordinary[0])
+        for line in (self._ordinary, self._suspects):
+            while line and line[0].deadline < time.monotonic():
+                self._withdraw(line[0])
 
     def _arrange(self) -> None:
         if self._is_draining:
@@ -111,12 +119,17 @@ class Pool:
 
     def _recycle(self, child: Process) -> None:
         uses = ((child.jobs_so_far, self._size.recycle_jobs), (child.memory, self._size.recycle_memory))
-        if not child.is_leaving and any(most and used >= most for used, most in uses):
+        if not child.is_leaving and any(most and used >= most for used, most in uses) and self._may_leave(child):
             peak = f", at {child.memory >> 20} MiB" if child.memory else ""
             log.info("replacing process %d after %d jobs%s", child.pid, child.jobs_so_far, peak)
             child.is_leaving = True
         if child.is_leaving and not child.attempts:
             child.exit()
+
+    def _may_leave(self, child: Process) -> bool:
+        """Long jobs must not make children pile up."""
+        lingering = sum(bool(it.is_leaving and it.attempts) for it in self.children.all)
+        return not child.attempts or lingering < self._size.processes
 
     def _place_suspect(self) -> None:
         if (aside := self._aside) and not aside.attempts and (aside.is_ending or not self._suspects):
@@ -134,7 +147,7 @@ class Pool:
 
     def _place_ordinary(self) -> None:
         while self._ordinary and (child := _least_busy(self._regular())):
-            if len(child.attempts) >= self._size.concurrency:
+            if len(child.attempts) >= self.concurrency:
                 return
             child.run(self._ordinary.pop(0))
             self._recycle(child)
@@ -147,7 +160,7 @@ class Pool:
         else:
             needed = wanted + bool(self._suspects and not self.children.is_starting())
         # A child that ends can still hold a port or a lock that its replacement needs.
-        ending = sum(child.is_ending for child in self.children.all)
+        ending = sum(child.is_about_to_end() for child in self.children.all)
         if len(regular) + ending < needed and len(self.children.all) <= 2 * wanted:
             self.children.start()
         elif len(regular) > wanted and not self._suspects and not self.children.is_starting():

@@ -31,6 +31,10 @@ TROUBLE = 1.0
 # For a child to print its stacks, and to run its exit handlers.
 _DUMP = 0.1
 _EXIT = 30.0
+# For jobs with a single attempt to finish before their child is killed, if they still can.
+_REPRIEVE = 30.0
+# After this silence the log names the jobs of a blocked child.
+_LONG_BLOCKED = 30.0
 
 
 @dataclass(eq=False)
@@ -40,6 +44,7 @@ class Attempt:
     Attributes:
         deadline: By when it must begin.
         due: When it must stop, for the reason `why`.
+        stuck: Set if the child says that its work goes on. It has an error if the job had failed by itself.
     """
 
     job: Job
@@ -47,7 +52,7 @@ class Attempt:
     result: asyncio.Future[GiveBack | None] = field(default_factory=asyncio.Future)
     due: float = math.inf
     why: str = ""
-    is_stuck: bool = False
+    stuck: GiveBack | None = None
 
     def end(self, back: GiveBack | None) -> None:
         if not self.result.done():
@@ -82,7 +87,9 @@ class Process:
         self._changed = changed
         self._loop = asyncio.get_running_loop()
         self._heard = time.monotonic()
-        self._exit_by = math.inf
+        self._exit_by = self._kill_by = math.inf
+        self._has_warned = False
+        self.started = self._heard
         self._is_killed = False
         self._killing = threading.Lock()
         self._family: set[int] = set()
@@ -93,6 +100,10 @@ class Process:
     @property
     def is_ending(self) -> bool:
         return self._is_killed or self._exit_by < math.inf or self._child.returncode is not None
+
+    def is_about_to_end(self) -> bool:
+        """Not so a child whose exit takes long."""
+        return self.is_ending and time.monotonic() < self._exit_by - _EXIT + 2 * TROUBLE
 
     def silence(self) -> float:
         """For how many seconds a job has blocked it."""
@@ -144,13 +155,26 @@ class Process:
             if not attempt.job._has_begun and attempt.deadline < now:
                 self.attempts.pop(lease).end(outcome.NOT_BEGUN)
             elif attempt.due + GRACE < now and self.silence() > 2 * TROUBLE:
-                self._kill_for(attempt)
+                self._kill_for(attempt, "cannot stop while a job blocks it")
+        self._kill_if_stuck()
         if self._exit_by < now:
             self.kill(dump=True)
+        if self.silence() > _LONG_BLOCKED and not self._has_warned and not self.is_ending:
+            self._has_warned = True
+            jobs = "; ".join(repr(attempt.job) for attempt in self.attempts.values())
+            log.warning("process %d has been blocked for %d s by one of these jobs: %s", self.pid, _LONG_BLOCKED, jobs)
 
-    def _kill_for(self, attempt: Attempt) -> None:
+    def _kill_if_stuck(self) -> None:
+        if stuck := next((attempt for attempt in self.attempts.values() if attempt.stuck), None):
+            now, self.is_leaving = time.monotonic(), True
+            self._kill_by = min(self._kill_by, now + _REPRIEVE)
+            sound = [attempt.job for attempt in self.attempts.values() if not attempt.stuck and attempt.due > now]
+            if self._kill_by < now or not any(map(outcome.has_single_attempt, sound)):
+                self._kill_for(stuck, "does not stop")
+
+    def _kill_for(self, attempt: Attempt, why: str) -> None:
         if not self.is_ending:
-            log.warning("killing process %d, because %r does not stop", self.pid, attempt.job)
+            log.warning("killing process %d: %r %s", self.pid, attempt.job, why)
             self.kill(dump=True)
 
     def _read(self) -> None:
@@ -161,7 +185,7 @@ class Process:
         self._changed()
 
     def _hear(self, message: object) -> None:
-        self._heard = time.monotonic()
+        self._heard, self._has_warned = time.monotonic(), False
         match message:
             case Began(lease, limit) if attempt := self.attempts.get(lease):
                 attempt.job._has_begun = True
@@ -170,8 +194,8 @@ class Process:
             case Ended(lease, back) if attempt := self.attempts.get(lease):
                 self.memory = message.memory
                 if back and back.is_stuck:
-                    attempt.is_stuck = True
-                    self._kill_for(attempt)
+                    attempt.stuck = back
+                    self._kill_if_stuck()
                     return
                 job = attempt.job
                 job.follow_ups, job.events, job._keep_result = message.follow_ups, message.events, message.keep_result
@@ -213,17 +237,19 @@ class Process:
 
     def _judge(self, attempt: Attempt, code: int, *, is_alone: bool) -> GiveBack:
         job = attempt.job
+        if attempt.stuck and attempt.stuck.error:
+            return attempt.stuck
         if not job._has_begun or attempt.why in (outcome.CANCELLED, outcome.FORCED, outcome.LOST):
             return outcome.stopped(job, attempt.why)
         is_overdue = self._is_killed and attempt.due < time.monotonic()
-        if is_overdue or attempt.is_stuck:
+        if is_overdue or attempt.stuck:
             why = f"{attempt.why}, by killing its process"
         elif self._is_killed:
             return outcome.shared_process(job, "its process was killed to stop another job", is_likely=False)
         else:
             why = f"its process {ending(code)}"
         # In a blocked process all jobs are late, and only a run alone shows which one blocks.
-        if is_alone or attempt.is_stuck:
+        if is_alone or attempt.stuck:
             return outcome.ended_process(job, why)
         return outcome.shared_process(job, why, is_likely=is_overdue)
 

@@ -25,6 +25,8 @@ log = logging.getLogger("ftqueue")
 _EXTENSIONS = 3
 # Seconds between two looks at what a stopped job has left running.
 _POLL = 0.1
+# The most seconds for what a failed job has left running.
+_LINGER = 60.0
 
 
 class Local:
@@ -112,8 +114,20 @@ class Local:
             job._stopped = stop.result() if stop.done() else reached(call.task.time_limit or 0)
             return await self._stopped(call, running)
         if (error := running.result()) is not None:
-            return self._raised(job, error)
+            return await self._failed(call, self._raised(job, error), stop)
         return None if job._has_begun else outcome.NOT_BEGUN
+
+    async def _failed(self, call: Call, back: GiveBack, stop: asyncio.Future[str]) -> GiveBack:
+        """Keeps the job while its work goes on, as after a timeout around `to_thread`. A retry would overlap that."""
+        # A job that asks to run again may have started a process in order to check on it then.
+        works = functools.partial(call.offshoots.any_works, processes=back.is_fault)
+        if not works():
+            return back
+        ending = asyncio.create_task(_until_not(works))
+        either: list[asyncio.Future[Any]] = [ending, stop]
+        left = min(call.limit.left() + GRACE, _LINGER) if call.limit else _LINGER
+        await asyncio.wait(either, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+        return back if ending.done() else self._stuck_until(ending, call.job, back)
 
     async def _stopped(self, call: Call, running: asyncio.Task[BaseException | None]) -> GiveBack:
         job, ending = call.job, asyncio.create_task(_end_of(call, running))
@@ -122,9 +136,12 @@ class Local:
             self._on_error(job, JobStopped(job._stopped))
         if ending.done():
             return outcome.stopped(job, job._stopped)
+        return self._stuck_until(ending, job, self.does_not_stop(job))
+
+    def _stuck_until(self, ending: asyncio.Task[None], job: Job, back: GiveBack) -> GiveBack:
         self._stuck[ending] = (job.item.queue, job.id)
         ending.add_done_callback(self._stuck.pop)
-        return dataclasses.replace(self.does_not_stop(job), is_stuck=True)
+        return dataclasses.replace(back, is_stuck=True)
 
     def does_not_stop(self, job: Job) -> GiveBack:
         log.error("%r does not stop, and keeps its slot. Only `python -m ftqueue` can kill a job", job)
@@ -143,5 +160,9 @@ async def _end_of(call: Call, running: asyncio.Task[BaseException | None]) -> No
     """Waits until nothing is left of a stopped job. It is cancelled too if the job never began."""
     if (error := await running) is not None:
         free_frames(error)
-    while call.offshoots.any_runs():
+    await _until_not(call.offshoots.any_runs)
+
+
+async def _until_not(goes_on: Callable[[], bool]) -> None:
+    while goes_on():
         await asyncio.sleep(_POLL)

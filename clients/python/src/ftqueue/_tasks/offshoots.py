@@ -37,6 +37,12 @@ class Offshoots:
         finally:
             _current.set(None)
 
+    def any_works(self, *, processes: bool) -> bool:
+        """Leaves out threads and asyncio tasks, which are often a library's idle helpers."""
+        if any(isinstance(future, concurrent.futures.Future) for future in self._futures.copy()):
+            return True
+        return processes and family.any_is_child(self._processes.copy())
+
     def any_runs(self) -> bool:
         if self._futures or any((thread := each()) and thread.is_alive() for each in self._threads.copy()):
             return True

@@ -28,7 +28,7 @@ class GiveBack:
 
     Attributes:
         is_fault: It counts towards slowing the task down.
-        is_stuck: The job was stopped, but some of its work goes on.
+        is_stuck: The attempt is over, but some of its work goes on.
     """
 
     error: str = ""
@@ -46,6 +46,10 @@ NOT_BEGUN = GiveBack(untried=True)
 def is_suspect(item: Item) -> bool:
     """Whether it must run alone, because it may end its process."""
     return item.suspect or item.last_error.endswith(_ALONE)
+
+
+def has_single_attempt(job: Job) -> bool:
+    return 1 in (job._max_attempts, job.item.max_attempts)
 
 
 def raised(job: Job, error: BaseException) -> GiveBack:
@@ -91,7 +95,7 @@ def stopped(job: Job, why: str) -> GiveBack:
 
 def excused(job: Job, why: str, mark: str = "") -> GiveBack:
     """The job has begun, and could not finish through no fault of its own. That costs no attempt, unless it has only one."""
-    if job._max_attempts == 1 or job.item.max_attempts == 1:
+    if has_single_attempt(job):
         return failed(job, why, is_final=True)
     if job.item.max_attempts is None and job.attempts == 1:
         # A replica before 0.5.0 does not say whether this was the only attempt.

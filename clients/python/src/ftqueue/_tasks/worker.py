@@ -347,7 +347,9 @@ class Worker:
             return "it is stopping"
         if self._settler.is_cut_off:
             return "no replica answers"
-        return self._host.why_not_live() if self._has_started else "it is starting"
+        if not self._has_started:
+            return "it is starting"
+        return self._host.why_not_live() or ("" if self._host.slots() > 0 else "no process can take a job")
 
     def _lost(self, lease: int) -> None:
         with contextlib.suppress(RuntimeError):

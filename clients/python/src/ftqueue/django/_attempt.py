@@ -12,7 +12,8 @@ from django.tasks.base import TaskError
 from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 
-from .. import Job, Retry
+from .. import Job
+from .._tasks.causes import only_retries
 from .._tasks.misfit import misfit
 from .._tasks.signature import check_ran
 from ._results import as_json, blank, record, update, update_from_item
@@ -84,7 +85,7 @@ def _succeeded(result: TaskResult, value: object, keeps: bool) -> object:
 
 
 def _failed(result: TaskResult, error: BaseException) -> None:
-    if isinstance(error, Retry):
+    if only_retries(error):
         update(result, status=TaskResultStatus.READY)
         return
     path = f"{type(error).__module__}.{type(error).__qualname__}"
