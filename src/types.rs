@@ -31,8 +31,10 @@ impl Level {
     pub const WIDE: Self = Self(2);
     /// Release 0.4.0.
     pub const RATES: Self = Self(3);
+    /// Release 0.5.0.
+    pub const SNOOZE: Self = Self(4);
     /// The highest level that this program knows.
-    pub const HIGHEST: Self = Self::RATES;
+    pub const HIGHEST: Self = Self::SNOOZE;
 }
 
 /// A replica's slot in the cluster: below [`MAX_SLOTS`], and 0 to N-1 at the first start.

@@ -6,6 +6,7 @@
 //! | 3 | 0.2.0 | operations of `Queues`, queues by name, items with bodies |
 //! | 4 | 0.3.0 | operations of level 2, entries of up to 256 KiB, XXH3 checksums of records and parts, stubs and body files |
 //! | 5 | 0.4.0 | operations and states of level 3 |
+//! | 6 | 0.5.0 | operations and states of level 4 |
 
 use std::path::Path;
 
@@ -16,7 +17,7 @@ use crate::types::Level;
 /// a file's framing, a record, an operation or a part of the state. An older program refuses a newer format and leaves it
 /// unchanged. The layouts of a segment's header, a snapshot's header and the incarnation file never change, including their
 /// checksums, so that every version can recognise the format.
-pub(super) const FORMAT: u8 = 5;
+pub(super) const FORMAT: u8 = 6;
 
 /// The format of a new directory, and the last one with SHA-256 as the checksum of records. The incarnation file always
 /// keeps it, since each release looks at every segment's header before it changes anything.
@@ -28,6 +29,7 @@ pub(super) fn format_for(level: Level) -> u8 {
     match level {
         Level::INTEGERS | Level::WORK => FORMAT_BEFORE,
         Level::WIDE => 4,
+        Level::RATES => 5,
         _ => FORMAT,
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::available_parallelism;
 
-use ftqueue::testing::PlantedBug;
+use ftqueue::testing::{Level, PlantedBug};
 
 use crate::options::{
     EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes, seed_with_short_slices,
@@ -366,6 +366,31 @@ fn rolling_upgrades() {
         Some(World::new(Options::before_upgrade_with_jobs(4 * seed), None).run_upgrade())
     });
     total.assert_taken(&["old_rate_reached", "rate_reached"]);
+}
+
+/// Jobs snooze, by their leases and by their ids, beside all other faults.
+#[test]
+fn snoozes() {
+    let total = run_all(3, |number| {
+        Some(World::new(Options { snoozes: true, ..Options::of_sqs(number) }, None).run())
+    });
+    total.assert_taken(&["snoozed"]);
+}
+
+/// The upgrade from 0.4.0, with all that it knows in use. None of its replicas must meet a snooze.
+#[test]
+fn snoozes_during_an_upgrade() {
+    let total = run_all(2, |seed| {
+        let options = Options {
+            level_before: Level::RATES,
+            topics: true,
+            sqs: true,
+            snoozes: true,
+            ..Options::before_upgrade_with_jobs(6 * seed)
+        };
+        Some(World::new(options, None).run_upgrade())
+    });
+    total.assert_taken(&["snoozed", "reported_by_id"]);
 }
 
 /// Disks and memory run short under a backlog, files of bodies are slow, and disks are replaced.

@@ -381,6 +381,8 @@ fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
     assert_eq!(formats_after_crashes(before, Level::WIDE), [(3, 2), (4, 2), (4, 3)]);
     let before = Operation::new(InternalOp::Raise { level: Level::WIDE }, None);
     assert_eq!(formats_after_crashes(before, Level::RATES), [(4, 2), (5, 2), (5, 3)]);
+    let before = Operation::new(InternalOp::Raise { level: Level::RATES }, None);
+    assert_eq!(formats_after_crashes(before, Level::SNOOZE), [(5, 2), (6, 2), (6, 3)]);
 }
 
 /// The newest format and the number of records, for each outcome.

@@ -93,6 +93,7 @@ pub(crate) struct Workers {
     pub(crate) topics: Option<Topics>,
     /// None unless they act like clients of SQS.
     pub(crate) sqs: Option<Sqs>,
+    snoozes: bool,
     /// Whether the workers ask for no jobs for now.
     pub(crate) are_away: bool,
     /// Whether any of their calls was executed.
@@ -118,6 +119,7 @@ impl Workers {
             has_options: false,
             topics: None,
             sqs: None,
+            snoozes: false,
             are_away: false,
             began: false,
             calls: Vec::new(),
@@ -130,6 +132,10 @@ impl Workers {
 
     pub(crate) fn with_sqs(self, sqs: Option<Sqs>) -> Self {
         Self { sqs, ..self }
+    }
+
+    pub(crate) fn with_snoozes(self, snoozes: bool) -> Self {
+        Self { snoozes, ..self }
     }
 
     /// Whether the faults must not end yet, although the seven calls have.
@@ -288,6 +294,10 @@ impl Workers {
             Next::Finish(leases) if self.backlog.is_some_and(|it| random.per_mille(it.dead)) => {
                 let (leases, error) = (leases.clone(), "hopeless".into());
                 JobOp::Release { leases, as_what: Released::Dead, error }
+            }
+            Next::Finish(leases) if self.snoozes && healed.is_none() && random.per_mille(300) => {
+                let as_what = Released::Snoozed(random.pick(&[0, 0, 1]));
+                JobOp::Release { leases: leases.clone(), as_what, error: "".into() }
             }
             Next::Finish(leases) => finish(random, leases.clone(), healed.is_some()),
             Next::Count(queue) => JobOp::Set {

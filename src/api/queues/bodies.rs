@@ -132,6 +132,8 @@ mod tests {
                 },
                 attempts: 1,
                 last_error: None,
+                suspect: false,
+                max_attempts: None,
                 state: State::Leased,
                 time_left: Duration::ZERO,
                 expires: None,

@@ -235,9 +235,10 @@ impl Queues for QueuesService {
     ) -> Result<Response<ReleaseResponse>, Status> {
         let call = Call::of(&request);
         let mut check = Check::default();
-        let ReleaseRequest { leases, error, delay, untried, dead, queue, ids } =
+        let ReleaseRequest { leases, error, delay, untried, dead, queue, ids, snooze } =
             request.into_inner();
-        let report = Report::Release(check.released(delay, untried, dead), request::cut(error));
+        let as_what = check.released(delay, untried, dead, snooze);
+        let report = Report::Release(as_what, request::cut(error));
         let work = check.report(leases, (queue, ids), report);
         let answered = self.execute(call, check, work).await?;
         let lost = answered.lost();

@@ -10,7 +10,7 @@ use crate::api::request::{self, Violation};
 use crate::operation::RequestName;
 use crate::operation::options::Options;
 use crate::operation::work::limits::{
-    LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
+    LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY, MAX_TOUCHED,
 };
 use crate::operation::work::{By, JobOp, ReceiveExtras, Released, Report, State, Which};
 use crate::proto;
@@ -128,15 +128,20 @@ impl Check {
         delay: Option<prost_types::Duration>,
         untried: bool,
         dead: bool,
+        snooze: bool,
     ) -> Released {
-        let read = delay.map(|delay| seconds(delay).filter(|delay| *delay <= MAX_DELAY));
+        let read = delay.map(|delay| seconds(delay).filter(|delay| *delay <= MAX_RELEASE_DELAY));
         if read == Some(None) {
-            self.wrong("delay", "is out of its range: 0 s to 12 h");
+            self.wrong("delay", "is out of its range: 0 s to 366 days");
         }
         let delay = read.flatten();
+        if snooze && !untried {
+            self.wrong("snooze", "is set without untried: give both");
+        }
         match (untried, dead) {
             (true, true) => self.wrong("dead", "is set as well as untried: give one of them"),
             (false, true) => return Released::Dead,
+            (true, false) if snooze => return Released::Snoozed(delay.unwrap_or(0)),
             (true, false) => return Released::Untried(delay.unwrap_or(0)),
             (false, false) => {}
         }

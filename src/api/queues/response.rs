@@ -21,6 +21,8 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         content,
         attempts,
         last_error,
+        suspect,
+        max_attempts,
         state,
         time_left,
         expires,
@@ -69,6 +71,8 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
             attempts,
         }),
         move_time: time(move_time),
+        suspect,
+        max_attempts,
     }
 }
 

@@ -68,7 +68,9 @@ impl Asked {
             JobOp::Release { leases, as_what, .. } => {
                 let back = match as_what {
                     Released::Failed(delay) => Back::Failed(nanoseconds(delay.unwrap_or(0))),
-                    Released::Untried(delay) => Back::Untried(nanoseconds(*delay)),
+                    Released::Untried(delay) | Released::Snoozed(delay) => {
+                        Back::Untried(nanoseconds(*delay))
+                    }
                     Released::Dead => Back::Dead,
                 };
                 Self::Release { leases: leases.clone(), back }

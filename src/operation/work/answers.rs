@@ -120,6 +120,10 @@ pub struct Item {
     pub attempts: u32,
     /// Why the last attempt failed, if one did.
     pub last_error: Option<Arc<str>>,
+    /// Whether its last two attempts both ended with their leases.
+    pub suspect: bool,
+    /// Its queue's limit on attempts, or 0 for none. Only a receive tells it.
+    pub max_attempts: Option<u32>,
     /// Its state.
     pub state: State,
     /// How long its lease or the delay of its retry lasts at least.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::limits::{
-    LEASE, MAX_DELAY, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_TOUCHED,
+    LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY, MAX_TOUCHED,
 };
 use super::{
     Batch, By, Content, ItemAction, JobOp, MAX_CONTENT, Publication, ReceiveExtras, Released,
@@ -53,6 +53,7 @@ const BY_KEY: u8 = 5;
 const FAILED: u8 = 0;
 const UNTRIED: u8 = 1;
 const DEAD: u8 = 2;
+const SNOOZED: u8 = 3;
 
 /// By their bytes.
 const ACTIONS: [ItemAction; 4] =
@@ -490,6 +491,10 @@ fn write_release(as_what: Released, error: &str, writer: &mut Writer<'_>) {
             writer.u8(UNTRIED);
             writer.varint(delay.into());
         }
+        Released::Snoozed(delay) => {
+            writer.u8(SNOOZED);
+            writer.varint(delay.into());
+        }
         Released::Dead => writer.u8(DEAD),
     }
     text(error, writer);
@@ -497,8 +502,9 @@ fn write_release(as_what: Released, error: &str, writer: &mut Writer<'_>) {
 
 fn release(reader: &mut Reader<'_>) -> Result<(Released, Box<str>), Malformed> {
     let as_what = match reader.u8()? {
-        FAILED => Released::Failed(read_optional(reader, 0..=MAX_DELAY)?),
-        UNTRIED => Released::Untried(number(reader, 0..=MAX_DELAY)?),
+        FAILED => Released::Failed(read_optional(reader, 0..=MAX_RELEASE_DELAY)?),
+        UNTRIED => Released::Untried(number(reader, 0..=MAX_RELEASE_DELAY)?),
+        SNOOZED => Released::Snoozed(number(reader, 0..=MAX_RELEASE_DELAY)?),
         DEAD => Released::Dead,
         _ => return Err(Malformed("a release's kind is unknown")),
     };

@@ -30,8 +30,10 @@ pub const MAX_ANNOTATION_BYTES: usize = 64 << 10;
 pub const MAX_ERROR: usize = 1_000;
 /// How long a lease may be, in seconds.
 pub const LEASE: std::ops::RangeInclusive<u32> = 1..=12 * 3_600;
-/// The longest delay of a retry, in seconds.
+/// The longest retry delay of a queue, in seconds. Release 0.4.0 lets no worker ask for a longer one either.
 pub const MAX_DELAY: u32 = 12 * 3_600;
+/// The longest delay that a worker can ask for when it gives an item back, in seconds: 366 days.
+pub const MAX_RELEASE_DELAY: u32 = MAX_KEEP;
 /// The longest delay and time to live of an item, in milliseconds: 366 days.
 pub const MAX_AHEAD: u64 = MAX_KEEP as u64 * 1_000;
 /// How long a queue can keep keys and dead items, in seconds: 366 days.

@@ -308,6 +308,10 @@ impl JobOp {
             Self::Push { .. } => of_items.fold(Level::WORK, Level::max),
             Self::Commit { .. } => of_items.fold(Level::WIDE, Level::max),
             Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
+            Self::Release { as_what, .. } => as_what.level(),
+            Self::ById { report: Report::Release(as_what, _), .. } => {
+                as_what.level().max(Level::RATES)
+            }
             Self::Change { .. }
             | Self::GetKey { .. }
             | Self::FreeKey { .. }
@@ -330,7 +334,6 @@ impl JobOp {
             Self::Receive { .. }
             | Self::Ack { .. }
             | Self::Renew { .. }
-            | Self::Release { .. }
             | Self::Delete { .. }
             | Self::ListQueues { .. }
             | Self::ListItems { .. }
@@ -393,8 +396,28 @@ pub enum Released {
     Failed(Option<u32>),
     /// They were not begun: the attempt does not count, and they return to their old positions after this many seconds.
     Untried(u32),
+    /// They ask to run later: the attempt does not count, and they join the end of the line after this many seconds. In a
+    /// group they keep their positions.
+    Snoozed(u32),
     /// They get no further attempt.
     Dead,
+}
+
+impl Released {
+    /// Whether the attempt counts, as a failed one.
+    pub(crate) fn is_failure(self) -> bool {
+        matches!(self, Self::Failed(_) | Self::Dead)
+    }
+
+    fn level(self) -> Level {
+        match self {
+            Self::Snoozed(_) => Level::SNOOZE,
+            Self::Failed(Some(delay)) | Self::Untried(delay) if delay > limits::MAX_DELAY => {
+                Level::SNOOZE
+            }
+            Self::Failed(_) | Self::Untried(_) | Self::Dead => Level::WORK,
+        }
+    }
 }
 
 /// Which items are removed.

@@ -10,7 +10,7 @@ use crate::types::Level;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::queue) enum Error {
     None,
-    LeaseEnded,
+    LeaseEnded(Streak),
     Told(Arc<str>),
     /// There was no room for what was told.
     NotKept,
@@ -20,6 +20,15 @@ pub(in crate::queue) enum Error {
     /// It expired after an attempt of which this was told.
     ExpiredAfter(Arc<str>),
     Cancelled,
+}
+
+/// How many attempts in a row have ended with their leases. Below [`Level::SNOOZE`] it is always one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::queue) enum Streak {
+    /// The one lease that ended was renewed afterwards.
+    Zero,
+    One,
+    Several,
 }
 
 /// What is said of an attempt that nobody reported on.
@@ -39,11 +48,35 @@ impl Error {
         }
     }
 
+    /// What it becomes when its item's lease ends.
+    pub(in crate::queue) fn after_lease(&self, level: Level) -> Self {
+        Self::LeaseEnded(match self {
+            Self::LeaseEnded(Streak::One | Streak::Several) if level >= Level::SNOOZE => {
+                Streak::Several
+            }
+            _ => Streak::One,
+        })
+    }
+
+    /// A lease that had ended is renewed. Its attempt goes on, and must not count twice if the lease ends again.
+    pub(in crate::queue) fn note_late_renewal(&mut self, level: Level) {
+        if let Self::LeaseEnded(streak) = self
+            && level >= Level::SNOOZE
+        {
+            *streak = if *streak == Streak::Several { Streak::One } else { Streak::Zero };
+        }
+    }
+
+    /// Whether its item may be what crashes workers. One ended lease is no sign of that: all jobs of a crashed worker have one.
+    pub(in crate::queue) fn is_suspect(&self) -> bool {
+        *self == Self::LeaseEnded(Streak::Several)
+    }
+
     /// What it becomes when its item expires. That never takes more room.
     pub(in crate::queue) fn after_expiry(&self, level: Level) -> Self {
         match self {
             Self::Told(error) if level >= Level::RATES => Self::ExpiredAfter(Arc::clone(error)),
-            Self::LeaseEnded if level >= Level::RATES => Self::ExpiredAfterLease,
+            Self::LeaseEnded(_) if level >= Level::RATES => Self::ExpiredAfterLease,
             _ => Self::Expired,
         }
     }
@@ -53,7 +86,7 @@ impl Error {
         let expired_after = |error: &str| format!("{EXPIRED}; last error: {error}").into();
         Some(match self {
             Self::None => return None,
-            Self::LeaseEnded => LEASE_ENDED.into(),
+            Self::LeaseEnded(_) => LEASE_ENDED.into(),
             Self::Told(error) => Arc::clone(error),
             Self::NotKept => NOT_KEPT.into(),
             Self::Expired => EXPIRED.into(),
@@ -84,13 +117,15 @@ impl Error {
     pub(in crate::queue) fn encode(&self, writer: &mut Writer<'_>) {
         writer.u8(match self {
             Self::None => 0,
-            Self::LeaseEnded => 1,
+            Self::LeaseEnded(Streak::One) => 1,
             Self::Told(_) => TOLD,
             Self::NotKept => 3,
             Self::Expired => 4,
             Self::ExpiredAfterLease => 5,
             Self::ExpiredAfter(_) => EXPIRED_AFTER,
             Self::Cancelled => 7,
+            Self::LeaseEnded(Streak::Several) => 8,
+            Self::LeaseEnded(Streak::Zero) => 9,
         });
         if let Some(text) = self.told_text() {
             writer.count(text.len());
@@ -106,13 +141,15 @@ impl Error {
             || str::from_utf8(text).map(Arc::from).map_err(|_| Malformed("a text is not UTF-8"));
         Ok(match tag {
             0 => Self::None,
-            1 => Self::LeaseEnded,
+            1 => Self::LeaseEnded(Streak::One),
             TOLD => Self::Told(text()?),
             3 => Self::NotKept,
             4 => Self::Expired,
             5 => Self::ExpiredAfterLease,
             EXPIRED_AFTER => Self::ExpiredAfter(text()?),
             7 => Self::Cancelled,
+            8 => Self::LeaseEnded(Streak::Several),
+            9 => Self::LeaseEnded(Streak::Zero),
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }

@@ -334,7 +334,7 @@ impl StoredQueue {
         id: u64,
         lease: u64,
         seconds: Option<u32>,
-        clock: u64,
+        Now { clock, level }: Now,
         has_memory: bool,
     ) -> bool {
         let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {
@@ -348,7 +348,12 @@ impl StoredQueue {
         let seconds = seconds.unwrap_or(record.seconds);
         let state = ItemState::Leased { until: end_of(clock, seconds), since };
         self.with_records(|work, line| {
-            work.change(line, id, |it| (it.state, it.seconds) = (state, seconds))
+            work.change(line, id, |it| {
+                if !matches!(it.state, ItemState::Leased { .. }) {
+                    it.error.note_late_renewal(level);
+                }
+                (it.state, it.seconds) = (state, seconds);
+            })
         });
         true
     }
@@ -364,7 +369,7 @@ impl StoredQueue {
     ) -> bool {
         let claimed = self.claimed(id, lease);
         if let Some(work) = self.work.as_mut().filter(|_| claimed) {
-            if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
+            if as_what.is_failure() || !error.is_empty() {
                 work.change(&mut self.line, id, |record| {
                     let replaced = record.error.told_text().map_or(0, |text| text.len() as u64);
                     record.error = Error::told(error, room.saturating_add(replaced));

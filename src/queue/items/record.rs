@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::details::Details;
-use super::error::Error;
+use super::error::{Error, Streak};
 use super::fresh::Value;
 use super::line::{Place, Rank};
 use crate::operation::Name;
@@ -191,12 +191,14 @@ impl Record {
         words.into_iter().for_each(|word| digest.add(word));
         match error {
             Error::None => digest.add(0),
-            Error::LeaseEnded => digest.add(1),
+            Error::LeaseEnded(Streak::One) => digest.add(1),
             Error::Told(error) => digest.add_bytes(error.as_bytes()),
             Error::NotKept => digest.add(2),
             Error::Expired => digest.add(3),
             Error::ExpiredAfterLease => digest.add(4),
             Error::Cancelled => digest.add(6),
+            Error::LeaseEnded(Streak::Several) => digest.add(7),
+            Error::LeaseEnded(Streak::Zero) => digest.add(8),
             Error::ExpiredAfter(error) => {
                 digest.add(5);
                 digest.add_bytes(error.as_bytes());
@@ -220,6 +222,8 @@ impl Record {
             content: self.value.content(),
             attempts: self.attempts,
             last_error: self.error.text(),
+            suspect: self.error.is_suspect(),
+            max_attempts: None,
             state: self.state(),
             time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
             expires: self.details.as_ref().and_then(|details| details.expires),

@@ -193,7 +193,7 @@ impl Records {
     ) {
         let clock = now.clock;
         let Some(record) = self.records.get(id) else { return };
-        let delay = match as_what {
+        let (delay, keeps_place) = match as_what {
             Released::Dead => return self.bury(line, id, clock),
             Released::Failed(Some(0)) => {
                 return self.fail(line, id, Wait::Not { claimed: false }, now);
@@ -202,14 +202,15 @@ impl Records {
                 let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
                 return self.fail(line, id, Wait::Until(end_of(clock, delay)), now);
             }
-            Released::Untried(delay) => delay,
+            Released::Untried(delay) => (delay, true),
+            Released::Snoozed(delay) => (delay, record.group().is_some()),
         };
         let has_expired = record.has_expired();
         self.change(line, id, |record| record.attempts = record.attempts.saturating_sub(1));
         match delay {
             _ if has_expired => self.bury_expired(line, id, now),
-            0 => self.put(line, id, ItemState::Ready { claimed: false }),
-            _ => self.put(line, id, ItemState::Delayed { until: end_of(clock, delay) }),
+            0 => self.put_back(line, id, Wait::Not { claimed: false }, keeps_place),
+            _ => self.put_back(line, id, Wait::Until(end_of(clock, delay)), keeps_place),
         }
     }
 
@@ -217,9 +218,18 @@ impl Records {
     pub(in crate::queue) fn fail(&mut self, line: &mut ReadyList, id: u64, wait: Wait, now: Now) {
         let Some(record) = self.records.get(id) else { return };
         let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
+        if record.has_expired() {
+            self.bury_expired(line, id, now);
+        } else if most > 0 && record.attempts >= most {
+            self.bury(line, id, now.clock);
+        } else {
+            self.put_back(line, id, wait, keeps_place);
+        }
+    }
+
+    /// An item waits for its next attempt: in its old place, or at the end of its line.
+    fn put_back(&mut self, line: &mut ReadyList, id: u64, wait: Wait, keeps_place: bool) {
         match wait {
-            _ if record.has_expired() => self.bury_expired(line, id, now),
-            _ if most > 0 && record.attempts >= most => self.bury(line, id, now.clock),
             Wait::Until(until) => self.change(line, id, |record| {
                 record.state = ItemState::Delayed { until };
                 record.place = if keeps_place { record.place } else { NO_PLACE };

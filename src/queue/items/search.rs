@@ -90,6 +90,8 @@ impl StoredQueue {
                 content,
                 attempts,
                 last_error,
+                suspect: false,
+                max_attempts: None,
                 state,
                 time_left: Duration::ZERO,
                 expires: None,

@@ -69,11 +69,11 @@ impl Queues {
 
     pub(in crate::queue) fn renew(&mut self, leases: &[u64], seconds: Option<u32>) -> u128 {
         self.each_lease(leases, |state, lease, (queue, id)| {
-            let (clock, skips) = (state.clock, planted!(in state.planted, RenewKeepsTimer));
+            let (now, skips) = (state.now(), planted!(in state.planted, RenewKeepsTimer));
             let has_memory = state.memory_for_records(queue).is_some();
             state
                 .change(queue, |queue, _| {
-                    skips || queue.renew(id, lease, seconds, clock, has_memory)
+                    skips || queue.renew(id, lease, seconds, now, has_memory)
                 })?
                 .then_some(())
         })
@@ -125,7 +125,7 @@ impl Queues {
             return;
         };
         self.serve(id, |queue, Shared { leases, recorder, .. }| {
-            let mut run = None;
+            let (mut run, max_attempts) = (None, Some(queue.settings().max_attempts));
             while batch.items.len() < batch.most
                 && queue.allowance() > 0
                 && let Some((mut first, mut value)) = queue.next_of(&mut run)
@@ -151,7 +151,7 @@ impl Queues {
                 room = left.unwrap_or(room);
                 leases.insert(item.lease, (id, first));
                 recorder.of_item(EventKind::HandedOut, queue, first);
-                batch.items.push(item);
+                batch.items.push(Item { max_attempts, ..item });
                 if batch.runs && run.is_none() {
                     run = queue.run_begun_by(first);
                 }
@@ -184,7 +184,7 @@ impl Queues {
     ) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (now, room) = (state.now(), state.memory_for_notes());
-            let has_failed = !matches!(as_what, Released::Untried(_));
+            let has_failed = as_what.is_failure();
             let released = state.change(id, |queue, shared| {
                 let released = queue.release((item, lease), as_what, (error, room), now);
                 if released {

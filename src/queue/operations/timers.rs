@@ -9,7 +9,6 @@ use crate::operation::work::job_event::EventKind;
 use crate::operation::work::limits::MAX_TOUCHED;
 use crate::operation::{Name, QueueId};
 use crate::planted::planted;
-use crate::queue::items::error::Error;
 use crate::queue::items::line::ReadyList;
 use crate::queue::items::record::end_of;
 use crate::queue::items::records::{Records, Wait};
@@ -62,7 +61,7 @@ impl Records {
     ) {
         match end {
             End::Lease(id) => {
-                self.change(line, id, |record| record.error = Error::LeaseEnded);
+                self.change(line, id, |record| record.error = record.error.after_lease(now.level));
                 self.fail(line, id, Wait::Not { claimed: true }, now);
             }
             End::Delay(id) => self.end_delay(line, id),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{CallId, Reason, Refusal};
-use crate::operation::work::JobOp;
+use crate::operation::work::{JobOp, Released, Report};
 use crate::operation::{Command, IntegerOp, Operation};
 use crate::service::{Cluster, Service};
 use crate::types::Instant;
@@ -30,6 +30,7 @@ impl Service {
     ) -> Result<Call, Refusal> {
         self.strip_unknown_extras(cluster, &mut call);
         self.strip_unknown_defaults(cluster, &mut call.operation);
+        self.strip_unknown_snooze(cluster, &mut call.operation);
         if let Some(refusal) = self.refusal_of(cluster, now, &call) {
             return Err(refusal);
         }
@@ -59,6 +60,18 @@ impl Service {
             changes.max_idle.take_if(|seconds| *seconds == 0);
             changes.key_window.take_if(|seconds| *seconds == 0);
             texts.dead_queue.take_if(|name| name.is_empty());
+        }
+    }
+
+    /// Until all replicas know a snooze, its items go back as untried. A refusal would cost them an attempt.
+    fn strip_unknown_snooze(&self, cluster: &impl Cluster, operation: &mut Operation) {
+        if self.awaits_upgrade(cluster, operation).is_some()
+            && let Command::Job(work) = &mut operation.command
+            && let JobOp::Release { as_what, .. }
+            | JobOp::ById { report: Report::Release(as_what, _), .. } = Arc::make_mut(work)
+            && let Released::Snoozed(delay) = *as_what
+        {
+            *as_what = Released::Untried(delay);
         }
     }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::admit::Call;
 use crate::config::{Config, UNSENT_BYTES};
 use crate::event::{CallId, Effect, Refusal, Unavailable};
-use crate::operation::work::limits::MAX_IDS;
-use crate::operation::work::{Content, JobOp, ReceiveExtras};
+use crate::operation::work::limits::{MAX_DELAY, MAX_IDS};
+use crate::operation::work::{Content, JobOp, ReceiveExtras, Released, Report};
 use crate::operation::{Command, IntegerOp, InternalOp, Operation, decode_operations};
 use crate::service::{Cluster, Service};
 use crate::types::{Incarnation, Instant, Level, LocalSeq, Member, Quorum, ReplicaId, ReplicaSet};
@@ -173,5 +173,39 @@ fn during_an_upgrade_a_receive_goes_without_extras() {
         service().strip_unknown_extras(&Alone(Level::WORK), &mut call);
         assert_eq!(call.operation.level(), Level::WORK);
         assert_eq!(call.wait_until.is_some(), waits);
+    }
+}
+
+#[test]
+fn during_an_upgrade_a_snooze_goes_as_untried_and_a_long_delay_is_refused() {
+    use Released::{Failed, Snoozed, Untried};
+    let forms: [fn(Released) -> JobOp; 2] = [
+        |as_what| JobOp::Release { leases: vec![1], as_what, error: "".into() },
+        |as_what| JobOp::ById {
+            queue: "mail".into(),
+            ids: vec![1],
+            report: Report::Release(as_what, "".into()),
+        },
+    ];
+    let admitted = |level, operation| {
+        let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
+        match service().admit(&Alone(level), START, call) {
+            Ok(call) => Some(call.operation),
+            Err(Refusal::Unavailable { reason: Unavailable::UpgradeUnderWay { .. }, .. }) => None,
+            Err(other) => panic!("{other:?}"),
+        }
+    };
+    for form in forms {
+        let operation = |as_what| Operation::new(form(as_what), None);
+        for (asked, meanwhile) in [
+            (Snoozed(MAX_DELAY), Some(Untried(MAX_DELAY))),
+            (Failed(Some(MAX_DELAY)), Some(Failed(Some(MAX_DELAY)))),
+            (Snoozed(MAX_DELAY + 1), None),
+            (Untried(MAX_DELAY + 1), None),
+            (Failed(Some(MAX_DELAY + 1)), None),
+        ] {
+            assert_eq!(admitted(Level::RATES, operation(asked)), meanwhile.map(operation));
+            assert_eq!(admitted(Level::SNOOZE, operation(asked)), Some(operation(asked)));
+        }
     }
 }

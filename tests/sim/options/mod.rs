@@ -143,6 +143,8 @@ pub(crate) struct Options {
     pub(crate) topics: bool,
     /// Whether producers and workers act like clients of SQS, if the run has any.
     pub(crate) sqs: bool,
+    /// Whether workers let jobs snooze.
+    pub(crate) snoozes: bool,
     /// Which replicas act as an earlier version, which cannot read the operations of work queues.
     pub(crate) earlier: Vec<usize>,
     /// Which replicas run the release before: they know only its datagrams and operations.
@@ -253,6 +255,7 @@ impl Options {
             jobs: None,
             topics: topics::has_topics(seed),
             sqs: sqs::has_sqs(seed),
+            snoozes: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),
@@ -386,6 +389,7 @@ impl Options {
             jobs: None,
             topics: false,
             sqs: false,
+            snoozes: false,
             keeping: Keeping::ample(replicas),
             earlier: Vec::new(),
             not_upgraded: Vec::new(),

@@ -239,7 +239,7 @@ impl Run {
                 ]);
                 JobOp::Release {
                     leases: self.leases(1),
-                    as_what,
+                    as_what: self.or_snoozed(as_what),
                     error: self.random.pick(&["", "broken"]).into(),
                 }
             }
@@ -454,6 +454,16 @@ impl Run {
         self.check_bodies();
     }
 
+    /// Half of the untried items snooze, once the level allows it.
+    fn or_snoozed(&self, as_what: Released) -> Released {
+        let snoozes =
+            self.unbroken.level() >= Level::SNOOZE && self.unbroken.sequence().is_multiple_of(2);
+        match as_what {
+            Released::Untried(delay) if snoozes => Released::Snoozed(delay),
+            other => other,
+        }
+    }
+
     /// Each long body that an item has is kept once, and no other.
     fn check_bodies(&mut self) {
         self.unbroken.free_deleted(u64::MAX);
@@ -538,12 +548,16 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
     for seed in 0..from_environment("FTQ_RUNS").unwrap_or(200) {
         println!("seed {seed}");
         let mut run = Run::new(seed, seen);
-        // Some runs keep the effects of release 0.3.0 to their end.
+        // Some runs keep the effects of release 0.3.0 or 0.4.0 to their end.
         let upgrade = run.random.pick(&[0, 100, 200, 400]);
+        let next_upgrade = upgrade + [0, 0, 0, 100, 400][seed as usize % 5];
         for step in 0..400 {
             if step == upgrade {
                 run.execute(InternalOp::Raise { level: Level::RATES }.into());
                 run.execute(InternalOp::Limit { memory: 1 << 30 }.into());
+            }
+            if step == next_upgrade {
+                run.execute(InternalOp::Raise { level: Level::SNOOZE }.into());
             }
             let command = run.command();
             run.execute_with_any_terms(command);
@@ -585,6 +599,8 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         "dead_queue_full",
         "items_moved",
         "move_refused",
+        "snoozed",
+        "suspect",
     ] {
         assert!(seen.get(kind).is_some_and(|count| *count > 50), "too few of {kind}: {seen:?}");
     }

@@ -125,6 +125,55 @@ async fn a_worker_that_waits_has_the_item_at_once_and_its_successor_when_it_dies
 }
 
 #[tokio::test]
+async fn a_job_is_suspect_once_two_workers_have_died_with_it() {
+    let cluster = Cluster::start(1).await;
+    let mut client = clients(&cluster).await.remove(0);
+    push(&mut client, "mail", &[b"job".to_vec()]).await;
+    for suspect in [false, false, true] {
+        let items = client.receive(receive("mail", 1, 30)).await.unwrap().into_inner().items;
+        assert_eq!((items[0].suspect, items[0].max_attempts), (suspect, Some(20)));
+    }
+}
+
+#[tokio::test]
+async fn a_job_snoozes_behind_the_others_for_up_to_366_days() {
+    const DAY: i64 = 24 * 3_600;
+    let mut cluster = Cluster::start(1).await;
+    let mut client = clients(&cluster).await.remove(0);
+    let snooze = |lease, delay| ReleaseRequest {
+        leases: vec![lease],
+        delay: seconds(delay),
+        untried: true,
+        snooze: true,
+        ..ReleaseRequest::default()
+    };
+    push(&mut client, "mail", &[b"first".to_vec()]).await;
+    let lease = client.receive(receive("mail", 600, 0)).await.unwrap().into_inner().items[0].lease;
+    push(&mut client, "mail", &[b"second".to_vec()]).await;
+    for (wrong, field) in [
+        (ReleaseRequest { untried: false, ..snooze(lease, 0) }, "snooze"),
+        (snooze(lease, 366 * DAY + 1), "delay"),
+    ] {
+        let refused = client.release(wrong).await.unwrap_err();
+        assert_eq!(refused.code(), Code::InvalidArgument);
+        assert_eq!(refused.get_details_bad_request().unwrap().field_violations[0].field, field);
+    }
+    client.release(snooze(lease, 0)).await.unwrap();
+    let items = client.receive(receive("mail", 600, 0)).await.unwrap().into_inner().items;
+    assert_eq!(Vec::from_iter(items.iter().map(|it| (it.id, it.attempts))), [(2, 1), (1, 1)]);
+    client.release(snooze(items[1].lease, 366 * DAY)).await.unwrap();
+
+    cluster.kill_all().await;
+    cluster.start_all();
+    assert!(cluster.all_serve().await, "a port is in use");
+    let list = ListItemsRequest { queue: "mail".to_owned(), ..ListItemsRequest::default() };
+    let item =
+        clients(&cluster).await[0].list_items(list).await.unwrap().into_inner().items.remove(0);
+    assert_eq!((item.state(), item.attempts, item.max_attempts), (State::Delayed, 0, None));
+    assert!((365 * DAY..=366 * DAY).contains(&item.time_left.unwrap().seconds), "{item:?}");
+}
+
+#[tokio::test]
 async fn an_item_for_a_worker_that_has_hung_up_goes_to_another_at_once() {
     let cluster = Cluster::start(1).await;
     let mut client = clients(&cluster).await.remove(0);

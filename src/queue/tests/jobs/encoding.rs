@@ -138,8 +138,9 @@ fn random_work(random: &mut Random) -> JobOp {
                 Released::Failed(None),
                 Released::Failed(Some(0)),
                 Released::Untried(9),
+                Released::Snoozed(86_400),
                 Released::Dead,
-            ][random.index(4)];
+            ][random.index(5)];
             JobOp::Release { leases: ids(random), as_what, error: "é".into() }
         }
         5 => JobOp::Set {
@@ -196,7 +197,7 @@ fn what_is_written_is_read_and_junk_never_panics() {
 #[test]
 fn operations_have_these_bytes() {
     let queue: Box<str> = "q".into();
-    let operations: [(Command, &str); 8] = [
+    let operations: [(Command, &str); 9] = [
         (
             JobOp::Push { queue: queue.clone(), items: vec![content("b")] }.into(),
             "08 0171 01 03 010062",
@@ -216,6 +217,11 @@ fn operations_have_these_bytes() {
             JobOp::Release { leases: vec![1], as_what: Released::Untried(0), error: "".into() }
                 .into(),
             "0c 01 01 01 00 00",
+        ),
+        (
+            JobOp::Release { leases: vec![1], as_what: Released::Snoozed(9), error: "".into() }
+                .into(),
+            "0c 01 01 03 09 00",
         ),
         (
             JobOp::Remove { queue: queue.clone(), which: Which::State(State::Dead) }.into(),

@@ -3,7 +3,7 @@
 use super::*;
 use crate::types::Level;
 
-fn at(level: Level) -> Queues {
+pub(super) fn at(level: Level) -> Queues {
     let mut queues = Queues::new(Limits::DEFAULT);
     internal(&mut queues, InternalOp::Raise { level });
     queues

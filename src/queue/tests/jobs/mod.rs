@@ -16,6 +16,8 @@ mod pressure;
 mod released;
 mod rules;
 mod runs;
+mod snoozes;
+mod suspects;
 mod terms;
 mod topics;
 mod windows;

@@ -1,4 +1,4 @@
-//! The operations of releases 0.2.0 and 0.3.0 keep their bytes and their effects.
+//! The operations of releases 0.2.0 to 0.4.0 keep their bytes and their effects.
 //!
 //! The expected hashes come from running this file on those releases. If one differs, old logs replay differently.
 
@@ -88,6 +88,15 @@ fn random_command_of_0_3(random: &mut Random, queues: &Queues) -> Command {
     }
 }
 
+/// The same at the level of 0.4.0, with more ticks: release 0.5.0 counts the leases that end in a row.
+fn random_command_of_0_4(random: &mut Random, queues: &Queues) -> Command {
+    match random.below(5) {
+        _ if queues.level() < Level::RATES => InternalOp::Raise { level: Level::RATES }.into(),
+        0 => InternalOp::Tick { from: queues.clock() }.into(),
+        _ => random_command_of_0_3(random, queues),
+    }
+}
+
 /// An answer, with the fields and names that the release had.
 fn in_words(result: &Result<Reply, Rejection>) -> String {
     let item = |it: &Item| {
@@ -152,6 +161,20 @@ fn hashes_of(random_command: fn(&mut Random, &Queues) -> Command) -> [String; 5]
         }
     }
     [log, answers, snapshots, digests, totals].map(|hash| format!("{:016x}", hash.finish()))
+}
+
+#[test]
+fn until_the_level_rises_all_is_as_in_release_0_4() {
+    assert_eq!(
+        hashes_of(random_command_of_0_4),
+        [
+            "dae5cc25f245c32e",
+            "a10cd2a4fcc22baa",
+            "a9fc710a1e9fa43a",
+            "13cb79c7497985a0",
+            "80709c496461ece2"
+        ]
+    );
 }
 
 #[test]

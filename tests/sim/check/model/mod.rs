@@ -378,7 +378,8 @@ impl Model {
                 has_run |= of_run.is_some();
                 self.leases += 1;
                 line.hand_out(id, (self.leases, seconds), extras, self.clock);
-                handed.push(line.show(id, self.clock));
+                let max_attempts = Some(line.settings.max_attempts);
+                handed.push(Item { max_attempts, ..line.show(id, self.clock) });
             }
             self.hit("run_handed_out", has_run);
         }
@@ -386,6 +387,7 @@ impl Model {
             it.past.as_ref().is_some_and(|it| (1..extras.time).contains(&it.first_time))
         };
         self.hit("first_time_kept", handed.iter().any(is_later));
+        self.hit("suspect", handed.iter().any(|it| it.suspect));
         if extras.acks.is_empty() {
             JobReply::Received(handed)
         } else {
@@ -400,10 +402,15 @@ impl Model {
 
     fn release(&mut self, leases: &[u64], as_what: Released, error: &str) -> u128 {
         let clock = self.clock;
-        self.each(leases, |line, id| {
+        let lost = self.each(leases, |line, id| {
             line.release(id, as_what, error, clock);
             true
-        })
+        });
+        self.hit(
+            "snoozed",
+            matches!(as_what, Released::Snoozed(_)) && (lost.count_ones() as usize) < leases.len(),
+        );
+        lost
     }
 
     /// Does something with the item of each lease that counts. Gives the others, and those for which that fails.

@@ -47,6 +47,8 @@ pub(super) struct Known {
     /// Whether its lease ended by itself, and still counts.
     claimed: bool,
     error: Option<Arc<str>>,
+    /// How many leases have ended since it had another error, up to 2.
+    ended: u8,
     worker: Option<Arc<str>>,
     past: Past,
 }
@@ -74,6 +76,7 @@ impl Known {
             has_expired: false,
             claimed: false,
             error: None,
+            ended: 0,
             worker: None,
             past: Past::default(),
         }
@@ -297,7 +300,10 @@ impl Line {
         let counts = item.state == State::Leased
             || self.can_lease_more() && self.has_capacity(&item.group) && !overtakes;
         if counts {
+            let was_late = item.state != State::Leased && self.level >= Level::SNOOZE;
             self.lease(id, seconds.unwrap_or(item.seconds), clock);
+            let item = self.item(id);
+            item.ended = item.ended.saturating_sub(was_late.into());
         }
         counts
     }
@@ -316,7 +322,8 @@ impl Line {
         let settings = self.settings;
         let item = self.item(id);
         item.claimed = false;
-        if !matches!(as_what, Released::Untried(_)) || !error.is_empty() {
+        if !matches!(as_what, Released::Untried(_) | Released::Snoozed(_)) || !error.is_empty() {
+            item.ended = 0;
             item.error = (!error.is_empty()).then(|| error.into());
         }
         match as_what {
@@ -324,6 +331,10 @@ impl Line {
             Released::Untried(delay) => {
                 item.attempts -= 1;
                 self.take_back(id, delay, clock);
+            }
+            Released::Snoozed(delay) => {
+                item.attempts -= 1;
+                self.send_to_end(id, delay, clock);
             }
             Released::Failed(delay) => {
                 let delay = delay.unwrap_or_else(|| retry_delay(&settings, item));
@@ -359,7 +370,7 @@ impl Line {
             (ItemAction::Cancel, State::Dead) => return false,
             (ItemAction::Cancel, _) if item.is_integer && item.lease == 0 => return false,
             (ItemAction::Cancel, _) => {
-                item.error = Some("cancelled".into());
+                (item.error, item.ended) = (Some("cancelled".into()), 0);
                 self.bury(id, clock);
             }
         }
@@ -378,7 +389,9 @@ impl Line {
             if was_delayed {
                 self.make_ready(id);
             } else {
-                self.item(id).error = Some("lease ended".into());
+                let most = if self.level >= Level::SNOOZE { 2 } else { 1 };
+                let item = self.item(id);
+                (item.error, item.ended) = (Some("lease ended".into()), (item.ended + 1).min(most));
                 self.fail(id, 0, clock);
                 let item = self.item(id);
                 item.claimed = item.state == State::Ready;
@@ -478,6 +491,8 @@ impl Line {
             content: item.content.clone(),
             attempts: item.attempts,
             last_error: item.error.clone(),
+            suspect: item.ended == 2,
+            max_attempts: None,
             state: item.state,
             time_left: Duration::from_secs(if has_time {
                 item.tick.saturating_sub(clock + 1)
@@ -502,6 +517,11 @@ impl Line {
         if !item.has_expired && most > 0 && item.attempts >= most {
             return self.give_up(id, clock);
         }
+        self.send_to_end(id, delay, clock);
+    }
+
+    fn send_to_end(&mut self, id: u64, delay: u32, clock: u64) {
+        let item = self.item(id);
         if item.group.is_none() {
             item.place = 0;
         }
@@ -512,6 +532,7 @@ impl Line {
         let keeps_error = self.level >= Level::RATES;
         let item = self.item(id);
         if item.has_expired {
+            item.ended = 0;
             item.error = Some(match item.error.take().filter(|_| keeps_error) {
                 Some(error) => format!("expired; last error: {error}").into(),
                 None => "expired".into(),

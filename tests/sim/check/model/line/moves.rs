@@ -14,6 +14,7 @@ impl Line {
         Some(Known {
             lease,
             error: item.error.clone(),
+            ended: item.ended,
             worker: item.worker.clone(),
             past: Past { source: Some(source), ..item.past.clone() },
             ..item.anew()
