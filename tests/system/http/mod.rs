@@ -6,6 +6,6 @@ mod monitor;
 pub(crate) mod port;
 mod refusals;
 mod spellings;
-mod sqs;
+pub(crate) mod sqs;
 mod text;
 mod topics;

@@ -33,6 +33,11 @@ fn ports(cluster: &mut Cluster) -> [Port; 2] {
     [http, sqs]
 }
 
+/// The SQS port of a replica without callers.
+pub(crate) fn port_at(address: String) -> Port {
+    Port { address, headers: "Host: localhost\r\n".into() }.with("Authorization: any")
+}
+
 /// The path names the queue `mail`.
 fn begin(port: &Port, headers: &str, body: &str) -> TcpStream {
     port.begin(
@@ -46,7 +51,7 @@ fn target(action: &str) -> String {
     format!("{AMAZON_JSON}X-Amz-Target: AmazonSQS.{action}\r\n")
 }
 
-fn call(port: &Port, action: &str, request: Value) -> Said {
+pub(crate) fn call(port: &Port, action: &str, request: Value) -> Said {
     Said::read(begin(port, &target(action), &request.to_string()))
 }
 

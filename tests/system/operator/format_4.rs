@@ -1,19 +1,12 @@
 //! What release 0.3.0 stored opens whole: options, policies, schedules, files of bodies and a changed list of replicas.
 
-use std::fs;
 use std::time::{Duration, Instant, SystemTime};
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
-use ftqueue::testing::proto::{
-    AckRequest, Batch, CommitRequest, DESCRIPTORS, Item, ListItemsRequest, ListQueuesRequest,
-    ListSchedulesRequest, NewItem, ReceiveRequest, RequestName,
-};
-use prost::Message;
-use prost_reflect::{DescriptorPool, DynamicMessage};
-use ring::digest::{SHA256, digest};
+use ftqueue::testing::proto::{Batch, CommitRequest, NewItem, ReceiveRequest, RequestName};
 use serde_json::{Value, json};
-use tonic::transport::Channel;
 
+use super::contents::{assert_has, assert_leases_count, contents_of, queues};
 use super::released::{SETTINGS, released, restored};
 use crate::cluster::{Cluster, LIMIT};
 use crate::support::files::copy_folder;
@@ -26,49 +19,6 @@ const TIMED: [u64; 2] = [10, 12];
 /// From the day before that date, these items change by themselves. Two months later the schedules fire.
 fn has_aged() -> bool {
     SystemTime::now() > humantime::parse_rfc3339("2027-12-25T00:00:00Z").unwrap()
-}
-
-/// A message in protobuf's JSON.
-fn as_json(name: &str, message: &impl Message) -> Value {
-    let pool = DescriptorPool::decode(DESCRIPTORS).unwrap();
-    let kind = pool.get_message_by_name(&format!("ftqueue.v1.{name}")).unwrap();
-    serde_json::to_value(DynamicMessage::decode(kind, &*message.encode_to_vec()).unwrap()).unwrap()
-}
-
-/// An item as `contents.json` has it.
-fn describe(item: &Item) -> Value {
-    let hash = u64::from_be_bytes(*digest(&SHA256, &item.body).as_ref().first_chunk().unwrap());
-    let mut described = as_json("Item", item);
-    (described["length"], described["sha256"]) =
-        (item.body.len().into(), format!("{hash:016x}").into());
-    described
-}
-
-async fn items(client: &mut QueuesClient<Channel>, queue: &str) -> Vec<Value> {
-    let (mut items, mut request) =
-        (Vec::new(), ListItemsRequest { queue: queue.into(), ..Default::default() });
-    loop {
-        let page = client.list_items(request.clone()).await.unwrap().into_inner();
-        items.extend(page.items.iter().map(describe));
-        if page.next_page_token.is_empty() {
-            return items;
-        }
-        request.page_token = page.next_page_token;
-    }
-}
-
-async fn queues(client: &mut QueuesClient<Channel>) -> Value {
-    let mut queues = Vec::new();
-    let listed = client.list_queues(ListQueuesRequest::default()).await.unwrap().into_inner();
-    for queue in listed.queues {
-        let request = ListSchedulesRequest { queue: queue.name.clone(), ..Default::default() };
-        let schedules = client.list_schedules(request).await.unwrap().into_inner().schedules;
-        let mut described = as_json("Queue", &queue);
-        described["items"] = items(client, &queue.name).await.into();
-        described["schedules"] = schedules.iter().map(|it| as_json("Schedule", it)).collect();
-        queues.push(described);
-    }
-    queues.into()
 }
 
 /// Removes from the queues what the calendar changes.
@@ -88,25 +38,9 @@ fn ignore_calendar(queues: &mut Value) {
     }
 }
 
-/// Later releases can add fields.
-#[track_caller]
-fn assert_has(found: &Value, held: &Value, path: &str) {
-    match (found, held) {
-        (Value::Object(_), Value::Object(held)) => {
-            held.iter().for_each(|(key, it)| assert_has(&found[key], it, &format!("{path}/{key}")));
-        }
-        (Value::Array(found), Value::Array(held)) if found.len() == held.len() => {
-            let pairs = found.iter().zip(held).enumerate();
-            pairs.for_each(|(at, (found, held))| assert_has(found, held, &format!("{path}/{at}")));
-        }
-        _ => assert_eq!(found, held, "{path}"),
-    }
-}
-
 /// Each replica has every queue, item, body and schedule. Keys, request names, the order and leases still count.
 async fn holds_all(cluster: &Cluster) {
-    let contents = fs::read(released("format-4/contents.json")).unwrap();
-    let (mut held, has_aged): (Value, _) = (serde_json::from_slice(&contents).unwrap(), has_aged());
+    let (mut held, has_aged) = (contents_of("format-4"), has_aged());
     if has_aged {
         ignore_calendar(&mut held["queues"]);
     }
@@ -146,13 +80,7 @@ async fn holds_all(cluster: &Cluster) {
         }
         assert_eq!(orders[0], orders[1], "{queue}");
     }
-    let leases = serde_json::from_value(held["leases"].clone()).unwrap();
-    let acked = client
-        .ack(AckRequest { leases, request: None, ..Default::default() })
-        .await
-        .unwrap()
-        .into_inner();
-    assert_eq!(acked.lost, [0; 0]);
+    assert_leases_count(&mut client, &held).await;
 }
 
 /// Starts all replicas. Their ports are fixed, so another test can have one for a moment.

@@ -3,9 +3,11 @@
 
 mod backup_series;
 mod backups;
+mod contents;
 mod disk_full;
 mod durability;
 mod format_4;
+mod format_5;
 mod inspect;
 mod logs;
 pub(crate) mod metrics;

@@ -22,6 +22,8 @@ use crate::tool::{call, run, wait_for};
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 pub(super) const SETTINGS: [(&str, &str); 2] =
     [("FTQUEUE_CLUSTER_KEY", KEY), ("FTQUEUE_CLUSTER_NAME", "released")];
+/// The settings of a cluster that starts from a backup.
+pub(super) const RESTORED: [(&str, &str); 1] = [("FTQUEUE_CLUSTER_NAME", "next")];
 
 pub(super) fn released(what: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(what)
@@ -127,6 +129,14 @@ async fn opened(format: &str) -> Cluster {
 /// The same from its backup.
 pub(super) async fn restored(format: &str, replicas: usize) -> Cluster {
     let mut cluster = Cluster::start_some(replicas, &[]);
+    restore(format, &cluster);
+    cluster.start_all_with(&RESTORED);
+    assert!(cluster.all_serve().await, "a port is in use");
+    cluster
+}
+
+/// Fills the directories of a cluster from the backup of a format.
+pub(super) fn restore(format: &str, cluster: &Cluster) {
     for (id, replica) in cluster.replicas.iter().enumerate() {
         let (backup, id) = (released(&format!("{format}/all.backup")), id.to_string());
         let (backup, data) = (backup.to_str().unwrap(), replica.data.to_str().unwrap());
@@ -134,9 +144,6 @@ pub(super) async fn restored(format: &str, replicas: usize) -> Cluster {
         let ran = run(&words);
         assert_eq!(ran.exit, 0, "{ran:?}");
     }
-    cluster.start_all_with(&[("FTQUEUE_CLUSTER_NAME", "next")]);
-    assert!(cluster.all_serve().await, "a port is in use");
-    cluster
 }
 
 #[tokio::test]
@@ -243,21 +250,26 @@ fn holds_all_options(cluster: &Cluster) {
     assert!(objects(cluster, 0, "receive slow").is_empty());
 }
 
-#[tokio::test]
-async fn directories_of_format_4_open_whole_and_change_to_format_5() {
-    let mut cluster = opened("format-4-rates").await;
-    holds_all_options(&cluster);
+/// Waits until each replica writes the format of this release.
+pub(super) fn until_the_format_has_changed(cluster: &Cluster) {
     for replica in &cluster.replicas {
-        wait_for("a segment of format 5", || {
+        wait_for("a segment of format 6", || {
             let files = fs::read_dir(&replica.data).unwrap().flatten();
             let mut contents = files.filter_map(|file| fs::read(file.path()).ok());
-            if contents.any(|it| it.starts_with(b"FTQLOG\0\x05")) {
+            if contents.any(|it| it.starts_with(b"FTQLOG\0\x06")) {
                 Ok(())
             } else {
                 Err(Value::Null)
             }
         });
     }
+}
+
+#[tokio::test]
+async fn directories_of_format_4_open_whole_and_change_their_format() {
+    let mut cluster = opened("format-4-rates").await;
+    holds_all_options(&cluster);
+    until_the_format_has_changed(&cluster);
     restart(&mut cluster).await;
     holds_all_options(&cluster);
 }

@@ -1,0 +1,142 @@
+//! What release 0.4.0 stored opens whole: topics, shared bodies, dead letters, an SQS queue and the journal.
+
+use std::fs;
+use std::path::Path;
+use std::time::UNIX_EPOCH;
+
+use ftqueue::testing::proto::monitor_client::MonitorClient;
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{
+    ListEventsRequest, ListSubscriptionsRequest, NewItem, PublishRequest, PushRequest,
+    ReceiveRequest, RequestName,
+};
+use prost::encoding::{decode_varint, encode_varint};
+use serde_json::{Value, json};
+use twox_hash::XxHash3_64;
+
+use super::contents::{as_json, assert_has, assert_leases_count, contents_of, queues};
+use super::released::{RESTORED, SETTINGS, released, restore, until_the_format_has_changed};
+use crate::cluster::{Cluster, free_ports};
+use crate::http::port::Port;
+use crate::http::sqs;
+use crate::support::files::copy_folder;
+
+const OWN: [(&str, &str); 2] = [("FTQUEUE_MEMORY", "64MiB"), ("FTQUEUE_JOURNAL_KEEP", "1h")];
+
+/// A segment of the journal is deleted once its latest time is too old. This sets that time to now, in the span of the first
+/// frame, and leaves all events as they are. `docs/internals/journal.md` has the format.
+fn keep_young(segment: &Path) {
+    let file = fs::read(segment).unwrap();
+    let length = u32::from_le_bytes(*file.first_chunk().unwrap());
+    let (first, others) = file[12..].split_at(length as usize);
+    let (mut frame, mut rest) = (vec![first[0]], &first[1..]);
+    let mut span = [(); 8].map(|()| decode_varint(&mut rest).unwrap());
+    span[7] = UNIX_EPOCH.elapsed().unwrap().as_secs() * 1_000;
+    span.into_iter().for_each(|number| encode_varint(number, &mut frame));
+    frame.extend_from_slice(rest);
+    let length = u32::try_from(frame.len()).unwrap().to_le_bytes();
+    let check = XxHash3_64::oneshot(&frame).to_le_bytes();
+    fs::write(segment, [&length[..], &check, &frame, others].concat()).unwrap();
+}
+
+/// Starts all replicas, and gives the SQS port of the first.
+async fn start(cluster: &mut Cluster, settings: &[(&str, &str)]) -> Port {
+    let address = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let settings = [settings, &OWN].concat();
+    cluster.replicas[0].start_with(&[&settings[..], &[("FTQUEUE_SQS", &address)]].concat());
+    cluster.replicas[1..].iter_mut().for_each(|replica| replica.start_with(&settings));
+    assert!(cluster.all_serve().await, "a port is in use");
+    sqs::port_at(address)
+}
+
+/// Each replica has every queue, item, body and subscription. Keys, request names, the order and leases still count.
+async fn holds_all(cluster: &Cluster, port: &Port) {
+    let held = contents_of("format-5");
+    for replica in &cluster.replicas {
+        let mut client = QueuesClient::new(replica.channel().await);
+        let mut found = queues(&mut client).await;
+        let all = client
+            .list_subscriptions(ListSubscriptionsRequest::default())
+            .await
+            .unwrap()
+            .into_inner()
+            .subscriptions;
+        for queue in found.as_array_mut().unwrap() {
+            let its = all.iter().filter(|it| queue["name"] == it.queue);
+            queue["subscriptions"] = its.map(|it| as_json("Subscription", it)).collect();
+        }
+        assert_has(&found, &held["queues"], "queues");
+    }
+
+    let mut client = QueuesClient::new(cluster.replicas[2].channel().await);
+    let again = PublishRequest {
+        topic: "early.named".into(),
+        items: vec![NewItem { body: "once".into(), ..Default::default() }],
+        request: Some(RequestName { client: "fixture-d".into(), number: 1 }),
+    };
+    assert!(client.publish(again).await.unwrap().into_inner().duplicate);
+    for queue in ["early", "late"] {
+        let items = vec![NewItem { key: "window".into(), ..Default::default() }];
+        let push = PushRequest { queue: queue.into(), items, ..Default::default() };
+        assert_eq!(client.push(push).await.unwrap().into_inner().ids, [0], "{queue}");
+    }
+    for (queue, order) in held["order"].as_object().unwrap() {
+        let all =
+            ReceiveRequest { queues: vec![queue.clone()], max_items: 100, ..Default::default() };
+        let items = client.receive(all).await.unwrap().into_inner().items;
+        assert_eq!(&Value::from_iter(items.iter().map(|item| item.id)), order, "{queue}");
+    }
+    assert_leases_count(&mut client, &held).await;
+    assert_has(&seen_by_sqs(port), &held["sqs"], "sqs");
+}
+
+/// The message of the SQS queue, with the queue's tags and settings.
+fn seen_by_sqs(port: &Port) -> Value {
+    let call = |action, mut request: Value| {
+        request["QueueUrl"] = "http://localhost/000000000000/orders.fifo".into();
+        sqs::call(port, action, request).ok()
+    };
+    let mut seen =
+        call("ReceiveMessage", json!({ "MessageAttributeNames": ["All"] }))["Messages"][0].take();
+    seen["tags"] = call("ListQueueTags", json!({}))["Tags"].take();
+    seen["settings"] =
+        call("GetQueueAttributes", json!({ "AttributeNames": ["All"] }))["Attributes"].take();
+    seen
+}
+
+#[tokio::test]
+async fn directories_open_whole() {
+    let mut cluster = Cluster::start_some(3, &[]);
+    for replica in &cluster.replicas {
+        copy_folder(&released(&format!("format-5/r{}", replica.id)), &replica.data);
+        keep_young(&replica.data.join("journal/events-0000000001"));
+    }
+    // The second start reads what this release has written, too.
+    start(&mut cluster, &SETTINGS).await;
+    until_the_format_has_changed(&cluster);
+    cluster.kill_all().await;
+    let port = start(&mut cluster, &SETTINGS).await;
+    for replica in &cluster.replicas {
+        let story = ListEventsRequest {
+            queue: "early".into(),
+            key: "window".into(),
+            oldest_first: true,
+            ..Default::default()
+        };
+        let mut monitor = MonitorClient::new(replica.channel().await);
+        let events = monitor.list_events(story).await.unwrap().into_inner().events;
+        assert_eq!(
+            Value::from_iter(events.into_iter().map(|it| it.kind)),
+            contents_of("format-5")["story"]
+        );
+    }
+    holds_all(&cluster, &port).await;
+}
+
+#[tokio::test]
+async fn the_backup_is_restored_whole() {
+    let mut cluster = Cluster::start_some(3, &[]);
+    restore("format-5", &cluster);
+    let port = start(&mut cluster, &RESTORED).await;
+    holds_all(&cluster, &port).await;
+}
