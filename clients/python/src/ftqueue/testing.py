@@ -1,4 +1,4 @@
-"""A real cluster for tests. The pytest fixture `ftqueue_cluster` gives each test one."""
+"""Clusters for tests: a real one and a fake. The pytest fixtures are `ftqueue_cluster` and `ftqueue_fake`."""
 
 import asyncio
 import contextlib
@@ -14,13 +14,15 @@ import time
 from pathlib import Path
 from typing import Self, Unpack
 
+from ._fake.cluster import FakeCluster, RunOptions
+from ._fake.sent import Sent
 from ._plain.settings import ClientOptions
 from ._tasks.app import App, redirect_apps
 from ._tasks.worker import WorkOptions
 from .client import AsyncClient, Client
 from .errors import Unavailable
 
-__all__ = ["Cluster", "redirect_apps"]
+__all__ = ["Cluster", "FakeCluster", "RunOptions", "Sent", "redirect_apps"]
 
 _START_TIMEOUT = 60
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 if TYPE_CHECKING:
-    from ftqueue.testing import Cluster
+    from ftqueue.testing import Cluster, FakeCluster
 
 _CREDENTIALS = ("TLS_CA", "TLS_NAME", "CLIENT_CERT", "CLIENT_KEY", "TOKEN", "TOKEN_FILE")
 
@@ -31,3 +31,12 @@ def ftqueue_cluster(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
         for name, value in cluster.environment.items():
             monkeypatch.setenv(name, value)
         yield cluster
+
+
+@pytest.fixture
+def ftqueue_fake() -> Iterator["FakeCluster"]:
+    """Queues in memory, without a server. During the test, every `ftqueue.App` sends to them."""
+    from ftqueue.testing import FakeCluster
+
+    with FakeCluster() as fake:
+        yield fake

@@ -1,11 +1,21 @@
 """What INSTALLED_APPS loads."""
 
+import contextlib
+
 from django.apps import AppConfig
 
-from .. import add_hook
+from .. import Job, add_hook
+from ._commit import fakes
 from ._connections import Connections
 
-_CONNECTIONS = Connections()
+
+class _OfWorkers(Connections):
+    def around_job(self, job: Job) -> contextlib.AbstractContextManager[None]:  # type: ignore[override]
+        # The job of a fake cluster has the test's connection. Closing that would end the test's transaction.
+        return contextlib.nullcontext() if fakes else super().around_job(job)
+
+
+_CONNECTIONS = _OfWorkers()
 
 
 class FTQueueConfig(AppConfig):

@@ -1,0 +1,153 @@
+"""What a test calls."""
+
+import asyncio
+import contextlib
+import dataclasses
+import sys
+from collections.abc import Collection
+from typing import Any, Self, TypedDict, Unpack
+
+from .._plain import convert
+from .._tasks import results
+from .._tasks.app import App, redirect_apps
+from .._tasks.events import matches
+from .._tasks.job import Job
+from .._tasks.local import Local
+from .._tasks.runner import task_of
+from .._tasks.settle import _MOST_AT_ONCE
+from ..values import Seconds
+from .caller import Caller
+from .replica import Replica
+from .sent import Sent, is_for, view
+from .store import Entry, unsupported
+from .wire import FakeClient
+
+
+class RunOptions(TypedDict, total=False):
+    """The options of `FakeCluster.run`."""
+
+    skip_delays: bool
+    """Whenever no job is ready, move the clock to the next one."""
+    raise_errors: bool
+    """Raise the first exception of a job, other than `Retry` and `Snooze`. True by default."""
+    retry_at_once: bool
+    """A job that fails or snoozes runs again without a delay, up to 100 times. True by default."""
+    queues: Collection[str]
+    """By default those of the app."""
+    limit: int
+    """Raise `RuntimeError` if jobs are left after this many attempts; 1,000 by default."""
+
+
+class FakeCluster:
+    """Queues in memory, for unit tests. Inside `with`, every `App` sends to them. Jobs run only when the test says so."""
+
+    def __init__(self) -> None:
+        self._replica = Replica()
+        self._store = self._replica.store
+        self._client = FakeClient(self._replica)
+        self._cleanup = contextlib.ExitStack()
+        self._caller = Caller()
+        if "ftqueue.django.apps" in sys.modules:
+            from ..django._testing import DjangoCaller
+
+            self._caller = DjangoCaller()
+
+    def __enter__(self) -> Self:
+        self._cleanup.enter_context(redirect_apps(self._client))
+        self._cleanup.enter_context(self._caller)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._cleanup.close()
+
+    def sent(self, task: Any = None) -> list[Sent]:
+        """The jobs of a task, ours or Django's, or of all. Done ones are listed; skipped and replaced ones are not."""
+        if not (task is None or hasattr(task, "using")):
+            raise TypeError(f"expected a task, not {task!r}")
+        self._caller.flush()
+        if getattr(task, "topics", None):
+            task._app.declare()
+        jobs = [each for each in self._store.entries if not each.item.queue.startswith(results.queue_of(""))]
+        return [view(each, self._store.state(each), task) for each in jobs if task is None or is_for(task, each)]
+
+    def published(self, pattern: str = "*") -> list[Sent]:
+        """The events of the topics that match, whether a task handles them or not."""
+        self._caller.flush()
+        return [view(each, "done") for each in self._replica.events if matches(pattern, each.item.topic)]
+
+    def advance(self, time: Seconds) -> None:
+        """Moves the clock of delays, retries, ttls and kept keys. It runs no job, and Python's clocks stay as they are."""
+        if not convert.seconds(time) >= 0:
+            raise ValueError(f"the clock can only move forward, not by {time!r}")
+        self._caller.flush()
+        self._store.now += convert.seconds(time)
+
+    def run(self, app: App | None = None, **options: Unpack[RunOptions]) -> None:
+        """Runs jobs, one at a time, until none is ready. In a Django project, `app` is by default the project's."""
+        self._caller.block_on(lambda: self.work(app, **options))
+
+    def run_one(self, app: App | None = None, task: Any = None, *, raise_errors: bool = True) -> Sent:
+        """Runs one attempt of the next ready job; or of this task's oldest waiting job, even if that is not due.
+
+        Returns the job as it is afterwards. Raises `LookupError` if there is none.
+        """
+        return self._caller.block_on(lambda: self.work_one(app, task, raise_errors=raise_errors))
+
+    async def work(self, app: App | None = None, **options: Unpack[RunOptions]) -> None:
+        """`run` for asyncio."""
+        if unknown := options.keys() - RunOptions.__annotations__.keys():
+            raise TypeError(f"the fake cluster has no option {min(unknown)!r}")
+        app = await self._caller.run(lambda: self._prepare(app))
+        queues, limit, attempts = options.get("queues") or app._queues(), options.get("limit", 1000), 0
+        while entry := self._next(queues, options.get("skip_delays", False)):
+            if (attempts := attempts + 1) > limit:
+                raise RuntimeError(f"jobs are left after {limit} attempts (the option limit): {view(entry, 'ready')}")
+            await self._attempt(app, entry, options.get("raise_errors", True), options.get("retry_at_once", True))
+
+    async def work_one(self, app: App | None = None, task: Any = None, *, raise_errors: bool = True) -> Sent:
+        """`run_one` for asyncio."""
+        app = await self._caller.run(lambda: self._prepare(app))
+        queues = [name for name in self._store.queues if not name.startswith(results.queue_of(""))]
+        of_task = (each for each in self._store.waiting(queues) if is_for(task, each))
+        if not (entry := next(of_task, None) if task else self._store.next_ready(app._queues())):
+            raise LookupError(f"no job of {task.name} waits" if task else "no job of this app is ready")
+        await self._attempt(app, entry, raise_errors, retry_at_once=False)
+        return view(entry, self._store.state(entry), task)
+
+    def _prepare(self, app: App | None) -> App:
+        app = self._caller.prepare(app)
+        if app.client is not self._client:
+            raise RuntimeError("the app does not send to this fake cluster: use it inside `with`, and no other cluster")
+        app.declare()
+        self._caller.flush()
+        return app
+
+    def _next(self, queues: Collection[str], skip_delays: bool) -> Entry | None:
+        store = self._store
+        while not (entry := store.next_ready(queues)) and skip_delays:
+            if not (later := [each.due for each in store.waiting(queues) if each.due > store.now]):
+                break
+            store.now = min(later)
+        return entry
+
+    async def _attempt(self, app: App, entry: Entry, raise_errors: bool, retry_at_once: bool) -> None:
+        self._store.lease(entry)
+        item = convert.item(self._replica.show(entry))
+        task = task_of(app.tasks, item)
+        job = Job(item, task=task.name if task else "")
+        errors: list[BaseException] = []
+        with contextlib.closing(Local(app.tasks, on_error=lambda _, error: errors.append(error))) as local:
+            local._threads = self._caller
+            back = await local.run(job, asyncio.get_running_loop().create_future())
+        await self._caller.run(self._caller.flush)
+        with self._replica.lock:
+            if back is None:
+                self._store.ack(entry)
+                self._client.commit((), job.follow_ups, publishes=job.events)
+            else:
+                is_at_once = retry_at_once and (back.snooze or not back.untried) and entry.deliveries < _MOST_AT_ONCE
+                self._store.release(entry, dataclasses.replace(back, delay=0) if is_at_once else back)
+        if errors and (raise_errors or isinstance(errors[0], KeyboardInterrupt)):
+            raise errors[0]
+        if entry.status == "dead" and self._store.queues[item.queue].policy.dead_queue in app._queues():
+            raise unsupported(f"move a job of {item.queue!r} to a dead-letter queue for this app to run")

@@ -1,0 +1,83 @@
+"""What a test sees of a job."""
+
+import dataclasses
+import inspect
+import json
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from .._plain import convert
+from .._tasks.events import matches
+from .._tasks.task import HEADER, Task
+from .store import Entry
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Sent:
+    """A job or an event, as it was when the test asked. `NewItem` explains the options.
+
+    Attributes:
+        task: The task's name; empty for an event.
+        arguments: By name, as the function gets them. They are plain JSON if the test has not said which task it means.
+        state: `ready`, `delayed`, `leased`, `dead` or `done`. An event of `published` is done, and has no queue or id.
+        delay: Seconds from the send to its due time; 0 if it has none.
+    """
+
+    task: str
+    arguments: Mapping[str, Any]
+    state: str
+    attempts: int
+    last_error: str
+    id: int
+    queue: str
+    topic: str
+    headers: Mapping[str, str]
+    group: str
+    key: str
+    replace: bool
+    priority: int
+    delay: float
+    due_time: datetime | None
+    ttl: float | None
+    body: bytes = dataclasses.field(repr=False)
+
+
+def is_for(task: Any, entry: Entry) -> bool:
+    """`task` is ours or Django's."""
+    item = entry.item
+    if not item.topic:
+        return item.headers.get(HEADER) == (task.name if isinstance(task, Task) else task.module_path)
+    return isinstance(task, Task) and item.queue == task.queue and any(matches(it, item.topic) for it in task.topics)
+
+
+def view(entry: Entry, state: str, task: Any = None) -> Sent:
+    item, new = entry.item, entry.new
+    same = ("attempts", "last_error", "id", "queue", "topic", "group", "key", "priority", "body")
+    return Sent(
+        task="" if item.topic else item.headers.get(HEADER, ""),
+        arguments=_arguments(entry, task),
+        state=state,
+        headers=dict(item.headers),
+        replace=new.replace,
+        delay=entry.delay,
+        due_time=new.due_time.ToDatetime(UTC) if new.HasField("due_time") else convert._time(item, "due_time"),
+        ttl=convert._length(new.ttl) or None,
+        **{name: getattr(item, name) for name in same},
+    )
+
+
+def _arguments(entry: Entry, task: Any) -> dict[str, Any]:
+    try:
+        plain = json.loads(entry.item.body)
+    except ValueError:
+        return {}
+    if not isinstance(plain, dict):
+        return {}
+    if isinstance(task, Task):
+        return task._codec.decode(task._taken(plain) if entry.item.topic else plain, dict(entry.item.headers))
+    if task is None:
+        return plain
+    context = [None] * task.takes_context
+    named = inspect.signature(task.func).bind_partial(*context, *plain["args"]).arguments
+    return {**dict(list(named.items())[len(context) :]), **plain["kwargs"]}

@@ -1,0 +1,57 @@
+"""A real client whose requests go to a fake replica, as bytes."""
+
+from collections.abc import Callable
+from typing import Any, NoReturn, Self, cast
+
+from .._plain.names import Names
+from .._plain.session import Session
+from .._plain.steps import Steps
+from ..client import Client
+from ..errors import Error
+from .replica import Replica
+from .store import unsupported
+
+
+class FakeClient(Client):
+    def __init__(self, replica: Replica) -> None:
+        self._session = Session(cast(Any, _Wire(replica)), timeout=60)
+
+    def __repr__(self) -> str:
+        return "<client of a fake cluster>"
+
+
+class _Wire:
+    """Takes the place of all that is below a `Session`: `Shared`, `Connections`, `Replicas` and `Link`."""
+
+    def __init__(self, replica: Replica) -> None:
+        self._replica = replica
+        self.names = Names()
+        self.replicas = self
+
+    @property
+    def settings(self) -> NoReturn:
+        """A worker needs them to renew its leases from another process."""
+        raise unsupported("serve a worker, except by its own run()")
+
+    def __len__(self) -> int:
+        return 1
+
+    def connections(self) -> Self:
+        return self
+
+    def link(self, deadline: float) -> Steps[Self]:
+        yield from ()
+        return self
+
+    def close(self) -> None:
+        pass
+
+    def call(self, path: str, request: bytes, timeout: float) -> bytes | Error:
+        try:
+            return self._replica.answer(path.rpartition("/")[2], request)
+        except Error as error:
+            return error
+
+    def start(self, path: str, request: bytes, timeout: float, ended: Callable[[Any], object]) -> Callable[[], None]:
+        ended(self.call(path, request, timeout))
+        return lambda: None
