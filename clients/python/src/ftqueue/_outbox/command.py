@@ -7,9 +7,13 @@ from argparse import ArgumentParser
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ..errors import Error
 from .relay import RelayOptions
+from .table import QueryFailed
 
 HELP = "Send the jobs of the outbox to the cluster."
+# A command shows these without a traceback.
+ERRORS = (Error, QueryFailed, ValueError)
 
 
 def add_flags(parser: ArgumentParser) -> None:

@@ -14,7 +14,7 @@ from .._plain.steps import run
 from ..client import Client
 from ..errors import Error, InvalidRequest
 from ..values import Seconds
-from .table import Row, Table
+from .table import QueryFailed, Row, Table
 
 log = logging.getLogger("ftqueue")
 # In seconds. Each refusal takes the place of an answer that the replicas remember, so they must not come too often.
@@ -57,18 +57,18 @@ class Relay:
         self._stop = options.get("stop") or threading.Event()
         self._paces: dict[str, _Pace] = {}
 
-    def run(self, database_errors: tuple[type[Exception], ...]) -> None:
+    def run(self) -> None:
         warned = -math.inf
         while not self._stop.is_set():
             try:
                 if self._round():
                     continue
-            except database_errors as error:
+            except QueryFailed as error:
                 if self._until_empty:
                     raise
                 if time.monotonic() > warned + _WARN_EVERY:
                     warned = time.monotonic()
-                    log.warning("a query of the outbox failed; trying again: %s", error)
+                    log.warning("%s; trying again", error)
             if self._until_empty:
                 if errors := [pace.error for pace in self._paces.values() if pace.error]:
                     raise errors[0]

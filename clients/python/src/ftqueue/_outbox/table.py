@@ -12,9 +12,13 @@ from typing import Any, NamedTuple
 
 from .._plain import convert
 
-# Runs a statement with `:name` parameters in a transaction, and returns its rows. Before the commit, it calls the third
-# argument with the number of changed rows.
-Execute = Callable[[str, Mapping[str, Any], Callable[[int], None]], Sequence[Sequence[Any]]]
+# Runs statements with `:name` parameters in one transaction, and returns the rows of the last. Before the commit, it
+# calls the third argument with the number of rows that this one has changed.
+Execute = Callable[[list[str], Mapping[str, Any], Callable[[int], None]], Sequence[Sequence[Any]]]
+# PostgreSQL's statistics usually say that the table is empty. It would then read and sort a backlog for each batch.
+_USE_INDEXES = "SELECT " + ", ".join(
+    f"set_config('{it}', 'off', TRUE)" for it in ("enable_seqscan", "enable_sort", "jit")
+)
 # What the cluster adds to the size of a job, at most: its topic, its push time and some lengths.
 _OVERHEAD = 200
 
@@ -26,6 +30,10 @@ class Row(NamedTuple):
     batch: str
     request_id: str | None
     refusals: int
+
+
+class QueryFailed(Exception):
+    """Its cause is the error of the database."""
 
 
 class _Taken(Exception):
@@ -40,6 +48,7 @@ class Table:
         if database not in ("postgresql", "sqlite"):
             raise ValueError(f"the outbox needs PostgreSQL or SQLite, not {database}")
         self._name = name
+        self._before = [_USE_INDEXES] if database == "postgresql" else []
         self._execute = execute
 
     def targets(self) -> Iterator[str]:
@@ -51,12 +60,12 @@ class Table:
 
     def next_batch(self, target: str, limit: int) -> list[Row]:
         """An unfinished batch, or else a new one of up to `limit` rows. Empty if no row can be sent."""
-        query = "SELECT id, target, item, batch, request_id, refusals FROM {} WHERE batch = :batch ORDER BY id"
+        query = "SELECT id, target, item, batch, request_id, refusals FROM {} WHERE batch = :batch"
         while first := self._first_rows(target, limit):
             with contextlib.suppress(_Taken):
                 batch = next((batch for batch, *_ in first if batch), None) or self._new_batch(_one_request(first))
                 if rows := self._run(query, batch=batch):
-                    return [Row(*row) for row in rows]
+                    return sorted(Row(*row) for row in rows)
         return []
 
     def delete(self, batch: str) -> None:
@@ -75,14 +84,17 @@ class Table:
         self._run(change + _among([row.id for row in rows]), batch=rows[0].batch, error=error)
 
     def _first_rows(self, target: str, limit: int) -> Sequence[Sequence[Any]]:
-        query = "SELECT batch, id, LENGTH(item), request_id FROM {0} r WHERE dead = FALSE AND target = :target"
+        # Ranges stand for `=` here. With that, the planner can go by id, through the backlog of another queue.
+        query = """SELECT batch, id, LENGTH(item), request_id FROM {0} r
+            WHERE dead = FALSE AND target BETWEEN :target AND :target"""
         if target.startswith("topic:"):
             # One queue can get the events of several topics, so their groups keep their order across topics.
             query += """ AND (event_group IS NULL OR (
                 SELECT e.id FROM {0} e
-                WHERE e.event_group = r.event_group AND e.id < r.id AND e.target <> r.target AND e.dead IS NOT TRUE
-                ORDER BY e.id LIMIT 1) IS NULL)"""
-        return self._run(f"{query} ORDER BY id LIMIT {limit:d}", target=target)
+                WHERE e.event_group >= r.event_group AND (e.event_group, e.id) < (r.event_group, r.id)
+                    AND e.target <> r.target AND e.dead IS NOT TRUE
+                ORDER BY e.event_group, e.id LIMIT 1) IS NULL)"""
+        return self._run(f"{query} ORDER BY target, id LIMIT {limit:d}", target=target)
 
     def _new_batch(self, ids: list[int]) -> str:
         def all_or_none(changed: int) -> None:
@@ -99,7 +111,13 @@ class Table:
     def _run(
         self, statement: str, check: Callable[[int], None] = lambda _: None, **values: Any
     ) -> Sequence[Sequence[Any]]:
-        return self._execute(statement.format(self._name), values, check)
+        try:
+            return self._execute([*self._before, statement.format(self._name)], values, check)
+        except _Taken:
+            raise
+        except Exception as error:
+            # Drivers have no common class: SQLAlchemy passes on what asyncpg raises while it connects.
+            raise QueryFailed(f"a query of the outbox failed: {type(error).__name__}: {error}") from error
 
 
 def _one_request(first: Sequence[Sequence[Any]]) -> list[int]:

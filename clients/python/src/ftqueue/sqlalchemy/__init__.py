@@ -103,7 +103,7 @@ class Outbox:
 
     def _relay(self, dialect: sa.Dialect, execute: Execute, options: RelayOptions) -> None:
         table = Table(dialect.identifier_preparer.format_table(self.table), execute, dialect.name)
-        Relay(self._app.client, table, options).run(_table.ERRORS)
+        Relay(self._app.client, table, options).run()
 
     def _insert(self, session: _Session, sending: AbstractContextManager[rows.Rows]) -> None:
         with sending as new:

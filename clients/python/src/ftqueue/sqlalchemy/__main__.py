@@ -9,10 +9,8 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from .. import Error
 from .._outbox import command
 from . import Outbox, RelayOptions
-from ._table import ERRORS
 
 
 def main() -> None:
@@ -34,7 +32,7 @@ def main() -> None:
                 outbox.relay(engine, **options)
             else:
                 asyncio.run(_relay_async(outbox, engine, options))
-    except (Error, ValueError, *ERRORS) as error:
+    except command.ERRORS as error:
         sys.exit(f"error: {error}")
 
 

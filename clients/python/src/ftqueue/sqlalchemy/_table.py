@@ -9,9 +9,6 @@ import sqlalchemy as sa
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
-# asyncpg raises a plain OSError while the database is down.
-ERRORS = (sa.exc.SQLAlchemyError, OSError)
-
 
 def define(name: str, metadata: sa.MetaData) -> sa.Table:
     """The same as the model in `ftqueue.django.outbox`."""
@@ -37,15 +34,16 @@ def define(name: str, metadata: sa.MetaData) -> sa.Table:
 
 
 def execute(
-    bind: sa.Engine | sa.Connection, statement: str, values: Mapping[str, Any], check: Callable[[int], None]
+    bind: sa.Engine | sa.Connection, statements: list[str], values: Mapping[str, Any], check: Callable[[int], None]
 ) -> Sequence[Sequence[Any]]:
     if isinstance(bind, sa.Engine):
         # The engine may have AUTOCOMMIT, but a batch needs a rollback.
         level = "SERIALIZABLE" if bind.dialect.name == "sqlite" else "READ COMMITTED"
         with bind.connect() as connection:
-            return execute(connection.execution_options(isolation_level=level), statement, values, check)
+            return execute(connection.execution_options(isolation_level=level), statements, values, check)
     with bind.begin_nested() if bind.in_transaction() else bind.begin():
-        result = bind.execute(sa.text(statement), values)
+        for statement in statements:
+            result = bind.execute(sa.text(statement), values)
         check(result.rowcount)
         return result.all() if result.returns_rows else []
 

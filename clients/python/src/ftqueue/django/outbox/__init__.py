@@ -17,6 +17,7 @@ from ... import ItemOptions, NewItem, Task
 from ..._outbox import rows
 from ..._outbox.relay import Relay, RelayOptions
 from ..._outbox.table import Table
+from .._commit import after_commit, fakes
 from .._project import get_app
 
 __all__ = ["Outbox", "RelayOptions", "publish", "relay", "send", "send_many"]
@@ -59,7 +60,7 @@ class Outbox:
         """Sends committed rows to the cluster until it is stopped."""
         connection = self._connection()
         table = Table(connection.ops.quote_name(_model()._meta.db_table), self._execute, connection.vendor)
-        Relay(get_app().client, table, options).run((db.Error,))
+        Relay(get_app().client, table, options).run()
 
     def _push(self, task: Task[Any], items: list[NewItem]) -> None:
         self._insert(rows.of_jobs(get_app(), task, items))
@@ -72,17 +73,20 @@ class Outbox:
             raise transaction.TransactionManagementError(message)
         with sending as new:
             model.objects.using(alias).bulk_create([model(**row) for row in new], batch_size=1000)
+        if fakes:
+            after_commit(lambda: self.relay(until_empty=True))
 
     def _connection(self) -> Any:
         return db.connections[self._database or db.router.db_for_write(_model())]
 
     def _execute(
-        self, statement: str, values: Mapping[str, Any], check: Callable[[int], None]
+        self, statements: list[str], values: Mapping[str, Any], check: Callable[[int], None]
     ) -> Sequence[Sequence[Any]]:
         connection = self._connection()
         try:
             with transaction.atomic(connection.alias), connection.cursor() as cursor:
-                cursor.execute(re.sub(r":(\w+)", r"%(\1)s", statement), values)
+                for statement in statements:
+                    cursor.execute(re.sub(r":(\w+)", r"%(\1)s", statement), values)
                 check(cursor.rowcount)
                 return list(cursor.fetchall()) if cursor.description else []
         except db.Error:

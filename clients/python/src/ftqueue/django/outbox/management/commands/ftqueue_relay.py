@@ -6,7 +6,6 @@ from typing import Any
 from django import db
 from django.core.management import BaseCommand, CommandError
 
-from ..... import Error
 from ....._outbox import command
 from ... import Outbox
 
@@ -22,5 +21,5 @@ class Command(BaseCommand):
         try:
             with command.until_signal(flags) as options:
                 Outbox(flags["database"]).relay(**options)
-        except (Error, ValueError, db.Error) as error:
+        except command.ERRORS as error:
             raise CommandError(str(error)) from error
