@@ -8,6 +8,7 @@ from django.core.management import call_command
 from django.db import connections
 from ftqueue.testing import Cluster
 from postgres import Postgres
+from shop import alchemy
 
 os.environ["DJANGO_SETTINGS_MODULE"] = "shop.settings"
 # Nothing may report to a real service.
@@ -42,6 +43,15 @@ def postgres(_server: Postgres) -> Iterator[Postgres]:
     call_command("flush", interactive=False)
     yield _server
     connections.close_all()
+
+
+@pytest.fixture
+def alchemy_table(postgres: Postgres) -> Iterator[None]:
+    alchemy.outbox.table.create(alchemy.engine)
+    yield
+    alchemy.outbox.table.drop(alchemy.engine)
+    alchemy.engine.dispose()
+    alchemy.autocommit_engine.dispose()
 
 
 @pytest.fixture

@@ -55,13 +55,13 @@ if [[ " $* " =~ \ test_(opentelemetry|sentry)\.py ]]; then
     make_venv current "$python" requirements.txt
     run_tests current "$@" || code=$?
 elif [[ ${1:-} == test_*.py* ]]; then
-    make_venv small "$python" requirements.txt django psycopg pytest
+    make_venv small "$python" requirements.txt django psycopg pytest sqlalchemy
     run_tests small "$@" || code=$?
 else
     make_venv current "$python" requirements.txt
     make_venv older python3 requirements-older.txt
     # Side by side, because the tests mostly wait.
-    run_tests older test_commit.py test_database.py test_sentry.py &
+    run_tests older test_commit.py test_database.py test_outbox.py test_sentry.py &
     older=$!
     run_tests current --numprocesses 3 --dist loadfile --no-loadscope-reorder "$@" || code=$?
     wait "$older" || code=$?

@@ -1,8 +1,7 @@
-"""Sending on commit, and the outbox of docs/django.md."""
+"""Sending on commit."""
 
 import contextlib
 import json
-import re
 import uuid
 from unittest import mock
 
@@ -10,12 +9,9 @@ import pytest
 from django.db import transaction
 from django.test import TestCase
 from ftqueue.django import send_on_commit
-from ftqueue.testing import redirect_apps
-from shop.models import Order, Outbox, Step
-from shop.outbox import empty_outbox, send_through_outbox
-from shop.queue import app
-from shop.tasks import charge, ship
-from support import HERE, TIMEOUT, manage, waiting, work
+from shop.models import Order
+from shop.tasks import ship
+from support import waiting
 
 ID = uuid.UUID(int=1)
 
@@ -64,46 +60,3 @@ def test_a_test_of_the_project_can_run_the_callbacks(postgres, client):
     with rolled_back(), TestCase.captureOnCommitCallbacks(execute=True):
         send_on_commit(ship, ID)
     assert len(waiting(client)) == 1
-
-
-def test_the_page_shows_the_outbox_of_the_shop():
-    recipe = (HERE.parents[2] / "docs/django.md").read_text().partition("## An outbox")[2].partition("\n## ")[0]
-    blocks = re.findall(r"^```python\n# (\S+)\n(.*?)^```$", recipe, re.MULTILINE | re.DOTALL)
-    assert len(blocks) == 2
-    for file, block in blocks:
-        assert block in (HERE / file).read_text()
-
-
-def test_the_outbox_loses_and_doubles_nothing(postgres, ftqueue_cluster, client):
-    def buy():
-        with transaction.atomic():
-            send_through_outbox(charge, order=Order.objects.create().id)
-
-    app.declare()
-    buy()
-    assert not Outbox.objects.exists()
-    with rolled_back():
-        buy()
-
-    # The process dies between the commit and the push, and another one between the push and the delete.
-    for where in ("ftqueue.Client.push", "shop.models.Outbox.delete"):
-        program = f"""if True:
-            import os, unittest.mock, django.db.transaction, shop.models, shop.outbox, shop.tasks
-            with unittest.mock.patch({where!r}, lambda *_: os._exit(9)), django.db.transaction.atomic():
-                shop.outbox.send_through_outbox(shop.tasks.charge, order=shop.models.Order.objects.create().id)
-        """
-        with manage("shell", "--command", program) as process:
-            assert process.wait(TIMEOUT) == 9
-    ftqueue_cluster.kill(0)
-    with redirect_apps(ftqueue_cluster.client(timeout=0.2)):
-        buy()
-    ftqueue_cluster.start(0)
-    ftqueue_cluster.wait()
-
-    work("--queues", "billing")
-    assert (Order.objects.count(), Outbox.objects.count(), Step.objects.count()) == (4, 3, 2)
-    assert [schedule.name for schedule in client.list_schedules("outbox")] == ["empty_outbox"]
-    empty_outbox.send()
-    work()
-    assert not Outbox.objects.exists()
-    assert sorted(Step.objects.values_list("order", flat=True)) == sorted(Order.objects.values_list("id", flat=True))

@@ -3,7 +3,8 @@
 import contextlib
 
 from django.db import connection
-from shop.models import Order, Outbox, Step
+from ftqueue.django.outbox.models import Row
+from shop.models import Order, Step
 from support import TIMEOUT, manage, stop, until, waiting
 
 STEPS = {1: ["charge", "confirm", "ship"], 2: ["charge", "confirm", "reward", "ship"]}
@@ -20,6 +21,7 @@ def test_each_order_gets_each_step_once_and_nothing_is_left(postgres, client):
     def buy(release):
         with manage("shell", "--no-imports", "--command", BUY, SHOP_RELEASE=str(release)) as web:
             assert web.wait(TIMEOUT) == 0
+        until(lambda: not Row.objects.exists())
         orders.update({order.id: release for order in Order.objects.exclude(id__in=orders)})
 
     def items():
@@ -30,6 +32,7 @@ def test_each_order_gets_each_step_once_and_nothing_is_left(postgres, client):
         return schedules, client.get_queue("billing").max_attempts
 
     with contextlib.ExitStack() as processes:
+        processes.enter_context(manage("ftqueue_relay"))
         old = start(1)
         buy(1)
         until(lambda: not items())
@@ -64,6 +67,6 @@ def test_each_order_gets_each_step_once_and_nothing_is_left(postgres, client):
         until(lambda: not items())
         stop(old)
 
-    assert len(orders) == 12 and not Outbox.objects.exists()
+    assert len(orders) == 12
     done = {id: sorted(Step.objects.filter(order=id).values_list("name", flat=True)) for id in orders}
     assert done == {id: STEPS[release] for id, release in orders.items()}

@@ -12,10 +12,3 @@ class Step(models.Model):
 
     name = models.TextField()
     order = models.ForeignKey(Order, models.CASCADE)
-
-
-class Outbox(models.Model):
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4)
-    queue = models.TextField()
-    headers = models.JSONField()
-    body = models.BinaryField()

@@ -4,7 +4,7 @@ SECRET_KEY = "only for tests"
 ALLOWED_HOSTS = ["testserver", "127.0.0.1"]
 ROOT_URLCONF = "shop.urls"
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
-INSTALLED_APPS = ["ftqueue.django", "shop"]
+INSTALLED_APPS = ["ftqueue.django", "ftqueue.django.outbox", "shop"]
 FTQUEUE_APP = "shop.queue.app"
 TASKS = {
     "default": {"BACKEND": "ftqueue.django.backend.Backend", "QUEUES": ["default", "mail"]},

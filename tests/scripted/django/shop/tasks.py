@@ -5,7 +5,6 @@ from uuid import UUID
 import django
 import ftqueue
 
-from . import outbox  # noqa: F401 - it has a task
 from .models import Step
 from .queue import app
 

@@ -1,17 +1,16 @@
 from django.db import transaction
 from django.http import HttpRequest, HttpResponse
 from django.urls import path
-from ftqueue.django import send_on_commit
+from ftqueue.django import outbox, send_on_commit
 
 from . import tasks
 from .models import Order
-from .outbox import send_through_outbox
 
 
 @transaction.atomic
 def buy(request: HttpRequest) -> HttpResponse:
     order = Order.objects.create()
-    send_through_outbox(tasks.charge, order=order.id)
+    outbox.send(tasks.charge, order=order.id)
     send_on_commit(tasks.ship, order.id)
     if tasks.RELEASE == 1:
         tasks.confirm.enqueue(str(order.id))

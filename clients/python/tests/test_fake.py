@@ -1,0 +1,191 @@
+"""The fake cluster, and the examples of its page and of the outbox's."""
+
+import asyncio
+import contextlib
+import re
+import sqlite3
+import threading
+import time
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+
+import pytest
+from support import ROOT, counts, python
+
+import ftqueue
+from ftqueue.testing import FakeCluster
+
+
+def scenario(cluster):
+    """Returns all that senders, jobs and hooks have seen."""
+    app, seen = ftqueue.App(), {"sends": [], "default": [], "steps": [], "ledger": []}
+    app.queue("default", max_attempts=3, keep_keys=600)
+    app.queue("steps", key_window=600)
+
+    class Watch(ftqueue.Hook):
+        @contextlib.contextmanager
+        def around_send(self, send):
+            send.headers["from"] = "job" if send.follow_up else "test"
+            yield
+
+        @contextlib.contextmanager
+        def around_job(self, job):
+            names = ("id", "attempts", "body", "headers", "last_error", "group", "key", "priority", "topic", "state")
+            seen[job.item.queue].append([getattr(job.item, name) for name in names])
+            yield
+
+    @app.task(keep_result=60, key="{how}")
+    def charge(job, how, amount: Decimal = Decimal(1)) -> Decimal:
+        job.publish("charged", {"amount": amount, "more": 1})
+        if error := {"reject": ftqueue.Reject("no"), "fail": OSError("down")}.get(how):
+            raise error
+        return amount * 2
+
+    @app.task(queue="steps", group="g")
+    async def step(job, number):
+        if number == 1 and job.attempts == 1:
+            raise ftqueue.Retry("later", delay=600)
+        if number == 2:
+            job.then(step, 3)
+        if number == 4:
+            raise ftqueue.Snooze(600, "tomorrow")
+
+    @app.task(queue="ledger", topics="charged")
+    def book(job, amount: Decimal):
+        seen["ledger"].append(amount)
+
+    def note(call, *arguments, **options):
+        try:
+            seen["sends"].append(call(*arguments, **options))
+        except (ftqueue.Error, ftqueue.JobFailed, ftqueue.NoResult, TimeoutError) as error:
+            seen["sends"].append((type(error), getattr(error, "reason", str(error))))
+
+    app.add_hook(Watch())
+    app.declare()
+    note(charge.send_many, [{"how": how} for how in ("fail", "fine", "reject", "fine")])
+    note(charge.using(priority=10).send, "wrong")
+    note(charge.using(delay=600).send, "late")
+    for amount in ("1.10", "1.10", "2.20"):
+        note(charge.using(replace=True, priority=1).send, "urgent", Decimal(amount))
+        note(charge.using(request_id="once").send, "once", Decimal(amount))
+    note(app.publish, "charged", {"amount": Decimal(7)})
+    note(step.using(key="k").send, 1)
+    note(step.send, 2)
+    cluster.run(app, raise_errors=False, **({} if isinstance(cluster, FakeCluster) else {"concurrency": 1}))
+    for how in ("fine", "urgent", "fail", "reject", "late", "never"):
+        note(charge.result, key=how, timeout=0)
+        note(charge.send, how)
+    note(step.using(key="k").send, 1)
+    step.send_many([{"number": 4}, {"number": 5}])
+    cluster.run(app, queues=["steps"])
+    note(lambda: app.client.get_item("steps", id=4).attempts)
+    return seen | {"counts": [counts(app.client, queue) for queue in ("default", "steps", "ledger")]}
+
+
+@pytest.mark.ftqueue(replicas=1)
+def test_a_scenario_goes_the_same_way_on_the_fake_and_on_a_real_cluster(cluster):
+    with FakeCluster() as fake:
+        on_fake = scenario(fake)
+    assert on_fake["counts"] == [(3, 0, 1, 2), (1, 0, 1, 0), (0, 0, 0, 0)]
+    assert on_fake == scenario(cluster)
+
+
+@pytest.fixture
+def fake(ftqueue_fake):
+    return ftqueue_fake
+
+
+@pytest.fixture
+def app(fake):
+    return ftqueue.App()
+
+
+def test_skipped_delays_keep_the_order_of_time(fake, app):
+    ran = []
+
+    @app.task
+    def note(job, name):
+        ran.append(name)
+        if name == "failing":
+            raise ftqueue.Retry
+
+    due = datetime.now(UTC) + timedelta(days=1)
+    note.using(due_time=due).send("tomorrow")
+    note.using(delay=2).send("soon")
+    note.using(ttl=5).send("failing")
+    fake.run(app, skip_delays=True, retry_at_once=False)
+    assert ran == ["failing", "failing", "soon", "failing", "tomorrow"]
+    tomorrow, _, failing = fake.sent()
+    assert tomorrow.due_time == due and (failing.state, failing.last_error[:7]) == ("dead", "expired")
+
+
+def test_a_plain_job_runs_on_the_thread_of_the_test_and_outside_an_event_loop(fake, app):
+    with contextlib.closing(sqlite3.connect(":memory:")) as db:
+
+        @app.task(keep_result=60)
+        def query(job):
+            return asyncio.run(asyncio.sleep(0, db.execute("SELECT 7").fetchone()[0]))
+
+        query.send()
+        assert query.result(fake.run_one(app, query).id) == 7
+    with pytest.raises(LookupError):
+        fake.run_one(app, query)
+
+
+def test_an_async_test_runs_async_jobs_on_its_loop(fake, app):
+    plain = app.task(lambda job: threading.get_ident(), name="plain", keep_result=60)
+
+    @app.task(keep_result=60)
+    async def where(job):
+        return id(asyncio.get_running_loop()), await plain.send_async()
+
+    async def main():
+        waiter = asyncio.create_task(where.result_async(await where.send_async()))
+        with pytest.raises(RuntimeError, match="await work"):
+            fake.run(app)
+        await fake.work(app)
+        assert await waiter == [id(asyncio.get_running_loop()), 2]
+        assert await plain.result_async(2) != threading.get_ident()
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize(
+    ("function", "limit", "error"),
+    [
+        (lambda job: 1 / 0, None, ZeroDivisionError),
+        (lambda job: pytest.fail("no"), None, pytest.fail.Exception),
+        (lambda job: time.sleep(0.1), 0.05, ftqueue.JobStopped),
+        (lambda job: asyncio.Event().wait(), 0.5, ftqueue.JobStopped),
+    ],
+)
+def test_a_failed_job_fails_the_test(fake, app, function, limit, error):
+    app.task(function, time_limit=limit).send()
+    with pytest.raises(error):
+        fake.run(app)
+
+
+def test_what_it_cannot_do_raises(fake, app):
+    @app.task(keep_result=60)
+    def poll(job):
+        raise ftqueue.Snooze(60)
+
+    app.queue("default", max_items=1)
+    with pytest.raises(RuntimeError, match="before you wait"):
+        poll.result(poll.send())
+    with pytest.raises(RuntimeError, match="after 30 attempts.*poll"):
+        fake.run(app, skip_delays=True, limit=30)
+    for call in (app.run, poll.send, lambda: app.client.with_timeout(1).delete_queue("default")):
+        with pytest.raises(NotImplementedError, match="ftqueue_cluster"):
+            call()
+    with pytest.raises(RuntimeError, match="inside `with`"):
+        FakeCluster().run(app)
+
+
+@pytest.mark.parametrize("page", ["python-testing.md", "outbox.md"])
+def test_the_examples_pass(page, tmp_path):
+    """tests/scripted/django runs those of the sections on Django."""
+    text = re.sub(r"(?ms)^## Django$.*?(?=^## )", "", (ROOT / "docs" / page).read_text())
+    code = "\n".join(re.findall(r"(?ms)^```python\n(.*?)^```$", text))
+    (tmp_path / "test_page.py").write_text(code)
+    assert f"\n{code.count('def test_')} passed" in python("import pytest; pytest.main(['-q'])", cwd=tmp_path)
