@@ -51,6 +51,8 @@ pub(super) struct ItemRecord<'a> {
     content: ContentRecord<'a>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     body_lost: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    suspect: bool,
 }
 
 impl<'a> From<&'a Job> for ItemRecord<'a> {
@@ -80,6 +82,7 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
                 body: job.body.as_slice().into(),
             },
             body_lost: job.is_body_lost(),
+            suspect: job.is_suspect(),
         }
     }
 }

@@ -155,7 +155,7 @@ pub(crate) struct ReleaseArguments {
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     error: String,
 
-    /// How long to wait before the next attempt, up to 12h
+    /// How long to wait before the next attempt, up to 365d
     #[arg(long, value_name = "TIME", value_parser = duration)]
     delay: Option<Duration>,
 
@@ -167,6 +167,10 @@ pub(crate) struct ReleaseArguments {
     #[arg(long, conflicts_with_all = ["dead", "error"])]
     untried: bool,
 
+    /// Run the jobs again after this time, up to 365d, at no cost of an attempt. --error can say why
+    #[arg(long, value_name = "TIME", value_parser = duration, conflicts_with_all = ["dead", "delay", "untried"])]
+    snooze: Option<Duration>,
+
     #[command(flatten)]
     connection: ConnectionArguments,
     #[command(flatten)]
@@ -175,9 +179,14 @@ pub(crate) struct ReleaseArguments {
 
 /// Runs `release`.
 pub(super) async fn release(arguments: ReleaseArguments) -> io::Result<Exit> {
-    let ReleaseArguments { leases, error, delay, dead, untried, connection, output } = arguments;
+    let ReleaseArguments { leases, error, delay, dead, untried, snooze, connection, output } =
+        arguments;
     let caller = Caller::new(&connection, output);
-    let mut release = if untried { Release::untried() } else { Release::failed(error) };
+    let mut release = match snooze {
+        Some(delay) => Release::snooze(delay).because(error),
+        None if untried => Release::untried(),
+        None => Release::failed(error),
+    };
     if let Some(delay) = delay {
         release = release.delay(delay);
     }

@@ -114,6 +114,8 @@ pub struct Job {
     topic: Option<String>,
     first_time: Option<SystemTime>,
     move_time: Option<SystemTime>,
+    is_suspect: bool,
+    max_attempts: Option<u32>,
     /// Boxed, because few jobs have one.
     source: Option<Box<JobSource>>,
 }
@@ -190,6 +192,27 @@ impl Job {
     pub fn source(&self) -> Option<&JobSource> {
         self.source.as_deref()
     }
+
+    /// Whether its last two attempts both ended with their leases. It may be what crashes its workers, so a
+    /// [`Worker`](crate::Worker) runs it alone.
+    pub fn is_suspect(&self) -> bool {
+        self.is_suspect
+    }
+
+    /// Its queue's limit of attempts; 0 for no limit. Only a received job has it, and only from a replica of 0.5.0 or later.
+    pub fn max_attempts(&self) -> Option<u32> {
+        self.max_attempts
+    }
+
+    /// Whether its queue is known to allow more than one attempt.
+    pub(crate) fn can_run_twice(&self) -> bool {
+        self.max_attempts.is_some_and(|most| most != 1)
+    }
+
+    /// Takes the body out, without a copy.
+    pub(crate) fn take_body(&mut self) -> Vec<u8> {
+        take(&mut self.item.body)
+    }
 }
 
 impl From<proto::Item> for Job {
@@ -207,6 +230,8 @@ impl From<proto::Item> for Job {
             topic: given(take(&mut item.topic)),
             first_time: time(item.first_time),
             move_time: time(item.move_time),
+            is_suspect: item.suspect,
+            max_attempts: item.max_attempts,
             source: item.source.take().map(source).map(Box::new),
             item: item.into(),
         }

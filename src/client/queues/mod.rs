@@ -1,5 +1,6 @@
 //! Work queues: the calls of `ftqueue.v1.Queues`, with the same tries, names and timeouts as the others.
 
+mod causes;
 mod commit;
 mod find;
 mod fixed;
@@ -9,6 +10,7 @@ mod messages;
 mod moves;
 mod older;
 mod receive;
+mod release;
 mod retry;
 mod schedules;
 mod settings;
@@ -22,13 +24,12 @@ pub use self::find::{Change, Filter, Selection};
 pub use self::jobs::{Job, JobSource, NewJob, ReceiveOptions, Received};
 pub use self::keys::KeyInfo;
 pub use self::moves::Moved;
+pub use self::release::Release;
 pub use self::schedules::{NewSchedule, Schedule};
 pub use self::settings::{Policy, QueueInfo, QueueUpdate, Rate};
 pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
-pub use self::types::{
-    Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Release, Remove,
-};
+pub use self::types::{Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Remove};
 use super::{Answered, CallError, Called, Client, Failure, Named};
 use crate::proto::get_item_request::By;
 use crate::proto::{
@@ -110,9 +111,10 @@ impl Client {
         leases: &[u64],
         release: Release,
     ) -> Result<Answered<Vec<u64>>, CallError> {
-        let Release { error, delay, untried, dead } = release;
+        let Release { error, delay, untried, dead, snooze, summary: _ } = release;
         let (leases, delay) = (leases.to_vec(), delay.map(duration));
-        let request = ReleaseRequest { leases, error, delay, untried, dead, ..Default::default() };
+        let request =
+            ReleaseRequest { leases, error, delay, untried, dead, snooze, ..Default::default() };
         self.call(request).await.typed(|answer| Some(answer.lost))
     }
 

@@ -219,51 +219,6 @@ impl Default for Receive {
     }
 }
 
-/// Why an item is given back, and what becomes of it.
-#[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub struct Release {
-    pub(super) error: String,
-    pub(super) delay: Option<Duration>,
-    pub(super) untried: bool,
-    pub(super) dead: bool,
-}
-
-impl Release {
-    /// The attempt failed, for this reason: the item's last error, of which 1,000 bytes are kept. By default there is another
-    /// attempt 1 s after the first, twice as long after each further one, and 10 min at most: see [`Policy`](crate::Policy).
-    pub fn failed(error: impl Into<String>) -> Self {
-        Self { error: error.into(), ..Self::default() }
-    }
-
-    /// The work was not begun: this counts as no attempt, and the item gets its old position in the queue.
-    pub fn untried() -> Self {
-        Self { untried: true, ..Self::default() }
-    }
-
-    /// The next attempt can begin after this time: up to 12 h, rounded up to seconds.
-    #[must_use]
-    pub fn delay(self, delay: Duration) -> Self {
-        Self { delay: Some(delay), ..self }
-    }
-
-    /// The failure is permanent: the item is dead at once, with no further attempt.
-    #[must_use]
-    pub fn dead(self) -> Self {
-        Self { dead: true, ..self }
-    }
-
-    pub(crate) fn is_untried(&self) -> bool {
-        self.untried
-    }
-}
-
-/// `?` in a worker's job gives the item back with the error's text.
-impl<E: std::error::Error> From<E> for Release {
-    fn from(error: E) -> Self {
-        Self::failed(error.to_string())
-    }
-}
-
 /// A part of a list.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Page<T> {

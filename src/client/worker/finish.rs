@@ -26,7 +26,7 @@ impl Worker {
         let asked = Asked::now();
         let mut receiving =
             pin!(self.receive(turn, self.options(1).acks([item.lease]).wait(Duration::ZERO)));
-        let ack = || self.settle(item, None);
+        let ack = || self.settle(item);
         let (received, ack_found_none) = match timeout(ACK_BY_RECEIVE_WITHIN, &mut receiving).await
         {
             Ok(Ok(received)) => (Ok(received), true),
@@ -56,7 +56,7 @@ impl Worker {
     /// How to give the item back, if the commit is refused for good or the worker stops while a queue is full.
     pub(super) async fn commit(
         &self,
-        item: &Item,
+        item: &Job,
         follow_ups: Commit,
         is_stopping: &AtomicBool,
     ) -> Result<(), Release> {
@@ -72,7 +72,8 @@ impl Worker {
             }
             if is_full(&error) {
                 if is_stopping.load(Ordering::Relaxed) {
-                    return Err(Release::untried());
+                    let why = "the worker was stopped while the follow-ups waited for room";
+                    return Err(Release::interrupted(item, why));
                 }
                 // Short waits are how a limit is meant to work.
                 if pause == PAUSE && !has_told {

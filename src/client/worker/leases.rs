@@ -61,6 +61,11 @@ impl Worker {
         if items.iter().all(|item| received.is_fresh(item)) {
             return Ok(received);
         }
+        self.renew_unstarted(items).await
+    }
+
+    /// As [`Self::confirm`], but always asks the cluster.
+    pub(super) async fn renew_unstarted(&self, items: &mut Vec<Job>) -> Result<Asked, CallError> {
         loop {
             let asked = Asked::now();
             match self.client.renew(&leases(items), None).await {
@@ -88,6 +93,19 @@ impl Worker {
             && let Err(error) = self.client.release(&leases(items), Release::untried()).await
         {
             self.tell(Trouble::Failed(&error));
+        }
+    }
+
+    /// The same, however long no replica can be reached.
+    pub(super) async fn give_back_surely(&self, items: &[Job]) {
+        while !items.is_empty()
+            && let Err(error) = self.client.release(&leases(items), Release::untried()).await
+        {
+            self.tell(Trouble::Failed(&error));
+            if !error.is_temporary() {
+                break;
+            }
+            sleep(PAUSE).await;
         }
     }
 
@@ -125,17 +143,12 @@ impl Worker {
         }
     }
 
-    /// Acks an item or gives it back, however long no replica can be reached: finished work should not be repeated. Gives
+    /// Acks an item, however long no replica can be reached: finished work should not be repeated. Gives
     /// whether the lease no longer counted, as far as that is certain.
-    pub(super) async fn settle(&self, item: &Item, release: Option<Release>) -> bool {
-        let leases = [item.lease];
+    pub(super) async fn settle(&self, item: &Item) -> bool {
         let mut maybe_done = false;
         loop {
-            let settled = match &release {
-                None => self.client.ack(&leases).await,
-                Some(release) => self.client.release(&leases, release.clone()).await,
-            };
-            match settled {
+            match self.client.ack(&[item.lease]).await {
                 Ok(lost) => return !lost.answer.is_empty() && !maybe_done,
                 Err(error) => {
                     self.tell(Trouble::Failed(&error));

@@ -1,10 +1,14 @@
 //! A worker: receives items, runs a job for each, and keeps their leases while it does.
 
+mod attempt;
 mod cancellations;
 mod finish;
 mod leases;
 mod name;
 mod pace;
+mod release;
+mod suspects;
+mod trouble;
 
 use std::fmt;
 use std::pin::pin;
@@ -12,18 +16,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::task::{JoinError, JoinSet};
-use tokio::time::sleep;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
+use self::attempt::{Attempts, Shared};
 use self::cancellations::Cancellations;
-use self::leases::{Asked, Unkept};
+use self::leases::Asked;
 use self::pace::{Pace, Turn};
+pub use self::trouble::Trouble;
 use super::{CallError, Client, Commit, Item, Job, Receive, ReceiveOptions, Received, Release};
 
 /// The most items of one receive.
 const MOST: usize = 100;
-/// The longest pause after jobs that failed, unless another is set.
-const MAX_BACKOFF: Duration = Duration::from_secs(10);
+/// How long a stop waits for a receive in flight. The jobs of an answer that nobody reads lose an attempt.
+const LAST_ANSWER: Duration = Duration::from_millis(500);
 /// How long to wait after a call that failed, until the next one.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -31,8 +38,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 ///
 /// Each item is done at least once: acked if its job ends well, given back if it fails or panics. While a job runs, its
 /// lease is renewed. If the lease is lost all the same, since the item was removed or no replica could be reached for long, the
-/// job is dropped. So is a job that is cancelled, within about 2 s. The worker outlives outages of the cluster. It starts no job whose lease has ended, and slows down on a queue whose
-/// jobs keep failing: see [`max_backoff`](Self::max_backoff).
+/// job is dropped. So is a job that is cancelled, within about 2 s. The worker outlives outages of the cluster.
+/// It starts no job whose lease has ended, and runs a [suspect](Job::is_suspect) alone.
 ///
 /// Renewals are tasks on the caller's runtime, so a job must not block its thread: use [`tokio::task::spawn_blocking`].
 ///
@@ -63,31 +70,10 @@ pub struct Worker {
     max_backoff: Duration,
     stop_unrenewed: bool,
     tell: Option<Tell>,
+    is_forced: watch::Sender<bool>,
 }
 
 type Tell = Arc<dyn Fn(Trouble<'_>) + Send + Sync>;
-
-/// A problem that a worker reports and then continues after.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub enum Trouble<'a> {
-    /// A call failed. It is made again.
-    Failed(&'a CallError),
-    /// The item's lease no longer counts: others do this work again, or it was removed.
-    Lost(&'a Item),
-    /// The item was cancelled, and its job was dropped.
-    Cancelled(&'a Item),
-    /// Two thirds of the item's lease have passed without a renewal, so another worker may get the item soon. The worker
-    /// keeps trying.
-    Unrenewed(&'a Item),
-    /// The same with [`Worker::stop_unrenewed`]: the job was dropped.
-    Abandoned(&'a Item),
-    /// The jobs of a queue keep failing. Until one succeeds, the worker pauses this long before each item of that queue.
-    Slowed(Duration),
-    /// A queue has had no capacity for the item's follow-ups for over a second. The worker keeps the lease, and keeps
-    /// trying.
-    Blocked(&'a Item, &'a CallError),
-}
 
 impl Worker {
     /// A worker on these queues, up to 8. It takes items of earlier ones first, one at a time.
@@ -100,9 +86,10 @@ impl Worker {
             parallel: 1,
             lease: None,
             time_limit: None,
-            max_backoff: MAX_BACKOFF,
+            max_backoff: Duration::ZERO,
             stop_unrenewed: false,
             tell: None,
+            is_forced: watch::Sender::new(false),
         }
     }
 
@@ -131,11 +118,11 @@ impl Worker {
         Self { time_limit: Some(limit), ..self }
     }
 
-    /// The longest pause after failures: 10 s by default, zero for no pauses.
+    /// Turns on pauses after failures, and sets the longest one. The default is zero: no job waits because others failed.
     ///
     /// After three different items of a queue have failed in a row, the worker pauses for 0.5 s before each item of that queue.
     /// The pause doubles with each further item that fails, and ends when a job of that queue succeeds. The worker's other
-    /// queues keep their speed. [`Release::untried`] is neither a failure nor a success.
+    /// queues keep their speed. [`Release::untried`] and [`Release::snooze`] are neither failures nor successes.
     #[must_use]
     pub fn max_backoff(self, longest: Duration) -> Self {
         Self { max_backoff: longest, ..self }
@@ -149,9 +136,19 @@ impl Worker {
     }
 
     /// Calls `tell` for each trouble. Renewals wait for it, so it must not block, as a write to a full pipe does.
+    /// By default, troubles are events of `tracing`.
     #[must_use]
     pub fn on_trouble(self, tell: impl Fn(Trouble<'_>) + Send + Sync + 'static) -> Self {
         Self { tell: Some(Arc::new(tell)), ..self }
+    }
+
+    /// Stops this worker and its clones for good, without finishing the running jobs: call it at a second Ctrl-C.
+    ///
+    /// [`Self::run`] drops the jobs, gives them back at no cost of an attempt, and returns once the cluster has them. But the
+    /// attempt has failed if the queue allows only one, or if the replica is older than 0.5.0. What a job has spawned goes on,
+    /// unless dropping the job ends it.
+    pub fn force_stop(&self) {
+        self.is_forced.send_replace(true);
     }
 
     /// Works until `stop` ends, and then finishes the running jobs. If this future is dropped, so are the jobs, and others
@@ -196,8 +193,8 @@ impl Worker {
     /// So they are sent exactly once, even if the job runs twice.
     ///
     /// While a queue has no capacity for them, the worker keeps the lease and tries again. If it is stopped meanwhile, it
-    /// gives the item back as untried. If they are refused for another reason, such as a missing right, the attempt has
-    /// failed.
+    /// gives the item back as [`Self::force_stop`] does. If they are refused for another reason, such as a missing right, the
+    /// attempt has failed.
     ///
     /// ```no_run
     /// # async fn run(client: ftqueue::Client) -> Result<(), ftqueue::CallError> {
@@ -222,51 +219,96 @@ impl Worker {
         Start: Fn(Job) -> Running,
         Running: Future<Output = Result<Commit, Release>> + Send + 'static,
     {
-        let mut stop = pin!(stop);
-        let pace = Pace::new(&self.queues, self.max_backoff);
-        let is_stopping = Arc::new(AtomicBool::new(false));
-        let (cancellations, mut watching) = (Cancellations::new(&self.client), JoinSet::new());
+        let mut stop = pin!(async {
+            tokio::select! {
+                () = stop => {}
+                () = self.forced() => {}
+            }
+        });
+        let shared = &Arc::new(Shared {
+            pace: Pace::new(&self.queues, self.max_backoff),
+            cancellations: Cancellations::new(&self.client),
+            is_stopping: AtomicBool::new(false),
+            is_wary: AtomicBool::new(false),
+        });
+        let Shared { pace, cancellations, is_stopping, is_wary } = &**shared;
+        let mut watching = JoinSet::new();
         watching.spawn(cancellations.clone().watch());
-        // Owns `job`, which need not be `Sync`.
-        let shared = (pace.clone(), is_stopping.clone(), cancellations);
-        let start = move |jobs: &mut JoinSet<_>, (item, since): (Job, Asked)| {
-            let running = job(item.clone());
-            jobs.spawn(self.clone().see_through(item.into(), since, running, shared.clone()));
+        // Owns `job`, which need not be `Sync`. `alive` is dropped with the job's future.
+        let start = move |jobs: &mut Attempts,
+                          (item, since): (Job, Asked),
+                          alive: Option<oneshot::Sender<()>>| {
+            let running = Box::pin(job(item.clone()));
+            let running = async move {
+                let _alive = alive;
+                running.await
+            };
+            jobs.spawn(self.clone().see_through(item, since, running, shared.clone()));
         };
-        // A job's ack can bring the next item, which takes over its slot.
-        let mut jobs = JoinSet::new();
+        let mut jobs = Attempts::new();
         let (mut items, mut was_answered) = (Vec::new(), false);
         let ended = 'working: loop {
             while let Some(ended) = jobs.try_join_next() {
                 if let Ok(Some(next)) = ended {
-                    start(&mut jobs, next);
+                    start(&mut jobs, next, None);
                 }
             }
             let free = self.parallel - jobs.len();
             let confirmed = {
+                let has_asked = AtomicBool::new(false);
                 // A receive is not cancelled when a job ends: an answer in flight would be lost, and its items delayed.
                 let mut filling = pin!(async {
                     let turn = pace.turn().await;
                     let asked = Asked::now();
-                    items = self.next_items(turn, free, &mut was_answered).await?;
+                    has_asked.store(true, Ordering::Relaxed);
+                    let most = if is_wary.load(Ordering::Relaxed) { 1 } else { free };
+                    items = self.next_items(turn, most, &mut was_answered).await?;
                     self.confirm(&mut items, asked).await
                 });
                 loop {
                     tokio::select! {
                         biased;
-                        () = &mut stop => break 'working Ok(()),
+                        () = &mut stop => {
+                            is_stopping.store(true, Ordering::Relaxed);
+                            if has_asked.load(Ordering::Relaxed) {
+                                drop(timeout(LAST_ANSWER, filling).await);
+                            }
+                            break 'working Ok(());
+                        }
                         confirmed = &mut filling, if free > 0 => break confirmed,
                         Some(ended) = jobs.join_next() => match ended {
-                            Ok(Some(next)) => start(&mut jobs, next),
+                            Ok(Some(next)) => start(&mut jobs, next, None),
                             _ if free == 0 => continue 'working,
                             _ => {}
                         },
                     }
                 }
             };
-            match confirmed {
-                Ok(since) => items.drain(..).for_each(|item| start(&mut jobs, (item, since))),
+            let since = match confirmed {
+                Ok(since) => since,
                 Err(error) => break Err(error),
+            };
+            let Some(suspect) = items.iter().position(Job::is_suspect) else {
+                is_wary.fetch_and(items.is_empty(), Ordering::Relaxed);
+                items.drain(..).for_each(|item| start(&mut jobs, (item, since), None));
+                continue;
+            };
+            is_wary.store(true, Ordering::Relaxed);
+            items.swap(0, suspect);
+            let (alive, ended) = oneshot::channel();
+            tokio::select! {
+                biased;
+                () = &mut stop => break Ok(()),
+                isolated = self.isolate(&mut items, since, &mut jobs) => match isolated {
+                    Ok(Some(suspect)) => start(&mut jobs, suspect, Some(alive)),
+                    Ok(None) => continue,
+                    Err(error) => break Err(error),
+                },
+            }
+            // Not until its commit, which can wait for room that only this worker makes.
+            tokio::select! {
+                () = &mut stop => break Ok(()),
+                _ = ended => {}
             }
         };
         is_stopping.store(true, Ordering::Relaxed);
@@ -327,93 +369,18 @@ impl Worker {
         }
     }
 
-    /// Runs the job of an item to its end. Gives the item that came with its ack, if one did.
-    async fn see_through(
-        self,
-        item: Item,
-        since: Asked,
-        running: impl Future<Output = Result<Commit, Release>> + Send + 'static,
-        (pace, is_stopping, cancellations): (Pace, Arc<AtomicBool>, Cancellations),
-    ) -> Option<(Job, Asked)> {
-        // A task of its own: a panic fails this item alone.
-        let mut job = JoinSet::new();
-        job.spawn(running);
-        let limit = self.time_limit.unwrap_or(Duration::MAX);
-        let mut keeping = pin!(self.keep(&item, since));
-        let result = tokio::select! {
-            biased;
-            Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(panicked(error))),
-            () = sleep(limit) => {
-                job.shutdown().await;
-                Err(Release::failed(format!("stopped at the time limit of {limit:?}")))
-            }
-            () = cancellations.of(item.lease) => {
-                job.shutdown().await;
-                self.tell(Trouble::Cancelled(&item));
-                return None;
-            }
-            unkept = &mut keeping => {
-                job.shutdown().await;
-                self.tell(match unkept {
-                    Unkept::Lost if cancellations.explains(item.lease).await => Trouble::Cancelled(&item),
-                    Unkept::Lost => Trouble::Lost(&item),
-                    Unkept::Unrenewed => Trouble::Abandoned(&item),
-                });
-                return None;
-            }
-        };
-        let result = match result {
-            Ok(follow_ups) if follow_ups.is_empty() => {
-                pace.succeeded(&item.queue);
-                let turn = (!is_stopping.load(Ordering::Relaxed)).then(|| pace.turn_now());
-                if let Some(turn) = turn.filter(|turn| !turn.queues.is_empty()) {
-                    return self.ack_and_receive(turn, &item).await;
-                }
-                if self.settle(&item, None).await {
-                    self.tell(Trouble::Lost(&item));
-                }
-                return None;
-            }
-            Ok(follow_ups) => {
-                let mut committing = pin!(self.commit(&item, follow_ups, &is_stopping));
-                tokio::select! {
-                    biased;
-                    committed = &mut committing => committed,
-                    // The commit itself can be why a renewal finds no lease.
-                    _ = keeping => committing.await,
-                }
-            }
-            Err(release) => Err(release),
-        };
-        match result {
-            Ok(()) => pace.succeeded(&item.queue),
-            Err(release) => {
-                if !release.is_untried()
-                    && let Some(pause) = pace.failed(&item.queue, item.id)
-                {
-                    self.tell(Trouble::Slowed(pause));
-                }
-                self.settle(&item, Some(release)).await;
-            }
-        }
-        None
+    /// Ends once [`Self::force_stop`] has been called.
+    async fn forced(&self) {
+        drop(self.is_forced.subscribe().wait_for(|is_forced| *is_forced).await);
     }
 
     fn tell(&self, trouble: Trouble<'_>) {
-        if let Some(tell) = &self.tell {
-            tell(trouble);
+        match (&self.tell, trouble) {
+            (Some(tell), _) => tell(trouble),
+            (None, Trouble::Postponed { .. }) => tracing::info!("{trouble}"),
+            (None, _) => tracing::warn!("{trouble}"),
         }
     }
-}
-
-/// The failure of a job that panicked, with the panic's message.
-fn panicked(error: JoinError) -> Release {
-    let message = error.try_into_panic().ok().and_then(|panic| {
-        let formatted = panic.downcast_ref::<String>().map(String::as_str);
-        let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied())?;
-        Some(format!(": {message:.1000}"))
-    });
-    Release::failed(format!("the job panicked{}", message.unwrap_or_default()))
 }
 
 impl fmt::Debug for Worker {
@@ -428,6 +395,7 @@ impl fmt::Debug for Worker {
             max_backoff,
             stop_unrenewed,
             tell: _,
+            is_forced: _,
         } = self;
         f.debug_struct("Worker")
             .field("client", client)

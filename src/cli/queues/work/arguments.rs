@@ -22,6 +22,9 @@ If the command exits with 0, the item is done and removed. Otherwise the attempt
 then 2 s, 4 s and so on, up to 10 minutes. `ftqueue peek` shows how the command ended, and the last lines of its standard error. After 20 failed \
 attempts an item is dead: no worker gets it until you run `ftqueue retry`.
 
+To run again later at no cost of an attempt, the command writes the line `ftqueue-snooze TIME [WHY]` to standard error, and exits with 75. \
+TIME is a number of seconds, or a time such as 5m, up to 366d.
+
 The lease is renewed while the command runs. A command can run twice for one item, so make it idempotent.
 
 With --then, the command's standard output is sent in the same step as the ack, so it arrives exactly once. The new item has the \
@@ -29,7 +32,7 @@ headers, group and priority of the old one. Empty output sends nothing. While th
 
 After Ctrl-C, SIGTERM or SIGHUP, the worker receives no more items and waits for the commands that run. A second Ctrl-C or SIGTERM \
 stops them and all that they started: by SIGTERM, and by SIGKILL after the grace period or a third signal. Their items \
-then go to the end of the queue, for other workers, and the attempts count as failed.
+then go to other workers, at no cost of an attempt. But in a queue with a single attempt, they are dead.
 
 Examples:
   ftqueue work mail -- sh -c 'body=$(cat); echo \"item $FTQUEUE_ITEM_ID: $body\"'
@@ -83,8 +86,8 @@ pub(crate) struct WorkArguments {
     #[arg(long, env = "FTQUEUE_STOP_UNRENEWED")]
     pub(super) stop_unrenewed: bool,
 
-    /// The longest pause before a queue's next item, once three of its items have failed in a row; 0s for no pauses
-    #[arg(long, env = "FTQUEUE_MAX_BACKOFF", value_name = "TIME", default_value = "10s", value_parser = duration)]
+    /// Slow down on a queue once three of its jobs have failed in a row, with pauses of up to this time; 0s for no pauses
+    #[arg(long, env = "FTQUEUE_MAX_BACKOFF", value_name = "TIME", default_value = "0s", value_parser = duration)]
     pub(super) max_backoff: Duration,
 
     #[command(flatten)]

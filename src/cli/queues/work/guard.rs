@@ -15,8 +15,8 @@ use super::descendants::{self, Descendants, reap};
 use super::errors::{Errors, how};
 use super::messages::{Channel, End, Job, Order, Report};
 use super::output::{BACKLOG, Log};
-use super::program;
 use super::stopping::StopSignals;
+use super::{missing, program, snooze};
 use crate::cli::exit::Exit;
 
 /// How long standard error is read after a job has failed, if its children hold it open. One of them may be a filter, as in
@@ -106,22 +106,31 @@ impl Guard {
             Event::Order(_) | Event::TimeLimit(_) => Some(job.grace),
         };
         if let Some(grace) = grace {
-            let grace = async { drop(timeout(grace, self.hurried(job)).await) };
-            errors.pass_on_during(Descendants::of_guard(process).stop(grace)).await;
+            errors.pass_on_during(self.stop(job, process, grace)).await;
         }
         let is_done = matches!(event, Event::Exited(status) if status.exit_status() == Some(0));
         // The job's last output may still be in the pipe while the log is full.
         let rest = errors.pass_on(2 * BACKLOG);
         drop(timeout(if is_done { AFTER_SUCCESS } else { AFTER_FAILURE }, rest).await);
         let said = errors.tail();
-        match event {
+        let end = match event {
             Event::Exited(_) if is_done => End::Done { output: String::new() },
-            Event::Exited(status) => End::Failed { how: how(status), said },
+            Event::Exited(status) => unsuccessful(job, status, said),
             Event::TimeLimit(limit) => {
                 End::Failed { how: format!("stopped at the time limit of {limit:?}"), said }
             }
             Event::Order(_) => End::Stopped { said },
+        };
+        // What it left behind would overlap its next run.
+        if matches!(end, End::Snoozed { .. }) {
+            errors.pass_on_during(self.stop(job, process, job.grace)).await;
         }
+        end
+    }
+
+    async fn stop(&mut self, job: &Job, process: Pid, grace: Duration) {
+        let grace = async { drop(timeout(grace, self.hurried(job)).await) };
+        Descendants::of_guard(process).stop(grace).await;
     }
 
     async fn wait(&mut self, job: &Job, process: Pid) -> Event {
@@ -186,5 +195,16 @@ impl Guard {
             () = descendants::keep_reaping(self.child_ended) => {}
             _ = self.signals.next() => {}
         }
+    }
+}
+
+/// The end of a job whose process did not exit with 0.
+fn unsuccessful(job: &Job, status: WaitStatus, said: String) -> End {
+    let how = how(status);
+    match status.exit_status() {
+        Some(126 | 127) => missing::never_began(&job.words, &said)
+            .map_or(End::LacksProgram { how, said }, End::Broken),
+        Some(code) => snooze::asked(code, &said).unwrap_or(End::Failed { how, said }),
+        None => End::Failed { how, said },
     }
 }

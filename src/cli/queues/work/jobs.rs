@@ -13,14 +13,16 @@ use super::arguments::WorkArguments;
 use super::errors::last_error;
 use super::guards::Guards;
 use super::messages::{End, Job};
+use super::missing::Streaks;
 use super::output::{self, Log};
 use super::stopping::Phase;
 use crate::cli::queues::{named, variables};
-use crate::client::{self, Commit, Endpoint, Item, NewItem, NewJob, Release};
-use crate::text::shown;
+use crate::client::{self, Commit, Endpoint, NewItem, NewJob, Release};
 
 /// How long a permit stays taken after its job could not start.
 const RETRY: Duration = Duration::from_secs(1);
+/// How long a job waits after the command lacked a program for it and for others.
+const UNTIL_REPAIRED: Duration = Duration::from_secs(10);
 /// How often a warning is repeated, and how many different ones there can be in that time.
 const WARNINGS: (Duration, usize) = (Duration::from_secs(60), 100);
 
@@ -28,6 +30,7 @@ const WARNINGS: (Duration, usize) = (Duration::from_secs(60), 100);
 pub(super) struct Jobs {
     arguments: WorkArguments,
     guards: Guards,
+    streaks: Streaks,
     parallel: u16,
     /// A job keeps its permit until its processes are gone, which can be after its lease.
     permits: Arc<Semaphore>,
@@ -48,6 +51,7 @@ impl Jobs {
         Self {
             arguments,
             guards: Guards::new(cluster),
+            streaks: Streaks::default(),
             parallel,
             permits: Arc::new(Semaphore::new(parallel.into())),
             phase: watch::Sender::new(Phase::Works),
@@ -61,7 +65,7 @@ impl Jobs {
     pub(super) async fn run(
         self: Arc<Self>,
         lease: Duration,
-        item: client::Job,
+        mut item: client::Job,
     ) -> Result<Commit, Release> {
         let permit = self.permits.clone().acquire_owned().await?;
         self.check_output();
@@ -83,9 +87,8 @@ impl Jobs {
         let follow_up = NewJob::from(NewItem { body: Vec::new(), headers: item.headers.clone() })
             .group(item.group().unwrap_or_default())
             .priority(item.priority());
-        let mut item = Item::from(item);
         let (mut tell, ended) = oneshot::channel();
-        let (jobs, body) = (self.clone(), std::mem::take(&mut item.body));
+        let (jobs, body) = (self.clone(), item.take_body());
         tokio::spawn(async move {
             let end = jobs.guards.run(job, &body, &jobs.phase, tell.closed()).await;
             drop((permit, tell.send(end)));
@@ -100,21 +103,27 @@ impl Jobs {
     }
 
     /// The captured output of a job that succeeded.
-    async fn judge(&self, item: &Item, end: End) -> Result<Vec<u8>, Release> {
+    async fn judge(&self, item: &client::Job, end: End) -> Result<Vec<u8>, Release> {
+        let blames_command = self.streaks.note(item, matches!(end, End::LacksProgram { .. }));
         match end {
             End::Done { output } => Ok(BASE64_STANDARD.decode(output)?),
-            End::Failed { how, said } => {
-                let last = said.lines().last().map(|line| shown(line) + "; ").unwrap_or_default();
-                self.log.tell(&format!(
-                    "{} failed, attempt {}: {last}{how}",
-                    which(item),
-                    item.attempts
-                ));
-                Err(Release::failed(last_error(&how, &said)))
+            End::LacksProgram { how, said } if blames_command && item.can_run_twice() => {
+                let how = format!("the command lacks a program for job after job ({how})");
+                Err(Release::snooze(UNTIL_REPAIRED).because(summary(&how, &said)))
             }
+            End::Failed { how, said } | End::LacksProgram { how, said } => {
+                if blames_command {
+                    self.give_up(&format!(
+                        "the command lacks a program for job after job of {}, and they may have no second attempt, so the worker ends",
+                        named(&item.queue)
+                    ));
+                }
+                Err(Release::failed(last_error(&how, &said)).summary(summary(&how, &said)))
+            }
+            End::Snoozed { delay, why } => Err(Release::snooze(delay).because(why)),
             End::Stopped { said } => {
-                Err(Release::failed(last_error("the worker was stopped", &said))
-                    .delay(Duration::ZERO))
+                let how = "the worker was stopped";
+                Err(Release::interrupted(item, last_error(how, &said)).summary(how.to_owned()))
             }
             End::NotNow(why) => {
                 self.warn(format!("a job cannot start now: {why}; trying again"));
@@ -178,7 +187,7 @@ impl Jobs {
     }
 }
 
-/// An item in a sentence.
-pub(super) fn which(item: &Item) -> String {
-    format!("item {} of {}", item.id, named(&item.queue))
+/// A job's last line and how it ended.
+fn summary(how: &str, said: &str) -> String {
+    said.lines().last().map_or_else(|| how.to_owned(), |last| format!("{last}; {how}"))
 }

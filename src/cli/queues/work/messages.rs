@@ -58,6 +58,10 @@ pub(super) enum End {
     Done { output: String },
     /// `said` is the end of its standard error.
     Failed { how: String, said: String },
+    /// The same with the exit code 126 or 127.
+    LacksProgram { how: String, said: String },
+    /// It asks to run later.
+    Snoozed { delay: Duration, why: String },
     /// By an order.
     Stopped { said: String },
     /// It could not start, but may a little later.

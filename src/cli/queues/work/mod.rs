@@ -11,8 +11,10 @@ pub(super) mod guard;
 mod guards;
 mod jobs;
 mod messages;
+mod missing;
 mod output;
 mod program;
+mod snooze;
 mod stopping;
 
 use std::io;
@@ -25,14 +27,13 @@ use tokio::time::{sleep, timeout};
 
 pub(super) use self::arguments::WorkArguments;
 use self::descendants::{AFTER_KILL, keep_reaping};
-use self::jobs::{Jobs, which};
+use self::jobs::Jobs;
 use self::output::Log;
 use self::stopping::{Phase, StopSignals};
 use super::{failed, names};
 use crate::cli::exit::Exit;
 use crate::client::{Job, Trouble, Worker};
 use crate::operation::work::limits::MAX_NAMES;
-use crate::text::shown;
 
 /// How often an idle worker checks that its output is open.
 const LOOK: Duration = Duration::from_secs(1);
@@ -153,32 +154,11 @@ async fn watch(mut signals: StopSignals, jobs: Arc<Jobs>, log: Log) {
 }
 
 fn tell_trouble(trouble: Trouble<'_>, log: &Log) {
-    log.tell(&match trouble {
-        Trouble::Lost(item) => format!(
-            "the lease of {} no longer counts: another worker got it, or it is dead or removed",
-            which(item)
-        ),
-        Trouble::Cancelled(item) => format!("{} was cancelled: stopping its job", which(item)),
-        Trouble::Unrenewed(item) => format!(
-            "cannot renew the lease of {} in time: another worker may run its job too (see --stop-unrenewed)",
-            which(item)
-        ),
-        Trouble::Abandoned(item) => {
-            format!("cannot renew the lease of {} in time: stopping its job", which(item))
-        }
-        Trouble::Slowed(pause) => {
-            format!("jobs keep failing: pausing for {pause:?} before each item of their queue until one succeeds")
-        }
-        Trouble::Blocked(item, error) => format!(
-            "the output of {} waits for room: {} ({})",
-            which(item),
-            shown(error.message()),
-            error.reason()
-        ),
+    match trouble {
         // That was already reported during the tries.
-        Trouble::Failed(error) if error.reason() == "NOT_CONNECTED" => return,
-        Trouble::Failed(error) => {
-            format!("a call failed: {} ({})", shown(error.message()), error.reason())
-        }
-    });
+        Trouble::Failed(error) if error.reason() == "NOT_CONNECTED" => {}
+        Trouble::Unrenewed(_) => log.tell(&format!("{trouble} (see --stop-unrenewed)")),
+        Trouble::Slowed(_) => log.tell(&format!("{trouble} (see --max-backoff)")),
+        _ => log.tell(&trouble.to_string()),
+    }
 }

@@ -17,10 +17,10 @@ fn attempts(cluster: &Cluster) -> u64 {
 }
 
 #[tokio::test]
-async fn a_broken_worker_slows_down() {
+async fn a_broken_worker_slows_down_if_it_is_asked_to() {
     let cluster = with_items(100).await;
     let begun = Instant::now();
-    let worker = Running::work(&cluster, &["q"], "convertt x");
+    let worker = Running::work(&cluster, &["q", "--max-backoff", "10s"], "false");
     worker.complains("item 6 of q failed");
     assert!(begun.elapsed() >= Duration::from_millis(500 + 1_000 + 2_000));
     worker.complains("jobs keep failing: pausing for 4s");
@@ -31,7 +31,7 @@ async fn a_broken_worker_slows_down() {
 async fn a_queue_that_fails_does_not_stall_the_others() {
     let cluster = with_items(100).await;
     let script = r#"[ "$FTQUEUE_ITEM_QUEUE" = mail ] && echo "$(cat)""#;
-    let worker = Running::work(&cluster, &["q", "mail"], script);
+    let worker = Running::work(&cluster, &["q", "mail", "--max-backoff", "10s"], script);
     worker.complains("jobs keep failing");
     // The failing queue comes first, and its items would take a quarter of an hour.
     for body in ["one", "two", "three"] {

@@ -6,6 +6,7 @@ use ftqueue::{Client, ClientOptions, Item, Worker};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use super::proxy::{Mode, Proxy};
 use super::*;
 
 fn worker(cluster: &Cluster, options: ClientOptions) -> Worker {
@@ -40,4 +41,14 @@ async fn a_worker_with_a_malformed_token_ends() {
     let options = ClientOptions::default().timeout(Duration::from_secs(1)).token("Bearer ftq_x");
     let ended = timeout(LIMIT, worker(&cluster, options).run(|_| pending(), pending())).await;
     assert!(ended.unwrap().unwrap_err().message().contains("expected one token"));
+}
+
+#[tokio::test]
+async fn a_job_that_is_on_its_way_at_a_stop_goes_back() {
+    let cluster = with_items(1).await;
+    let proxy = Proxy::start(&cluster, Mode::Faithful).await;
+    let worker = Worker::new(Client::new([proxy.address.into()], ClientOptions::default()), ["q"]);
+    timeout(LIMIT, worker.run(|_| pending(), proxy.answers.notified())).await.unwrap().unwrap();
+    let job = &peek(&cluster)[0];
+    assert!(job["state"] == "ready" && job["attempts"] == 0, "{job}");
 }

@@ -12,8 +12,10 @@ mod options;
 mod processes;
 mod proxy;
 mod rates;
+mod releases;
 mod schedules;
 mod scripts;
+mod suspects;
 mod topics;
 
 use std::io::{BufRead, BufReader, Read};
@@ -228,7 +230,7 @@ async fn a_worker_finishes_what_runs_or_gives_it_back() {
     let item = &json(&cluster, &["receive", "mail", "--wait", "20s"])[0];
     assert_eq!(
         (&item["attempts"], &item["last_error"]),
-        (&2.into(), &"the worker was stopped".into())
+        (&1.into(), &"the worker was stopped".into())
     );
 
     // No item is to blame for a command that does not exist.
@@ -238,7 +240,7 @@ async fn a_worker_finishes_what_runs_or_gives_it_back() {
     assert_eq!(exit, 3, "{err}");
     assert!(err.contains("/no/such\\u{1b}[1m/command cannot be started: No such file"), "{err}");
     let item = &json(&cluster, &["peek", "mail"])[0];
-    assert_eq!((&item["state"], &item["attempts"]), (&"ready".into(), &2.into()));
+    assert_eq!((&item["state"], &item["attempts"]), (&"ready".into(), &1.into()));
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::queues_server::{Queues, QueuesServer};
 use ftqueue::testing::proto::*;
 use tokio::net::TcpListener;
+use tokio::sync::Notify;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{Channel, Server};
 use tonic::{Code, Request, Response, Status};
@@ -27,11 +28,15 @@ pub(super) enum Mode {
     HoldsReceives,
     /// After the first retry in the queue `q`, 100 items die before the caller gets its answer.
     KillsFirstRetried,
+    /// It refuses a delay of over 12 h with this code and reason, and does not tell a queue's limit of attempts.
+    Before0_5(Code, &'static str),
 }
 
 #[derive(Clone)]
 pub(super) struct Proxy {
     pub(super) address: SocketAddr,
+    /// Told before the answer to a receive without acks is passed on.
+    pub(super) answers: Arc<Notify>,
     mode: Mode,
     replica: QueuesClient<Channel>,
     calls: Arc<Mutex<Vec<&'static str>>>,
@@ -43,7 +48,7 @@ impl Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let replica = QueuesClient::new(cluster.replicas[0].channel().await);
-        let proxy = Self { address, mode, replica, calls: Arc::default() };
+        let proxy = Self { address, answers: Arc::default(), mode, replica, calls: Arc::default() };
         let server = Server::builder().add_service(QueuesServer::new(proxy.clone()));
         tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
         proxy
@@ -64,7 +69,7 @@ impl Proxy {
         match self.mode {
             Mode::Older => request.acks.clear(),
             Mode::HoldsReceives => std::future::pending().await,
-            Mode::Faithful | Mode::IgnoresAges | Mode::LosesAnswer | Mode::KillsFirstRetried => {}
+            _ => {}
         }
         let mut answer = replica.receive(request).await?;
         answer.get_mut().acks_done &= self.mode != Mode::Older;
@@ -77,6 +82,12 @@ impl Proxy {
 
 type Answer<T> = Result<Response<T>, Status>;
 
+fn refusal(code: Code, reason: &str, message: &str) -> Status {
+    let outcome = [("outcome".to_owned(), "not_executed".to_owned())];
+    let details = ErrorDetails::with_error_info(reason, "ftqueue.v1", outcome);
+    Status::with_error_details(code, message, details)
+}
+
 macro_rules! service {
     (same: [$($same:ident $request:ident $response:ident,)*] later: [$($later:ident $asked:ident $answered:ident,)*]) => {
         #[tonic::async_trait]
@@ -88,9 +99,7 @@ macro_rules! service {
             $(async fn $later(&self, request: Request<$asked>) -> Answer<$answered> {
                 let mut replica = self.to(stringify!($later));
                 if self.mode == Mode::Older {
-                    let outcome = [("outcome".to_owned(), "not_executed".to_owned())];
-                    let details = ErrorDetails::with_error_info("METHOD_UNKNOWN", "ftqueue.v1", outcome);
-                    return Err(Status::with_error_details(Code::Unimplemented, "no such method", details));
+                    return Err(refusal(Code::Unimplemented, "METHOD_UNKNOWN", "no such method"));
                 }
                 replica.$later(request.into_inner()).await
             })*
@@ -118,6 +127,14 @@ macro_rules! service {
                 Ok(answer)
             }
 
+            async fn release(&self, request: Request<ReleaseRequest>) -> Answer<ReleaseResponse> {
+                let is_long = request.get_ref().delay.is_some_and(|delay| delay.seconds > 12 * 3_600);
+                match self.mode {
+                    Mode::Before0_5(code, reason) if is_long => Err(refusal(code, reason, "too long")),
+                    _ => self.to("release").release(request.into_inner()).await,
+                }
+            }
+
             async fn retry_items(&self, request: Request<RetryItemsRequest>) -> Answer<RetryItemsResponse> {
                 let mut replica = self.to("retry_items");
                 let answer = replica.retry_items(request.into_inner()).await?;
@@ -133,7 +150,12 @@ macro_rules! service {
             async fn receive(&self, request: Request<ReceiveRequest>) -> Answer<ReceiveResponse> {
                 let request = request.into_inner();
                 if request.acks.is_empty() {
-                    return self.to("receive").receive(request).await;
+                    let mut answer = self.to("receive").receive(request).await?;
+                    self.answers.notify_one();
+                    if matches!(self.mode, Mode::Before0_5(..)) {
+                        answer.get_mut().items.iter_mut().for_each(|item| item.max_attempts = None);
+                    }
+                    return Ok(answer);
                 }
                 self.spoil(request).await
             }
@@ -145,7 +167,6 @@ service! {
     same: [
         ack AckRequest AckResponse,
         renew RenewRequest RenewResponse,
-        release ReleaseRequest ReleaseResponse,
         delete_queue DeleteQueueRequest DeleteQueueResponse,
         list_queues ListQueuesRequest ListQueuesResponse,
         list_items ListItemsRequest ListItemsResponse,

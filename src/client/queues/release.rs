@@ -1,0 +1,85 @@
+//! How a job is given back.
+
+use std::error::Error;
+use std::panic::Location;
+use std::time::Duration;
+
+use super::causes::describe;
+use super::jobs::Job;
+
+/// Why an item is given back, and what becomes of it.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub struct Release {
+    pub(in crate::client) error: String,
+    pub(in crate::client) delay: Option<Duration>,
+    pub(in crate::client) untried: bool,
+    pub(in crate::client) dead: bool,
+    pub(in crate::client) snooze: bool,
+    /// What a worker logs in place of the error.
+    pub(in crate::client) summary: Option<String>,
+}
+
+impl Release {
+    /// The attempt failed, for this reason: the item's last error, of which 1,000 bytes are kept. By default there is another
+    /// attempt 1 s after the first, twice as long after each further one, and 10 min at most: see [`Policy`](crate::Policy).
+    pub fn failed(error: impl Into<String>) -> Self {
+        Self { error: error.into(), ..Self::default() }
+    }
+
+    /// The work was not begun: this counts as no attempt, and the item gets its old position in the queue.
+    pub fn untried() -> Self {
+        Self { untried: true, ..Self::default() }
+    }
+
+    /// The job asks to run again after this [delay](Self::delay), at no cost of an attempt. It then joins the end of its queue;
+    /// in a group it keeps its place. Its last error is `snoozed`.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// let later = ftqueue::Release::snooze(Duration::from_secs(30)).because("rate limited");
+    /// ```
+    pub fn snooze(delay: Duration) -> Self {
+        Self { snooze: true, ..Self::untried() }.because("snoozed").delay(delay)
+    }
+
+    /// Appends a reason to the last error, as in `snoozed: rate limited`.
+    #[must_use]
+    pub fn because(mut self, why: impl AsRef<str>) -> Self {
+        if !self.error.is_empty() && !why.as_ref().is_empty() {
+            self.error.push_str(": ");
+        }
+        self.error.push_str(why.as_ref());
+        self
+    }
+
+    /// The next attempt can begin after this time: up to 366 days, rounded up to seconds. Until all replicas run 0.5.0, the
+    /// limit is 12 h.
+    #[must_use]
+    pub fn delay(self, delay: Duration) -> Self {
+        Self { delay: Some(delay), ..self }
+    }
+
+    /// The failure is permanent: the item is dead at once, with no further attempt.
+    #[must_use]
+    pub fn dead(self) -> Self {
+        Self { dead: true, untried: false, snooze: false, ..self }
+    }
+
+    /// The worker has ended a job that had begun. That costs no attempt, unless the job must not run twice.
+    pub(crate) fn interrupted(job: &Job, error: impl Into<String>) -> Self {
+        Self { untried: job.can_run_twice(), ..Self::failed(error).delay(Duration::ZERO) }
+    }
+
+    /// Has a worker log this, for an error whose lines are in the log already.
+    pub(crate) fn summary(self, summary: String) -> Self {
+        Self { summary: Some(summary), ..self }
+    }
+}
+
+/// `?` in a worker's job fails the attempt. The last error has the error's text, those of its sources, and the place of the `?`.
+impl<E: Error> From<E> for Release {
+    #[track_caller]
+    fn from(error: E) -> Self {
+        Self::failed(describe(&error, Location::caller()))
+    }
+}

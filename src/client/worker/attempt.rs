@@ -1,0 +1,121 @@
+//! One attempt of a job, from its start to its ack or release.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::sleep;
+
+use super::cancellations::Cancellations;
+use super::leases::{Asked, Unkept};
+use super::pace::Pace;
+use super::{Trouble, Worker};
+use crate::client::{Commit, Job, Release};
+
+/// The attempts in progress. An ack can bring the next job, which takes over the slot.
+pub(super) type Attempts = JoinSet<Option<(Job, Asked)>>;
+
+/// What the attempts of one run of a worker share.
+pub(super) struct Shared {
+    pub(super) pace: Pace,
+    pub(super) cancellations: Cancellations,
+    pub(super) is_stopping: AtomicBool,
+    /// Whether the latest job was a suspect. The worker then receives one job at a time, and none with an ack.
+    pub(super) is_wary: AtomicBool,
+}
+
+impl Worker {
+    /// Runs a job to its end. Gives the job that came with its ack, if one did.
+    pub(super) async fn see_through(
+        self,
+        item: Job,
+        since: Asked,
+        running: impl Future<Output = Result<Commit, Release>> + Send + 'static,
+        shared: Arc<Shared>,
+    ) -> Option<(Job, Asked)> {
+        let Shared { pace, cancellations, is_stopping, .. } = &*shared;
+        // A task of its own: a panic fails this item alone.
+        let mut job = JoinSet::new();
+        job.spawn(running);
+        let limit = self.time_limit.unwrap_or(Duration::MAX);
+        let mut keeping = pin!(self.keep(&item, since));
+        let result = tokio::select! {
+            biased;
+            Some(ended) = job.join_next() => ended.unwrap_or_else(|error| Err(panicked(error))),
+            () = sleep(limit) => {
+                job.shutdown().await;
+                Err(Release::failed(format!("stopped at the time limit of {limit:?}")))
+            }
+            () = self.forced() => {
+                job.abort_all();
+                // On another thread, the job can still come to its own end.
+                let ended = job.join_next().await.and_then(Result::ok);
+                ended.unwrap_or_else(|| Err(Release::interrupted(&item, "the worker was stopped")))
+            }
+            () = cancellations.of(item.lease) => {
+                job.shutdown().await;
+                self.tell(Trouble::Cancelled(&item));
+                return None;
+            }
+            unkept = &mut keeping => {
+                job.shutdown().await;
+                self.tell(match unkept {
+                    Unkept::Lost if cancellations.explains(item.lease).await => Trouble::Cancelled(&item),
+                    Unkept::Lost => Trouble::Lost(&item),
+                    Unkept::Unrenewed => Trouble::Abandoned(&item),
+                });
+                return None;
+            }
+        };
+        if result.as_ref().is_ok_and(Commit::is_empty) {
+            pace.succeeded(&item.queue);
+            return self.ack(&item, &shared).await;
+        }
+        let mut reporting = pin!(async {
+            match async { self.commit(&item, result?, is_stopping).await }.await {
+                Ok(()) => pace.succeeded(&item.queue),
+                Err(release) => self.release(&item, release, pace).await,
+            }
+        });
+        tokio::select! {
+            biased;
+            () = &mut reporting => {}
+            // The report itself can be why a renewal finds no lease.
+            _ = keeping => reporting.await,
+        }
+        None
+    }
+
+    /// Acks a job, and gives the next one if that can start at once.
+    async fn ack(&self, item: &Job, shared: &Shared) -> Option<(Job, Asked)> {
+        let is_wary = || shared.is_wary.load(Ordering::Relaxed);
+        let receives = !shared.is_stopping.load(Ordering::Relaxed) && !is_wary();
+        let turn = receives.then(|| shared.pace.turn_now());
+        let Some(turn) = turn.filter(|turn| !turn.queues.is_empty()) else {
+            if self.settle(item).await {
+                self.tell(Trouble::Lost(item));
+            }
+            return None;
+        };
+        let (next, since) = self.ack_and_receive(turn, item).await?;
+        // A suspect cannot start while the worker's main receive waits, and cancelling that could lose its answer. So the
+        // suspect goes back to its place, where that receive finds it.
+        if next.is_suspect() || is_wary() {
+            self.give_back_surely(&[next]).await;
+            return None;
+        }
+        Some((next, since))
+    }
+}
+
+/// The failure of a job that panicked, with the panic's message.
+fn panicked(error: JoinError) -> Release {
+    let message = error.try_into_panic().ok().and_then(|panic| {
+        let formatted = panic.downcast_ref::<String>().map(String::as_str);
+        let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied())?;
+        Some(format!(": {message:.1000}"))
+    });
+    Release::failed(format!("the job panicked{}", message.unwrap_or_default()))
+}

@@ -1,0 +1,57 @@
+//! The end of a job that did not succeed.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::pace::Pace;
+use super::{PAUSE, Trouble, Worker};
+use crate::client::{Job, Release};
+use crate::operation::work::limits::MAX_AHEAD;
+
+/// The longest delay that release 0.4.0 knows.
+const LONGEST_OF_OLDER: Duration = Duration::from_secs(12 * 3_600);
+
+impl Worker {
+    /// Reports how a job has ended and gives it back, however long no replica can be reached.
+    pub(super) async fn release(&self, item: &Job, release: Release, pace: &Pace) {
+        let mut release = within_limit(release);
+        let why = release.summary.as_ref().unwrap_or(&release.error);
+        if !release.untried {
+            let is_at_limit = |most| (1..=item.attempts).contains(&most);
+            let is_last = release.dead || item.max_attempts().is_some_and(is_at_limit);
+            self.tell(Trouble::AttemptFailed { item, error: why, is_last });
+            if let Some(pause) = pace.failed(&item.queue, item.id) {
+                self.tell(Trouble::Slowed(pause));
+            }
+        } else if !why.is_empty() {
+            self.tell(Trouble::Postponed { item, why, delay: release.delay.unwrap_or_default() });
+        }
+        while let Err(error) = self.client.release(&[item.lease], release.clone()).await {
+            if release.delay > Some(LONGEST_OF_OLDER)
+                && ["FIELD_OUT_OF_RANGE", "UPGRADE_UNDER_WAY"].contains(&error.reason())
+            {
+                self.tell(Trouble::DelayShortened(item));
+                release.delay = Some(LONGEST_OF_OLDER);
+                continue;
+            }
+            self.tell(Trouble::Failed(&error));
+            if !error.is_temporary() {
+                break;
+            }
+            sleep(PAUSE).await;
+        }
+    }
+}
+
+/// The cluster would refuse too long a delay. The job would then run again when its lease ends, far sooner than it asked.
+fn within_limit(release: Release) -> Release {
+    match release.delay {
+        _ if release.dead => Release { delay: None, ..release },
+        Some(delay) if delay > Duration::from_millis(MAX_AHEAD) => {
+            let why = format!("the delay of {delay:?} exceeds the limit of 366 days");
+            Release::failed(why).because(release.error).dead()
+        }
+        _ => release,
+    }
+}

@@ -1,0 +1,122 @@
+//! What a worker reports, and its lines in a log.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::client::{CallError, Item};
+// The client alone has no tables of Unicode.
+#[cfg(not(feature = "server"))]
+use crate::text::shown as shown_apart;
+#[cfg(feature = "server")]
+use crate::text::shown_apart;
+use crate::text::{beginning, shown};
+
+const LAST: &str = "; no attempt follows";
+
+/// A problem that a worker reports and then continues after. It displays as one line for a log, with task, job and attempt.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Trouble<'a> {
+    /// A call failed. It is made again.
+    Failed(&'a CallError),
+    /// The item's lease no longer counts: others do this work again, or it was removed.
+    Lost(&'a Item),
+    /// The item was cancelled, and its job was dropped.
+    Cancelled(&'a Item),
+    /// Two thirds of the item's lease have passed without a renewal, so another worker may get the item soon. The worker
+    /// keeps trying.
+    Unrenewed(&'a Item),
+    /// The same with [`Worker::stop_unrenewed`]: the job was dropped.
+    Abandoned(&'a Item),
+    /// The jobs of a queue keep failing. Until one succeeds, the worker pauses this long before each item of that queue.
+    Slowed(Duration),
+    /// A queue has had no capacity for the item's follow-ups for over a second. The worker keeps the lease, and keeps
+    /// trying.
+    Blocked(&'a Item, &'a CallError),
+    /// An attempt has failed.
+    #[non_exhaustive]
+    AttemptFailed {
+        /// Its job.
+        item: &'a Item,
+        /// Why it failed.
+        error: &'a str,
+        /// Whether no attempt follows. A replica before 0.5.0 does not tell the queue's limit.
+        is_last: bool,
+    },
+    /// A job that had begun goes back at no cost of an attempt: it snoozes, or the worker was stopped.
+    #[non_exhaustive]
+    Postponed {
+        /// The job.
+        item: &'a Item,
+        /// Its last error.
+        why: &'a str,
+        /// When it can run again.
+        delay: Duration,
+    },
+    /// The cluster refused the job's delay, because some replicas are older than 0.5.0. The worker uses 12 h.
+    DelayShortened(&'a Item),
+    /// The job is a [suspect](crate::Job::is_suspect), so the worker runs it alone.
+    Suspect(&'a Item),
+}
+
+impl fmt::Display for Trouble<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let refusal =
+            |error: &CallError| format!("{} ({})", shown(error.message()), error.reason());
+        let unrenewed = "cannot renew the lease of ";
+        match *self {
+            Self::Failed(error) => write!(f, "a call failed: {}", refusal(error)),
+            Self::Slowed(pause) => write!(
+                f,
+                "jobs keep failing: pausing for {pause:?} before each item of their queue until one succeeds"
+            ),
+            Self::Lost(item) => {
+                about(f, "the lease of ", item, "no longer counts")?;
+                f.write_str("another worker got it, or it is dead or removed")
+            }
+            Self::Cancelled(item) => {
+                about(f, "", item, "was cancelled")?;
+                write!(f, "stopping its job{LAST}")
+            }
+            Self::Unrenewed(item) => {
+                about(f, unrenewed, item, "in time")?;
+                f.write_str("another worker may run its job too")
+            }
+            Self::Abandoned(item) => {
+                about(f, unrenewed, item, "in time")?;
+                f.write_str("stopping its job")
+            }
+            Self::Blocked(item, error) => {
+                about(f, "the output of ", item, "waits for room")?;
+                f.write_str(&refusal(error))
+            }
+            Self::AttemptFailed { item, error, is_last } => {
+                about(f, "", item, "failed")?;
+                write!(f, "{}{}", shown(error), if is_last { LAST } else { "" })
+            }
+            Self::Postponed { item, why, delay } => {
+                about(f, "", item, &format!("can run again in {delay:?}"))?;
+                write!(f, "{}; this attempt does not count", shown(why))
+            }
+            Self::DelayShortened(item) => {
+                about(f, "", item, "waits for only 12 h")?;
+                f.write_str("a longer delay needs 0.5.0 or later on all replicas")
+            }
+            Self::Suspect(item) => {
+                about(f, "", item, "runs alone")?;
+                f.write_str(
+                    "its last two attempts ended with their leases, so it may crash its worker",
+                )
+            }
+        }
+    }
+}
+
+/// Begins a line about a job.
+fn about(f: &mut fmt::Formatter<'_>, before: &str, item: &Item, after: &str) -> fmt::Result {
+    if let Some(task) = item.headers.get("task") {
+        write!(f, "task {}: ", beginning(task.as_bytes(), 200))?;
+    }
+    let Item { id, queue, attempts, .. } = item;
+    write!(f, "{before}item {id} of {} {after}, attempt {attempts}: ", shown_apart(queue))
+}
