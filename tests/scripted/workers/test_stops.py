@@ -1,0 +1,62 @@
+"""Jobs that the worker stops."""
+
+from itertools import groupby
+
+from bench import PATIENCE, QUEUE
+
+
+def runs_in_turn(bench):
+    """Job and attempt, each time that another one ticks. Two runs that overlap appear more than once."""
+    return [(note.id, note.attempt) for note, _ in groupby(bench.notes("tick"))]
+
+
+def test_the_first_signal_lets_jobs_finish(bench):
+    running, waiting = bench.send("hold", 2)
+    bench.start(concurrency=1)
+    bench.until("one runs", bench.begun)
+    bench.worker.terminate()
+    bench.until("it has the signal", lambda: bench.sample.stopping in bench.log())
+    bench.open()
+    assert bench.worker.wait(PATIENCE) == 0
+    assert bench.done() == [running]
+    assert [(job.id, job.state, job.attempts) for job in bench.jobs()] == [(waiting, "ready", 0)]
+
+
+def test_a_forced_stop_costs_no_attempt(bench):
+    bench.send("hold", 3)
+    bench.start()
+    bench.until("all run", lambda: len(bench.begun()) == 3)
+    bench.force_stop()
+    assert [(job.state, job.attempts, "stopped" in job.last_error) for job in bench.jobs()] == [("ready", 0, True)] * 3
+
+
+def test_a_forced_stop_does_not_repeat_a_single_attempt(bench):
+    bench.set(max_attempts=1)
+    bench.send("hold", 2)
+    bench.start(concurrency=1)
+    bench.until("one runs", bench.begun)
+    bench.force_stop()
+    assert [(job.state, job.attempts) for job in bench.jobs()] == [("dead", 1), ("ready", 0)]
+    assert "no attempt follows" in bench.log()
+
+
+def test_the_time_limit_ends_an_attempt_before_the_next_begins(bench):
+    bench.set(max_attempts=2)
+    [id] = bench.send("hold")
+    bench.start(time_limit=2)
+    [job] = bench.until_settled()
+    assert "time limit" in job.last_error
+    assert runs_in_turn(bench) == [(id, 1), (id, 2)]
+
+
+def test_a_cancel_ends_the_job_and_the_worker_goes_on(bench):
+    # No renewal finds the cancel in time.
+    bench.set(lease=3600)
+    cancelled, other = bench.send("hold", 2)
+    bench.start(concurrency=1)
+    bench.until("one runs", lambda: bench.notes("tick"))
+    bench.client.change_items(QUEUE, "cancel", [cancelled])
+    bench.until("the other has run for a while", lambda: bench.notes("tick").count(("tick", other, 1)) >= 5)
+    bench.open()
+    assert [(job.id, job.last_error) for job in bench.until_settled()] == [(cancelled, "cancelled")]
+    assert runs_in_turn(bench) == [(cancelled, 1), (other, 1)]
