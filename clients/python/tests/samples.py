@@ -116,8 +116,8 @@ class Charge(pydantic.BaseModel, extra="allow"):
 
     @pydantic.field_validator("cents")
     @classmethod
-    def scale(cls, cents):
-        return cents * 100
+    def clamp(cls, cents):
+        return max(cents, 0)
 
 
 def picture(value):

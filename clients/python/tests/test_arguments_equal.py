@@ -37,6 +37,10 @@ class Validated:
     n: Doubled
 
 
+class Frozen(s.Patch, frozen=True):
+    pass
+
+
 class Cached(s.Price):
     @functools.cached_property
     def lock(self):
@@ -47,21 +51,17 @@ class Cached(s.Price):
 @pytest.mark.parametrize(
     "value",
     [
-        model(Cat | Dog)(it=Dog(1)),
-        model(s.Patch)(it=s.AdminPatch(level=3)),
-        model(Any)(it={1: (ID,)}),
-        model(int, pydantic.Field(0, serialization_alias="other"))(it=1),
-        model(s.Price)(it=s.Price(5)),
-        pydantic.RootModel[Doubled](1),
-        Validated(1),
+        model(Cat | s.Patch)(it=s.Patch()),
+        model(s.Patch | s.AdminPatch)(it=s.AdminPatch(level=3)),
+        model(set[Frozen])(it={Frozen(), Frozen(age=1), Frozen(name="a")}),
+        model(collections.deque[s.Patch])(it=[s.Patch()]),
+        pydantic.RootModel[list[s.Patch]]([s.Patch()]),
+        Validated(0),
         s.Patch(name=None),
         s.Ticket(patches=[s.Patch(), s.Patch(age=18)]),
-        s.Charge(Cents=5, more=(1,)),
-        s.Price(5),
-        changed(s.Price(5), cents=1),
-        changed(Cached(5), lock=threading.Lock()),
-        s.Stamped([], by="ada"),
-        s.Tags("a,b"),
+        s.Charge(Cents=-5, more=[1]),
+        s.Price(0),
+        changed(Cached(0), lock=threading.Lock()),
         s.Box({(1, 2): ID, None: 1}),
     ],
     ids=lambda value: type(value).__name__,
@@ -134,9 +134,20 @@ def test_a_default_that_can_differ_in_the_worker_travels():
 @pytest.mark.parametrize(
     ("value", "message"),
     [
-        (model(str, pydantic.Field("", exclude=True))(it="secret"), "Model.it: it is excluded"),
-        (model(Any)(it=s.Patch()), "Patch fits no type"),
-        (changed(s.Price(5), lock=threading.Lock()), "Price.lock: a lock cannot be written"),
+        (model(str, pydantic.Field("", exclude=True))(it="secret"), "Model.it would change.*exclude"),
+        (model(Any)(it=s.Patch()), "Model.it .*a Patch would arrive as a dict"),
+        (model(Cat | Dog)(it=Dog(1)), "Model.it .*a Dog would arrive as a Cat.*discriminator"),
+        (model(s.Patch)(it=s.AdminPatch(level=3)), "Model.it .*AdminPatch would arrive as a Patch"),
+        (model(Any)(it={1: (ID,)}), "Model.it would change"),
+        (model(int, pydantic.Field(0, serialization_alias="other"))(it=1), "Model.it would change"),
+        (model(s.Price)(it=s.Price(5)), "Price.cents would change"),
+        (pydantic.RootModel[Doubled](1), "root would change"),
+        (Validated(1), "Validated.n would change"),
+        (s.Charge(Cents=5, more=(1,)), "Charge.more would change"),
+        (s.Price(5), "Price.cents would change.*convert the value before"),
+        (s.Stamped([], by="ada"), "Stamped.log would change"),
+        (s.Tags("a,b"), "Tags.names: a set fits no type"),
+        (s.Box(threading.Lock()), "Box.content: a lock cannot be written"),
         (s.Box({1: "a", "1": "b"}), "two keys"),
         (timedelta(days=10**6, microseconds=1), "microseconds"),
     ],
@@ -195,8 +206,8 @@ def test_a_value_that_is_coerced_to_its_annotation_gets_a_warning(caplog):
 
 
 def test_a_handler_needs_none_of_the_publishers_classes():
-    value = {"id": ID, "patch": s.Patch(), "price": s.Price(5), 1: {2}}
-    plain = {"id": str(ID), "patch": {"name": None, "age": 18}, "price": {"cents": 500}, "1": [2]}
+    value = {"id": ID, "patch": s.Patch(), "price": s.Price(0), 1: {2}}
+    plain = {"id": str(ID), "patch": {"name": None, "age": 18}, "price": {"cents": 0}, "1": [2]}
     for hint in (Any, dict, dict[str, Any]):
         assert picture(as_event(task_for(hint), value)) == picture(plain)
     assert as_event(task_for(list[Cat]), (Dog(1),)) == [Cat(1)]
@@ -210,12 +221,15 @@ def test_an_event_without_room_for_its_notes_is_still_published(caplog):
     assert "no room" in caplog.text
 
 
-def test_a_restored_object_gets_the_defaults_of_a_later_release():
-    item = task_for(s.Price).item(s.Price(5))
-    later = dataclasses.make_dataclass("Price", ["cents", ("tags", list, dataclasses.field(default_factory=list))])
-    assert received(task_for(later), item) == later(500, [])
-    with pytest.raises(ValueError, match="needs 'currency'"):
-        received(task_for(dataclasses.make_dataclass("Price", ["cents", "currency"])), item)
+@pytest.mark.parametrize("hint", [tuple[s.Price, ...], list[s.Price | UUID]])
+def test_a_coercion_hides_no_other_change(hint):
+    with pytest.raises(TypeError, match=r"Price\.cents"):
+        task_for(hint).item([{"cents": 1}, s.Price(5)])
+
+
+def test_a_handler_can_have_a_dataclass_for_a_model():
+    kind = dataclasses.make_dataclass("Own", [("it", s.Patch)])
+    assert picture(as_event(task_for(kind), model(s.Patch)(it=s.Patch()))) == picture(kind(s.Patch()))
 
 
 @pytest.mark.parametrize(
@@ -223,8 +237,7 @@ def test_a_restored_object_gets_the_defaults_of_a_later_release():
     [
         {"is": "object", "class": "this:Wolf"},
         {"is": "object", "class": "samples:Cat"},
-        {"is": "object", "class": "samples:Dog", "fields": {"n": None, "__eq__": None}, "state": {"__eq__": 1}},
-        {"is": "object", "class": "samples:Dog", "fields": {"m": None}, "state": {}},
+        {"is": "object", "class": "samples:Dog", "unset": [], "fields": []},
         {"is": "object", "class": 1},
         {"class": "samples:Dog"},
         [1],

@@ -20,7 +20,12 @@ SINCE_0_4 = [
 ]
 # Workers of 0.4.0 run those whose header is an array, and leave the others.
 SINCE_0_5 = [
-    (s.Patch, s.Patch(name=None), '{"x":{"name":null}}', '["x"]'),
+    (
+        s.Patch,
+        s.Patch(name=None),
+        '{"x":{"name":null,"age":18}}',
+        '["x",{"notes":{"x":{"is":"object","class":"samples:Patch","unset":["age"]}}}]',
+    ),
     (
         Cat | Dog,
         Dog(1),
@@ -34,12 +39,6 @@ SINCE_0_5 = [
         '{"names":["x"],"notes":{"x":{"is":"list","items":[[{"is":"object","class":"samples:Dog","fields":{}},{"is":"object","class":"samples:Puppy","fields":{}}],[0,1]]}}}',
     ),
     (
-        s.Price,
-        s.Price(5),
-        '{"x":{"cents":500}}',
-        '{"names":["x"],"notes":{"x":{"is":"object","class":"samples:Price","fields":{"cents":null,"text":null},"state":{"text":"500 cents"}}}}',
-    ),
-    (
         dict[int, s.Corner],
         {1: s.Corner.TOP},
         '{"x":{"1":[0,1]}}',
@@ -49,13 +48,7 @@ SINCE_0_5 = [
         s.Ticket,
         s.Ticket.model_construct(set(), id=ID),
         '{"x":{"id":"00000000-0000-0000-0000-000000000007","patches":[]}}',
-        '{"names":["x"],"notes":{"x":{"is":"object","class":"samples:Ticket","unset":["id","patches"]}}}',
-    ),
-    (
-        s.Ticket,
-        s.Ticket(id=ID, patches=[s.AdminPatch(level=1)]),
-        '{"x":{"id":"00000000-0000-0000-0000-000000000007","patches":[{"name":null,"age":18}]}}',
-        '{"names":["x"],"notes":{"x":{"is":"object","class":"samples:Ticket","fields":{"__pydantic_extra__":null,"__pydantic_fields_set__":{"is":"set"},"__pydantic_private__":null,"id":{"is":"UUID"},"patches":{"is":"list","items":[[{"is":"object","class":"samples:AdminPatch","unset":["age","name"]}],[]]}},"state":{"__pydantic_extra__":null,"__pydantic_fields_set__":["id","patches"],"__pydantic_private__":null,"patches":[{"name":null,"age":18,"level":1}]}}}}',
+        '["x",{"notes":{"x":{"is":"object","class":"samples:Ticket","unset":["id","patches"]}}}]',
     ),
 ]
 
@@ -79,7 +72,7 @@ def test_results_and_events_keep_all_fields_and_a_header_that_0_4_reads():
 
 
 def test_an_event_that_0_4_would_change_has_a_header_that_it_cannot_read():
-    assert s.new_event("topic", {"x": [s.Price(5)]}, {}).headers[TYPED].startswith("{")
+    assert s.new_event("topic", {"x": [s.Box(ID)]}, {}).headers[TYPED].startswith("{")
 
 
 def test_a_body_of_another_language_goes_through_the_constructor():

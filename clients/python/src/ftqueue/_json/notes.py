@@ -2,13 +2,15 @@
 
 | key | |
 | --- | --- |
-| `is` | a name in `BASES`; or `atom`, `enum`, `object`, or `adapted` for what only Pydantic can write |
+| `is` | a name in `BASES`; or `atom`, `enum` or `object` |
 | `class` | `module:name`, unless the class is in `BASES` |
 | `items`, `keys` | packed notes of a container's members. That of a key is in an array if the key's text is JSON |
 | `value` | the note of an enum's value |
-| `fields` | the notes of an object's attributes, by name |
+| `fields` | the notes of an object's fields, by name |
 | `unset` | the fields of a model that were not set |
-| `state` | the object is restored without its constructor. This has the attributes that its JSON lacks |
+
+Any sender can write a note. So a note carries no values, and cannot turn off a constructor or a validator. Many members
+can share one note, so the work for a member must not grow with the size of its note.
 
 Stored jobs have notes, so the meaning of a key must not change.
 """
@@ -21,6 +23,18 @@ from .hints import SCALARS
 Note = dict[str, Any] | None
 BASES: dict[str, Any] = {kind.__name__: kind for kind in (*SCALARS, list, tuple, set, frozenset, dict)}
 to_text = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode
+_LONGEST_NAME = 1024
+
+
+def parse(text: str) -> Any:
+    """Parses JSON that holds notes. Each `unset` becomes a set."""
+    return json.loads(text, object_hook=_prepared)
+
+
+def _prepared(note: dict[str, Any]) -> dict[str, Any]:
+    if any(isinstance(each, str) and len(each) > _LONGEST_NAME for each in note.values()):
+        raise ValueError(f"the name of a class is longer than {_LONGEST_NAME} characters")
+    return note | {"unset": frozenset(note["unset"])} if isinstance(note.get("unset"), list) else note
 
 
 def name_of(kind: type) -> str:
@@ -38,4 +52,4 @@ def pack(key: str, notes: list[Any]) -> dict[str, Any]:
 
 def unpack(key: str, note: dict[str, Any], count: int) -> list[Any]:
     notes, order = note.get(key, ([None], []))
-    return [notes[index] for index in order or [0] * count]
+    return [notes[index] for index in order[:count] or [0] * count]

@@ -15,9 +15,7 @@ from typing import Any
 from .hints import ARRAYS, SCALARS, choices, class_hints, is_converted, is_model, is_object, is_typed_dict, split
 from .load import MISFITS, expect, load, load_key, load_union
 from .notes import BASES, Note, name_of, unpack
-from .state import restore
 from .unset import mark_unset
-from .write import adapter
 
 _CONTAINERS = ("list", "tuple", "set", "frozenset", "dict")
 
@@ -36,31 +34,29 @@ class Reader:
     """Raise `Unfit` instead."""
     follow: bool = False
     """Also make what `load` does not, such as a `NamedTuple`."""
+    subclasses: bool = True
+    """A subclass can stand for a dataclass or a model."""
     coerced: bool = False
     """Becomes true if `load` has changed a value."""
     _in_object: bool = False
-    _in_state: bool = False
 
     def read(self, plain: Any, hints: list[Any], note: Note) -> Any:
         if plain is None and not note:
             return None
-        # A constructor can have put anything into a field.
-        hints = choices([*hints, Any] if self._in_state else hints)
+        hints = choices(hints)
         note = note or {"is": type(plain).__name__ if isinstance(plain, list | dict) else "atom"}
         form = note["is"]
-        kind = _find(note["class"], hints) if "class" in note else None
+        kind = _find(expect(note["class"], str, str), hints, self.subclasses) if "class" in note else None
         if form == "object" and (kind or self.event):
             # An event's handler can have its own class for the same fields.
             kinds = [kind] if kind else [split(hint)[0] for hint in hints if hint is not type(None)]
             if len(kinds) == 1 and is_object(kinds[0]):
-                return self._object(plain, kinds[0], hints, note, is_named=bool(kind))
-        elif kind and form == "adapted" and self._in_state:
-            return adapter(kind).validate_json(json.dumps(plain))
+                return self._object(plain, kinds[0], hints, note)
         elif kind and issubclass(kind, enum.Enum):
             return kind(Reader().read(plain, [Any, *(type(each.value) for each in kind)], note.get("value")))
         elif form == "atom" or form in BASES:
             base = BASES.get(form, type(plain))
-            kind = kind if kind and issubclass(kind, base) else None
+            kind = kind if kind and issubclass(kind, base) and not is_object(kind) else None
             if fitting := [hint for hint in hints if split(hint)[0] is kind or self._fits(plain, base, hint)]:
                 value = self._base(plain, base, fitting, note, hints if Any in fitting else [])
                 return _as_subclass(value, kind) if kind else value
@@ -114,27 +110,26 @@ class Reader:
                 return load_key(key, hint)
         return load_key(key, hints[-1])
 
-    def _object(self, plain: Any, kind: Any, hints: list[Any], note: dict[str, Any], is_named: bool) -> Any:
-        restores = is_named and "state" in note
-        if is_model(kind) and not restores:
-            model = load(plain, kind)
-            mark_unset(model, note)
-            return model
-        notes, known = note.get("fields", {}), class_hints(kind)
-        if restores:
-            plain = {name: (note["state"] if name in note["state"] else plain)[name] for name in notes}
-        elif "unset" in note or "state" in note:
-            return load(plain, kind)
-        reader = dataclasses.replace(self, _in_object=True, _in_state=self._in_state or restores)
+    def _object(self, plain: Any, kind: Any, hints: list[Any], note: dict[str, Any]) -> Any:
+        notes, known = expect(note.get("fields", {}), dict, dict), class_hints(kind)
+        # A handler can have a dataclass for the publisher's model, whose notes name only unset fields.
+        if is_model(kind) or "unset" in note or any(name in notes and not notes[name].get("is") for name in known):
+            value = load(plain, kind)
+            mark_unset(value, note, {})
+            return value
+        reader = dataclasses.replace(self, _in_object=True)
         # The parameters of a generic class are the choices for its type variables.
         more = [part for hint in hints if split(hint)[0] is kind for part in split(hint)[1]]
         fields = {}
         for name, each in expect(plain, kind, dict).items():
             of_field = [known[name]] if name in known else [Any, *known.values()]
             is_variable = isinstance(of_field[0], typing.TypeVar)
-            fields[name] = reader.read(each, of_field + more if is_variable else of_field, notes.get(name))
+            try:
+                fields[name] = reader.read(each, of_field + more if is_variable else of_field, notes.get(name))
+            except Unfit as error:
+                raise Unfit(f"{kind.__name__}.{name}: {error}") from None
         self.coerced |= reader.coerced
-        return restore(kind, fields) if restores else kind(**fields)
+        return kind(**fields)
 
     def _unfit(self, plain: Any, hints: list[Any], note: dict[str, Any]) -> Any:
         if not self.exact and Any not in hints and (self.event or note["is"] == "atom" or note["is"] in _CONTAINERS):
@@ -145,9 +140,9 @@ class Reader:
                         value, kind = self._base(plain, base, [hint], note, []), split(hint)[0]
                         self.coerced = True
                         return value if kind in ARRAYS else _as_subclass(value, kind)
-        if self.exact or not (self.event or _is_json(note)):
+        if self.exact or not (self.event or _is_json(plain, note)):
             name = note.get("class", type(plain).__name__ if note["is"] == "atom" else note["is"])
-            raise Unfit(f"a {name} fits no type of its annotation{_why(plain, hints[0], note['is'])}")
+            raise Unfit(f"a {name} fits no type of its annotation{_why(plain, hints[0], note['is'], self.subclasses)}")
         value = load(plain, hints[0]) if len(hints) == 1 else load_union(plain, tuple(hints))
         self.coerced |= value is not plain or note["is"] != "atom"
         return value
@@ -163,26 +158,32 @@ class Reader:
         return base if kind is not tuple or self._fits(plain, tuple, hint) else None
 
 
-def _why(plain: Any, hint: Any, form: str) -> str:
+def _why(plain: Any, hint: Any, form: str, subclasses: bool) -> str:
     kind, parts = split(hint)
     if kind is tuple and isinstance(plain, list) and parts and parts[-1] is not ... and len(parts) != len(plain):
         return f": expected {len(parts)} values, not {len(plain)}"
+    if form == "object" and not subclasses:
+        return "; in an event, convert it to the annotated class, or add its class to the annotation"
     return ", nor a subclass that this process has imported" if form == "object" else ""
 
 
-def _is_json(note: Any) -> bool:
+def _is_json(plain: Any, note: Any) -> bool:
     """Whether `json` itself could have written the value."""
     if not note:
         return True
-    return note["is"] in ("atom", "list", "tuple", "dict") and all(map(_is_json, note.get("items", [[]])[0]))
+    items = list(plain.values()) if isinstance(plain, dict) else plain if isinstance(plain, list) else []
+    notes = unpack("items", note, len(items))
+    return note["is"] in ("atom", "list", "tuple", "dict") and all(map(_is_json, items, notes))
 
 
-def _find(name: str, hints: list[Any]) -> Any:
+def _find(name: str, hints: list[Any], subclasses: bool) -> Any:
     """The class with this name. Its module only decides between several, because a sender's can be `__main__`."""
     kinds = [kind for kind, _ in map(split, hints) if isinstance(kind, type) and kind is not Any]
     for kind in kinds:
         if name_of(kind) == name:
             return kind
+        if is_object(kind) and not subclasses:
+            continue
         # These have subclasses all over a program, which no annotation means.
         if kind not in SCALARS and kind.__module__ not in ("builtins", "collections.abc"):
             # The newest first: `slots=True` leaves an earlier class of the same name behind.

@@ -3,15 +3,20 @@
 import dataclasses
 import json
 import types
-from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from .hints import init_hints, is_model, is_object, needs_conversion
+from .hints import init_hints, is_model, needs_conversion
 from .load import load_argument
-from .notes import Note, to_text
-from .read import Reader
-from .same import same
-from .write import Writer
+from .notes import Note, parse, to_text
+from .read import Reader, Unfit
+from .same import Comparison, objects_in
+from .write import write
+
+_ADVICE = (
+    "the receiver builds it again from its JSON, so serializers must not mask or exclude a value, and validators and "
+    "__post_init__ must accept their own output unchanged; convert the value before you build the object, "
+    "or send a class with only the fields to share"
+)
 
 
 @dataclasses.dataclass
@@ -21,44 +26,49 @@ class Written:
     has_note: bool = False
     """A note of None counts too: it says that a list is no set."""
     needs_note: bool = False
-    """A reader that knows no notes would get something else."""
+    """A reader that knows no notes would get something else, apart from unset fields."""
     coerced: bool = False
     """The value did not fit its annotation, and arrives as that says."""
-    careful: bool = False
-    """It took a careful `Writer`."""
 
 
-def write_checked(value: Any, hint: Any, *, strict: bool = False, shared: bool = False) -> Written:
-    """The simplest form in which the value arrives. It raises if there is none, also what a constructor raises.
+def write_checked(value: Any, hint: Any, *, strict: bool = False, shared: bool = False, event: bool = False) -> Written:
+    """The simplest form in which the value arrives. It raises if there is none.
 
     Args:
         strict: The value must fit its annotation.
-        shared: Other programs read it. They need all fields, and are not shut out if they get an equal value.
+        shared: Other programs read it. They are not shut out if they get an equal value.
+        event: A field cannot hold a subclass, whose own fields would reach each subscriber.
     """
-    simple, simple_note = Writer(lean=not shared).write(value)
-    without_note = _tried(lambda: load_argument(_parsed(simple), hint))
-    if not strict and same(value, without_note):
-        return Written(simple)
-    reader = Reader(exact=strict)
-    plain, note = (simple, simple_note) if shared else Writer().write(value)
-    got = _tried(lambda: reader.read(_parsed(plain), [hint], _parsed(note)))
-    if careful := not same(value, got):
-        plain, note = Writer(careful=True).write(value)
-        reader = Reader(exact=strict)
-        got = reader.read(_parsed(plain), [hint], _parsed(note))
-    changed = careful and not same(value, got, loose=True)
-    # Programs rely on the coercions of `load`, such as that of a list to a `set[UUID]`.
-    if changed and not (reader.coerced and needs_conversion(hint)):
-        raise TypeError(f"this {type(value).__name__} would change on its way through JSON")
-    if same(got, without_note):
-        return Written(simple, coerced=changed)
-    return Written(plain, note, True, not (shared and same(got, without_note, loose=True)), changed, careful)
+    plain, note = write(value)
+    text = to_text(plain)
+    try:
+        without_note = load_argument(json.loads(text), hint)
+    except Exception:  # noqa: BLE001 - a constructor can raise anything
+        without_note = object()
+    if not strict and Comparison().same(value, without_note):
+        return Written(plain)
+    reader = Reader(exact=strict, subclasses=not event)
+    try:
+        got = reader.read(json.loads(text), [hint], parse(to_text(note)))
+    except Unfit:
+        raise
+    except Exception as error:
+        advice = f"; {_ADVICE}" if list(objects_in(value)) else ""
+        raise TypeError(f"this {type(value).__name__} cannot be read back: {error}{advice}") from error
+    if changed := not Comparison(loose=True).same(value, got):
+        # Programs rely on the coercions of `load`, such as that of a list to a `set[UUID]`.
+        comparison = Comparison(loose=True, coerced=reader.coerced and needs_conversion(hint))
+        if not comparison.same(value, got):
+            raise TypeError(_explain(value, comparison))
+    if Comparison().same(got, without_note):
+        return Written(plain, coerced=changed)
+    return Written(plain, note, True, not Comparison(loose=shared, unset=False).same(got, without_note), changed)
 
 
 def write_by_class(value: Any) -> Written:
     """For an event. Each object's class stands in for its annotation. A handler can have a union, so there is a note."""
-    trials = [write_checked(each, _hint_of(each), shared=True) for each in _objects(value)]
-    plain, note = Writer(careful=any(each.careful for each in trials)).write(value)
+    trials = [write_checked(each, _hint_of(each), shared=True, event=True) for each in objects_in(value)]
+    plain, note = write(value)
     return Written(plain, note, True, any(each.needs_note for each in trials))
 
 
@@ -70,20 +80,13 @@ def _hint_of(value: Any) -> Any:
     return types.GenericAlias(kind, tuple(type(getattr(value, name)) for name in init_hints(kind)))
 
 
-def _objects(value: Any) -> Iterator[Any]:
-    if is_object(type(value)):
-        yield value
-    elif isinstance(value, list | tuple | set | frozenset | Mapping):
-        for each in value.items() if isinstance(value, Mapping) else value:
-            yield from _objects(each)
-
-
-def _tried(read: Callable[[], Any]) -> Any:
-    try:
-        return read()
-    except Exception:  # noqa: BLE001 - a constructor can raise anything when it gets its own output
-        return object()
-
-
-def _parsed(plain: Any) -> Any:
-    return json.loads(to_text(plain))
+def _explain(value: Any, comparison: Comparison) -> str:
+    """It shows no value, because that can be a secret."""
+    what = f"{comparison.where or f'this {type(value).__name__}'} would change on its way through JSON"
+    if comparison.classes:
+        sent, got = (kind.__name__ for kind in comparison.classes)
+        return (
+            f"{what}: a {sent} would arrive as a {got}; convert it to that class, "
+            f"or name {sent} in the annotation, with a discriminator if that is a union"
+        )
+    return f"{what}: {_ADVICE}" if comparison.where else what

@@ -6,7 +6,7 @@ as text expect text. So the header names the arguments that were converted. It h
 | header | a worker of 0.4.0 |
 | --- | --- |
 | `["pet"]` | gets the same values as a newer one |
-| `["pet", {"notes": {"pet": …}}]` | ignores the notes |
+| `["pet", {"notes": {"pet": …}}]` | ignores the notes, so it reads unset fields as set |
 | `{"names": ["pet"], "notes": {"pet": …}}` | would get other values. It cannot read this form, so it leaves the job |
 
 Beside the notes of an event stands `"event": true`. docs/python-arguments.md has the rules for users.
@@ -16,12 +16,13 @@ import functools
 import inspect
 import json
 import logging
+import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from .._json.hints import ATOMS, exceeds_json, names_of_function, resolve
 from .._json.load import MISFITS, expect, load_argument
-from .._json.notes import to_text
+from .._json.notes import parse, to_text
 from .._json.read import Reader
 from .._json.trial import Written, write_by_class, write_checked
 from .._plain.convert import MAX_BYTES
@@ -53,7 +54,7 @@ class Codec:
         Raises:
             TypeError: An argument is neither JSON nor what its annotation says, or would arrive as something else.
         """
-        return _encode(arguments, self._write, {})
+        return _encode(arguments, self._write, {}, shared=self._is_result)
 
     def decode(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
         """The keyword arguments for the function, from a parsed body. Missing and unknown names are left to the call.
@@ -63,7 +64,7 @@ class Codec:
         Raises:
             ValueError: The header is malformed, or a value does not fit its annotation. The message names which.
         """
-        names, notes, event = _parse(headers[TYPED]) if TYPED in headers else ([], {}, False)
+        names, notes, event = _parse(headers[TYPED]) if TYPED in headers else (set(), {}, False)
         converted = dict(arguments)
         for name, plain in arguments.items():
             try:
@@ -138,12 +139,19 @@ class ReturnCodec(Codec):
 def encode_by_class(arguments: Mapping[str, Any]) -> tuple[bytes, dict[str, str]]:
     """`Codec.encode` for an event, whose sender has no function."""
     return _encode(
-        dict(arguments), lambda _, value, is_json: None if is_json else write_by_class(value), {"event": True}
+        dict(arguments),
+        lambda _, value, is_json: None if is_json else write_by_class(value),
+        {"event": True},
+        shared=True,
     )
 
 
 def _encode(
-    arguments: Mapping[str, Any], write: Callable[[str, Any, bool], Written | None], more: dict[str, Any]
+    arguments: Mapping[str, Any],
+    write: Callable[[str, Any, bool], Written | None],
+    more: dict[str, Any],
+    *,
+    shared: bool,
 ) -> tuple[bytes, dict[str, str]]:
     text, written = _text_if_json(arguments), {}
     for name, value in arguments.items():
@@ -159,10 +167,12 @@ def _encode(
             raise TypeError(str(error)) from None
     # A lone surrogate, as in a file name that is not UTF-8, becomes JSON's escape for it.
     body = text.encode(errors="backslashreplace")
-    return body, {TYPED: _header(written, more, MAX_BYTES + 1024 - len(body))} if written else {}
+    # An argument keeps its notes, even if the job is then refused as too long.
+    room = MAX_BYTES + 1024 - len(body) if shared else math.inf
+    return body, {TYPED: _header(written, more, room)} if written else {}
 
 
-def _header(written: dict[str, Written], more: dict[str, Any], room: int) -> str:
+def _header(written: dict[str, Written], more: dict[str, Any], room: float) -> str:
     names = sorted(written)
     if notes := {name: written[name].note for name in names if written[name].has_note}:
         if any(each.needs_note for each in written.values()):
@@ -173,12 +183,13 @@ def _header(written: dict[str, Written], more: dict[str, Any], room: int) -> str
     return json.dumps(names)
 
 
-def _parse(header: str) -> tuple[list[Any], dict[str, Any], bool]:
+def _parse(header: str) -> tuple[set[str], dict[str, Any], bool]:
     try:
-        found = json.loads(header)
+        found = parse(header)
         if isinstance(found, list):
             found = (found[-1] if found and isinstance(found[-1], dict) else {}) | {"names": found}
-        return expect(found["names"], list, list), expect(found.get("notes", {}), dict, dict), "event" in found
+        names = {name for name in expect(found["names"], list, list) if isinstance(name, str)}
+        return names, expect(found.get("notes", {}), dict, dict), "event" in found
     except (*MISFITS, KeyError):
         raise ValueError(f"the header {TYPED} is neither a JSON array nor an object with names") from None
 
