@@ -144,6 +144,18 @@ def test_a_request_id_counts_once_even_after_a_refusal(db, client):
     assert reused.dead and "REQUEST_REUSED" in reused.error
 
 
+def test_a_request_id_counts_once_even_if_its_refusals_are_forgotten(db, client):
+    send(db, [1], request_id="forgotten")
+    # The cluster knows nothing of these refusals.
+    db.execute(outbox.table.update().values(refusals=3))
+    send(db, [1], request_id="forgotten")
+    send(db, [2], request_id="another")
+    die_before_the_delete(db)
+    assert [row.refusals for row in left(db)] == [3, 3, 0]
+    relay(db)
+    assert (numbers(client), left(db)) == ([1, 2], [])
+
+
 @pytest.mark.ftqueue(replicas=1, secure=True)
 def test_a_stored_batch_keeps_its_name_while_it_is_forbidden_or_the_cluster_is_down(db, cluster, client):
     token = subprocess.run([cluster.program, "token", "relay"], check=True, capture_output=True, text=True)

@@ -106,6 +106,9 @@ class Relay:
         except Error as error:
             self._failed(rows, pace, error)
         else:
+            if first.request_id and first.refusals:
+                # The cluster can have forgotten the refusals, and would then store a twin under an earlier name.
+                self._table.share_refusals(first)
             self._table.delete(first.batch)
             pace.limit, pace.pause = min(2 * pace.limit, convert.MAX_ITEMS), 0
 

@@ -79,6 +79,12 @@ class Table:
         change = "UPDATE {} SET batch = NULL, refusals = refusals + 1, error = :error WHERE batch = :batch"
         self._run(change, batch=batch, error=error)
 
+    def share_refusals(self, row: Row) -> None:
+        """Raises the count of the waiting rows with this row's request_id. It reads the backlog of the row's target."""
+        change = """UPDATE {} SET refusals = :refusals WHERE dead = FALSE AND target = :target
+            AND request_id = :request_id AND refusals < :refusals AND COALESCE(batch, '') = ''"""
+        self._run(change, target=row.target, request_id=row.request_id, refusals=row.refusals)
+
     def set_dead(self, rows: Sequence[Row], error: str) -> None:
         change = "UPDATE {} SET batch = NULL, dead = TRUE, error = :error WHERE batch = :batch AND "
         self._run(change + _among([row.id for row in rows]), batch=rows[0].batch, error=error)
