@@ -206,7 +206,7 @@ impl Job {
 
     /// Whether its queue is known to allow more than one attempt.
     pub(crate) fn can_run_twice(&self) -> bool {
-        self.max_attempts.is_some_and(|most| most != 1)
+        self.max_attempts.map_or(self.attempts > 1, |most| most != 1)
     }
 
     /// Takes the body out, without a copy.

@@ -21,8 +21,6 @@ use crate::client::{self, Commit, Endpoint, NewItem, NewJob, Release};
 
 /// How long a permit stays taken after its job could not start.
 const RETRY: Duration = Duration::from_secs(1);
-/// How long a job waits after the command lacked a program for it and for others.
-const UNTIL_REPAIRED: Duration = Duration::from_secs(10);
 /// How often a warning is repeated, and how many different ones there can be in that time.
 const WARNINGS: (Duration, usize) = (Duration::from_secs(60), 100);
 
@@ -104,17 +102,20 @@ impl Jobs {
 
     /// The captured output of a job that succeeded.
     async fn judge(&self, item: &client::Job, end: End) -> Result<Vec<u8>, Release> {
-        let blames_command = self.streaks.note(item, matches!(end, End::LacksProgram { .. }));
+        let repair = self.streaks.note(item, matches!(end, End::LacksProgram { .. }));
         match end {
             End::Done { output } => Ok(BASE64_STANDARD.decode(output)?),
-            End::LacksProgram { how, said } if blames_command && item.can_run_twice() => {
+            End::LacksProgram { how, said }
+                if let Some(wait) = repair
+                    && item.can_run_twice() =>
+            {
                 let how = format!("the command lacks a program for job after job ({how})");
-                Err(Release::snooze(UNTIL_REPAIRED).because(summary(&how, &said)))
+                Err(Release::snooze(wait).because(summary(&how, &said)))
             }
             End::Failed { how, said } | End::LacksProgram { how, said } => {
-                if blames_command {
+                if repair.is_some() && item.max_attempts() == Some(1) {
                     self.give_up(&format!(
-                        "the command lacks a program for job after job of {}, and they may have no second attempt, so the worker ends",
+                        "the command lacks a program for job after job of {}, and they have no second attempt, so the worker ends",
                         named(&item.queue)
                     ));
                 }

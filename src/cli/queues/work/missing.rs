@@ -3,12 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use crate::client::Item;
 use crate::text::shown;
 
 /// How many different jobs of a queue must end so in a row, until the command is to blame.
 const STREAK: usize = 3;
+/// The shortest and the longest snooze of a job that waits for the command's repair.
+const SNOOZES: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
+/// After this time attempts count again, because the jobs may be to blame after all.
+const LONGEST_STREAK: Duration = Duration::from_secs(24 * 3_600);
 /// How shells end their complaint.
 const COMPLAINTS: [&str; 4] =
     ["not found", "command not found", "No such file or directory", "Permission denied"];
@@ -30,29 +35,40 @@ pub(super) fn never_began(command: &[OsString], said: &str) -> Option<String> {
         .then(|| format!("{} cannot be started: {complaint}", shown(program)))
 }
 
-/// For each queue, the jobs that have exited with 126 or 127 since one ended in another way.
+/// For each queue, the jobs that have exited with 126 or 127 since one ended in another way, and when the first did.
 #[derive(Default)]
-pub(super) struct Streaks(Mutex<BTreeMap<String, BTreeSet<u64>>>);
+pub(super) struct Streaks(Mutex<BTreeMap<String, (BTreeSet<u64>, Instant)>>);
 
 impl Streaks {
-    /// Notes the end of a job, and gives whether the command is to blame for it.
-    pub(super) fn note(&self, item: &Item, lacks_program: bool) -> bool {
+    /// Notes the end of a job. If the command is to blame, gives how long the job should wait.
+    pub(super) fn note(&self, item: &Item, lacks_program: bool) -> Option<Duration> {
         let mut streaks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !lacks_program {
             streaks.remove(&item.queue);
-            return false;
+            return None;
         }
-        let streak = streaks.entry(item.queue.clone()).or_default();
+        let (streak, since) =
+            streaks.entry(item.queue.clone()).or_insert_with(|| (BTreeSet::new(), Instant::now()));
         if streak.len() < STREAK {
             streak.insert(item.id);
         }
-        streak.len() == STREAK
+        snooze_after(since.elapsed()).filter(|_| streak.len() == STREAK)
     }
+}
+
+fn snooze_after(streak: Duration) -> Option<Duration> {
+    (streak < LONGEST_STREAK).then(|| streak.clamp(SNOOZES.0, SNOOZES.1))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_job_does_not_snooze_for_ever() {
+        let runs = std::iter::successors(Some(Duration::ZERO), |at| Some(*at + snooze_after(*at)?));
+        assert!((100..200).contains(&runs.take(200).count()));
+    }
 
     #[test]
     fn only_a_missing_first_and_only_program_shows_that_nothing_ran() {
