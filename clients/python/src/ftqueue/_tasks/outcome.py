@@ -67,7 +67,10 @@ def raised(job: Job, error: BaseException) -> GiveBack:
         return GiveBack(text, delay, untried=True, snooze=True)
     is_fault = not all(isinstance(each, Retry | Reject) for each in inner)
     is_final = any(isinstance(each, Reject | Refused) for each in inner)
-    level = logging.INFO if only_retries(error) and not _is_last(job) else logging.ERROR
+    level = logging.ERROR
+    if only_retries(error) and not 0 < job._max_attempts <= job.attempts:
+        # Error reporters make an event of each line at ERROR.
+        level = logging.WARNING if _is_last(job) else logging.INFO
     trace = error if is_fault and error.__traceback__ else None
     back = failed(job, text, is_final=is_final, level=level, trace=trace)
     return dataclasses.replace(back, delay=None if back.dead else delay, is_fault=is_fault)
