@@ -26,7 +26,7 @@ pub enum Trouble<'a> {
     /// Two thirds of the item's lease have passed without a renewal, so another worker may get the item soon. The worker
     /// keeps trying.
     Unrenewed(&'a Item),
-    /// The same with [`Worker::stop_unrenewed`]: the job was dropped.
+    /// The same with [`Worker::stop_unrenewed`](super::Worker::stop_unrenewed): the job was dropped.
     Abandoned(&'a Item),
     /// The jobs of a queue keep failing. Until one succeeds, the worker pauses this long before each item of that queue.
     Slowed(Duration),
