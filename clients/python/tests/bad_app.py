@@ -188,3 +188,5 @@ if Path("hang").exists():
 if Path("port").exists():
     locked("port")
 note("import")
+if Path("unguarded").exists():
+    app.run()

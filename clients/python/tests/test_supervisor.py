@@ -166,6 +166,17 @@ def test_a_crash_names_its_signal_in_the_error_and_in_the_log_of_the_application
         until(lambda: line in site.log())
 
 
+def test_an_app_that_runs_during_its_import_is_supervised_too(site):
+    site.touch("unguarded")
+    site.send("crash")
+    site.send("pid")
+    with site.worker() as worker:
+        assert site.settle() == [("dead", 2, "its process was killed by signal 11 (SIGSEGV)")]
+        worker.terminate()
+        assert worker.wait(TIMEOUT) == 0
+    assert "during the import" in site.log()
+
+
 def test_the_jobs_of_a_child_that_dies_once_run_together_again(site):
     site.send("neighbour", 100)
     with site.worker("--concurrency", "100"):

@@ -45,10 +45,26 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
         # The supervisor always passes these on, because Python cannot see a handler that C code has set.
         if signal.getsignal(number) == signal.SIG_DFL:
             signal.signal(number, lambda *_: None)
+    is_loading = True
+
+    async def take_over(app: App, given: WorkOptions) -> bool:
+        if is_loading:
+            if given.get("until_empty"):
+                return False
+            log.warning(
+                "app.run() is called during the import, which each new process repeats: "
+                'put it and any sends under `if __name__ == "__main__":`'
+            )
+        App._as_child = None
+        offshoots.follow_all()
+        await _Child(app, channel, measures).run(options | given)
+        return True
+
+    App._as_child = take_over
     app = load()
-    offshoots.follow_all()
-    app._work_as_child = _Child(app, channel, measures).run
-    app.run(**options)
+    is_loading = False
+    if App._as_child is take_over:
+        app.run(**options)
 
 
 class _Killable(Local):

@@ -56,7 +56,10 @@ class _Supervisor:
         watching = sources and asyncio.create_task(sources.watch(self._drain))
         try:
             async with logs.relayed(children):
-                await children.until(lambda: self._stop.is_set() or any(child.ready for child in children.all))
+                # Otherwise the child that is ready first would get the first jobs alone.
+                await children.until(
+                    lambda: self._stop.is_set() or children.all and all(it.ready for it in children.all)
+                )
                 if not self._stop.is_set():
                     await self._work(next(child.ready for child in children.all if child.ready))
         finally:

@@ -41,6 +41,8 @@ class App:
     """
 
     _redirected: ClassVar[tuple[Client, AsyncClient] | None] = None
+    # In the child of a supervisor, it can take over a call of `work`. So a subclass can still wrap that, or `run`.
+    _as_child: ClassVar[Callable[["App", WorkOptions], Coroutine[Any, Any, bool]] | None] = None
 
     def __init__(
         self,
@@ -56,8 +58,6 @@ class App:
         self._strict = strict
         self._declared = Declared(name or "")
         self._hooks: list[Hook] = []
-        # What `work` does in the child of a supervisor. So a subclass can still wrap `run` or `work`.
-        self._work_as_child: Callable[[WorkOptions], Coroutine[Any, Any, None]] | None = None
         self._clients = _both(Client(endpoints, **options))
 
     @property
@@ -190,8 +190,8 @@ class App:
         Raises:
             ftqueue.Error: The cluster refuses the worker. If the cluster is merely down, the worker keeps trying.
         """
-        if self._work_as_child:
-            return await self._work_as_child(options)
+        if App._as_child and await App._as_child(self, options):
+            return
         worker = self._worker(options)
         with contextlib.nullcontext() if stop else handle_signals(worker):
             await worker.run(stop)
