@@ -12,9 +12,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     generate_grpc()
 }
 
-/// Writes the list of files that `src/console/mod.rs` includes.
+/// Writes the list of files that `src/server/console/mod.rs` includes.
 fn embed_page() -> Result<(), Box<dyn Error>> {
-    const FOLDER: &str = "src/console/assets";
+    const FOLDER: &str = "src/server/console/assets";
     println!("cargo:rerun-if-changed={FOLDER}");
     let mut rows = Vec::new();
     for entry in fs::read_dir(FOLDER)? {
@@ -30,7 +30,7 @@ fn embed_page() -> Result<(), Box<dyn Error>> {
     Ok(fs::write(out.join("assets.rs"), format!("&[\n{}]", rows.concat()))?)
 }
 
-/// Writes what `src/proto.rs` includes. protox compiles the protos, so a build needs no `protoc`.
+/// Writes what `src/net/proto.rs` includes. protox compiles the protos, so a build needs no `protoc`.
 fn generate_grpc() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);

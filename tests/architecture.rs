@@ -1,130 +1,39 @@
-//! Who may import whom. The table is that of ARCHITECTURE.md's modules; a new edge is a decision, made here.
+//! Who may import whom: the layers of ARCHITECTURE.md. A new edge is a decision, made here.
 //! And which packages a git checkout shows to cargo.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Module, and which other modules of the crate it may name.
-const MAY_IMPORT: &[(&str, &[&str])] = &[
-    ("text", &[]),
-    ("types", &[]),
-    ("planted", &[]),
-    ("counters", &[]),
-    ("codec", &["types"]),
-    ("blocks", &[]),
-    ("packed", &[]),
-    ("entry", &["codec", "types"]),
-    ("config", &["types", "entry", "planted", "queue"]),
-    ("wire", &["codec", "entry", "types"]),
-    ("operation", &["codec", "types"]),
-    ("event", &["entry", "operation", "types", "wire"]),
-    ("cron", &["operation"]),
-    ("queue", &["operation", "blocks", "packed", "codec", "types", "planted"]),
+/// Each folder of layers, with its modules from the top down. A module imports only those in later rows.
+const LAYERS: &[(&str, &[&str])] = &[
+    ("", &["lib main", "cli", "server client", "core net", "model", "test_tools"]),
+    ("server::", &["metrics", "api", "monitor console", "runtime", "callers journal"]),
+    ("net::", &["proto tls", "watched"]),
     (
-        "service",
-        &["cron", "event", "operation", "queue", "wire", "codec", "config", "types", "planted"],
-    ),
-    (
-        "replica",
+        "core::",
         &[
-            "service",
-            "event",
-            "wire",
-            "entry",
-            "blocks",
-            "codec",
-            "operation",
-            "config",
-            "types",
-            "planted",
-            "counters",
+            "replica storage",
+            "jobs::service",
+            "config jobs::cron",
+            "jobs::queue messages",
+            "jobs::packed blocks counters planted",
         ],
     ),
-    ("storage", &["codec", "entry", "config", "types"]),
-    ("proto", &[]),
-    // Only its tests run the state machine.
-    ("journal", &["codec", "operation", "proto", "queue", "types"]),
-    ("console", &[]),
-    ("callers", &["operation", "queue"]),
-    ("watched", &[]),
-    ("tls", &["watched"]),
-    // Of the codec only what says that a backup's reading is to end.
-    (
-        "runtime",
-        &[
-            "replica",
-            "service",
-            "entry",
-            "storage",
-            "operation",
-            "queue",
-            "wire",
-            "codec",
-            "config",
-            "types",
-            "proto",
-            "counters",
-            "callers",
-            "journal",
-        ],
-    ),
-    ("monitor", &["runtime", "replica", "queue", "operation", "callers", "proto", "types"]),
-    ("metrics", &["runtime", "api", "monitor", "journal", "operation", "queue", "callers", "tls"]),
-    (
-        "api",
-        &[
-            "console",
-            "cron",
-            "journal",
-            "monitor",
-            "runtime",
-            "replica",
-            "operation",
-            "queue",
-            "proto",
-            "config",
-            "types",
-            "callers",
-            "tls",
-            "watched",
-        ],
-    ),
-    ("client", &["proto", "operation", "types", "tls", "watched"]),
-    // Only its tests run the state machine.
-    ("history", &["operation", "queue", "types"]),
-    (
-        "cli",
-        &[
-            "api",
-            "cron",
-            "journal",
-            "metrics",
-            "monitor",
-            "runtime",
-            "replica",
-            "storage",
-            "operation",
-            "queue",
-            "wire",
-            "config",
-            "types",
-            "proto",
-            "client",
-            "cron",
-            "history",
-            "entry",
-            "callers",
-            "tls",
-            "watched",
-        ],
-    ),
+    ("core::messages::", &["event", "wire", "entry"]),
+    ("model::", &["operation", "codec", "types", "text"]),
 ];
 
-/// What every module may import. Only builds for tests have `test_tools`.
-const FOR_ALL: [&str; 2] = ["text", "test_tools"];
+/// Imports that run downwards, and are still wrong.
+const APART: &[(&str, &[&str])] = &[
+    ("client", &["core"]),
+    ("core::replica", &["core::jobs::queue", "core::jobs::cron", "core::jobs::packed"]),
+    ("core::storage", &["core::jobs", "model::operation"]),
+    ("core::messages::wire", &["model::operation"]),
+    ("server::api", &["core::storage", "core::messages", "core::jobs::service"]),
+];
 
-/// Each room of `src/replica`, and its doors: the files that other rooms may import.
+/// Each room of `src/core/replica`, and its doors: the files that other rooms may import.
 const DOORS: &[(&str, &[&str])] = &[
     ("ring", &["state"]),
     ("log", &["boundaries", "snapshot"]),
@@ -139,65 +48,35 @@ const DOORS: &[(&str, &[&str])] = &[
     ("configuration", &[]),
 ];
 
-/// The names after `crate::` in a line of code.
-fn imported(line: &str) -> impl Iterator<Item = &str> {
-    let code = line.split("//").next().unwrap_or_default();
-    code.split("crate::").skip(1).map(|rest| {
-        let end = rest.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
-        &rest[..end.unwrap_or(rest.len())]
-    })
+fn is_within(inner: &str, outer: &str) -> bool {
+    inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
-fn check(path: &Path, module: &str, allowed: &[&str], wrong: &mut Vec<String>) {
-    if path.is_dir() {
-        for entry in fs::read_dir(path).expect("a folder of the package") {
-            check(&entry.expect("an entry").path(), module, allowed, wrong);
-        }
-    } else if path.extension().is_some_and(|extension| extension == "rs") {
-        let text = fs::read_to_string(path).expect("a source file");
-        // Some tests of the service run it on a whole replica.
-        let is_test = path.to_string_lossy().ends_with("tests.rs");
-        let is_host = |name: &str| is_test && (module, name) == ("service", "replica");
-        for (number, line) in (1..).zip(text.lines()) {
-            for name in imported(line).filter(|name| !is_host(name)) {
-                if name != module && !FOR_ALL.contains(&name) && !allowed.contains(&name) {
-                    wrong.push(format!("{}:{number}: {module} imports {name}", path.display()));
-                }
-            }
-        }
-    }
+/// The row and the name under which a folder lists a file.
+fn place<'a>(file: &str, (folder, rows): &(&str, &[&'a str])) -> Option<(usize, &'a str)> {
+    let file = file.strip_prefix(folder)?;
+    let find = |row: &'a str| row.split(' ').find(|name| is_within(file, name));
+    rows.iter().enumerate().find_map(|(number, row)| Some((number, find(row)?)))
+}
+
+fn may_import(file: &str, other: &str) -> bool {
+    let mut places = LAYERS.iter().filter_map(|it| place(file, it).zip(place(other, it)));
+    let mut apart = APART.iter().filter(|it| is_within(file, it.0)).flat_map(|it| it.1);
+    places.all(|(from, to)| from == to || from.0 < to.0) && !apart.any(|it| is_within(other, it))
 }
 
 #[test]
-fn modules_import_only_what_they_may() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut wrong = Vec::new();
-    let mut known: Vec<String> = ["lib", "main", "test_tools"].map(str::to_owned).to_vec();
-    for &(module, allowed) in MAY_IMPORT {
-        known.push(module.to_owned());
-        check(&source.join(module), module, allowed, &mut wrong);
-        let file = source.join(format!("{module}.rs"));
-        if file.exists() {
-            check(&file, module, allowed, &mut wrong);
+fn imports_run_down_the_layers() {
+    assert!(!may_import("core::jobs::service::calls", "core::replica::ring"));
+    assert!(!may_import("server::api", "client") && !may_import("client::worker", "core::config"));
+    for (file, imported) in imports_of_the_crate() {
+        for folder in LAYERS.iter().filter(|it| file.starts_with(it.0) && file != "core::jobs") {
+            assert!(place(&file, folder).is_some(), "{file} is not in LAYERS");
+        }
+        for other in imported {
+            assert!(may_import(&file, &other), "{file} imports {other}");
         }
     }
-    for entry in fs::read_dir(&source).expect("src") {
-        let path = entry.expect("an entry").path();
-        let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
-        if !known.contains(&name)
-            && path.read_dir().map_or(true, |mut inside| inside.next().is_some())
-        {
-            wrong.push(format!("{}: not in the table of modules", path.display()));
-        }
-    }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-}
-
-#[test]
-fn a_line_names_the_modules_it_imports() {
-    let names: Vec<&str> =
-        imported("use crate::types::Seq; let x = crate::wire::open(); // crate::cli").collect();
-    assert_eq!(names, ["types", "wire"]);
 }
 
 /// For each file of the crate, by its module's path, the files that it imports.
@@ -256,9 +135,6 @@ fn paths_in(module: &str, code: &str) -> Vec<String> {
 
 /// What the modules import, except for the modules around them: a folder's files complete the types of its `mod.rs`.
 fn imports_of(modules: &BTreeMap<String, String>) -> Imports {
-    let is_within = |inner: &str, outer: &str| {
-        inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
-    };
     let file_of = |path: String| modules.keys().rfind(|module| is_within(&path, module));
     let of = |(module, code): (&String, &String)| {
         let files = paths_in(module, code).into_iter().filter_map(file_of);
@@ -307,7 +183,7 @@ fn a_circle_is_found_however_its_imports_are_written() {
 #[test]
 fn rooms_are_entered_by_their_doors() {
     fn room_and_file(module: &str) -> Option<(&str, &str)> {
-        module.strip_prefix("replica::")?.split_once("::")
+        module.strip_prefix("core::replica::")?.split_once("::")
     }
     let imports = imports_of_the_crate();
     let mut entered = BTreeSet::new();
@@ -359,9 +235,9 @@ fn the_protocol_names_no_queue_item_or_schedule() {
     assert!(
         !words_in("fn release() -> impl Iterator<Item = u8> { \"queue\" }").iter().any(is_of_jobs)
     );
-    for (module, code) in code_of("replica") {
+    for (module, code) in code_of("core/replica") {
         assert_eq!(
-            words_in(&code).into_iter().find(is_of_jobs),
+            words_in(&code.replace("jobs::service", "")).into_iter().find(is_of_jobs),
             None,
             "{module}: leave that to the service"
         );
@@ -371,11 +247,12 @@ fn the_protocol_names_no_queue_item_or_schedule() {
 
 #[test]
 fn the_protocol_enters_the_service_by_one_short_interface() {
-    let service = code_of("service");
-    let offered = |name: &str| service["service::interface"].contains(&format!("fn {name}("));
-    assert!(service["service::interface"].matches(" fn ").count() <= 25);
+    let service = code_of("core/jobs/service");
+    let offered =
+        |name: &str| service["core/jobs/service::interface"].contains(&format!("fn {name}("));
+    assert!(service["core/jobs/service::interface"].matches(" fn ").count() <= 25);
     let mut calls = 0;
-    for (module, code) in code_of("replica") {
+    for (module, code) in code_of("core/replica") {
         let code: String = code.split_whitespace().collect();
         for rest in code.split("service.").skip(1) {
             let name = rest
@@ -412,7 +289,7 @@ fn the_walks_through_the_code_name_functions_that_exist() {
 #[test]
 fn the_steps_stay_free_of_planted_bugs() {
     for room in ["ring", "views"] {
-        let path = format!("{}/src/replica/{room}/steps.rs", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/src/core/replica/{room}/steps.rs", env!("CARGO_MANIFEST_DIR"));
         let code = fs::read_to_string(path).expect("the steps");
         assert!(!code.contains("plant"), "plant bugs in {room}/bugs.rs");
     }

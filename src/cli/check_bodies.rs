@@ -13,8 +13,8 @@ use super::flags::arguments::{ENDPOINTS, OutputArguments};
 use super::flags::credentials::CredentialArguments;
 use super::output::progress::Progress;
 use crate::client::{Credentials, Endpoint, Failure, Link, decode};
-use crate::proto::{CheckBodiesRequest, CheckBodiesResponse, StatusResponse};
-use crate::text::shown;
+use crate::model::text::shown;
+use crate::net::proto::{CheckBodiesRequest, CheckBodiesResponse, StatusResponse};
 
 /// How long a replica has to answer, and how often it is asked how far it is.
 const TIMEOUT: Duration = Duration::from_secs(10);

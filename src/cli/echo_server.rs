@@ -13,13 +13,13 @@ use tonic::{Request, Response, Status};
 use super::exit::Exit;
 use super::stop::signals::Signals;
 use super::stop::stdin;
-use crate::api::serve_bare;
-use crate::proto::ft_queue_server::{FtQueue, FtQueueServer};
-use crate::proto::{
+use crate::net::proto::ft_queue_server::{FtQueue, FtQueueServer};
+use crate::net::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
     QPopRequest, QPopResponse, QPushRequest, QPushResponse, QSizeRequest, QSizeResponse,
     QTopRequest, QTopResponse,
 };
+use crate::server::api::serve_bare;
 
 /// The arguments of `echo-server`.
 #[derive(Args, Debug)]

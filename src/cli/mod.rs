@@ -10,6 +10,7 @@ mod exit;
 mod flags;
 mod health;
 mod help;
+pub(crate) mod history;
 mod manual;
 mod memory;
 mod offline;

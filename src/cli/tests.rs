@@ -1,7 +1,7 @@
 use clap::CommandFactory as _;
 
 use super::*;
-use crate::operation::{IntegerOp, RequestName};
+use crate::model::operation::{IntegerOp, RequestName};
 
 /// Every command that a user sees.
 fn commands() -> Vec<clap::Command> {

@@ -9,8 +9,8 @@ use super::ask::{Ask, on_the_wire};
 use super::failure::changes_state;
 use super::link::{Link, decode};
 use super::{Answered, Failure};
-use crate::operation::{Answer, IntegerOp, QueueId, RequestName};
-use crate::proto::{
+use crate::model::operation::{Answer, IntegerOp, QueueId, RequestName};
+use crate::net::proto::{
     QCreateRequest, QCreateResponse, QDestroyRequest, QDestroyResponse, QIdRequest, QIdResponse,
     QPopRequest, QPopResponse, QPushRequest, QPushResponse, QSizeRequest, QSizeResponse,
     QTopRequest, QTopResponse,

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::link::Link;
 use super::{Answered, Failure};
-use crate::operation::RequestName;
-use crate::proto;
+use crate::model::operation::RequestName;
+use crate::net::proto;
 
 /// A request to a cluster.
 pub(crate) trait Ask: Send + Sync {

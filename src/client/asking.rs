@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::link::Link;
 use super::{Answered, Ask, Called, Failure};
-use crate::operation::RequestName;
+use crate::model::operation::RequestName;
 
 /// How a try ends. The answer itself stays with the [`Asking`].
 type Ended = Result<Answered<()>, Failure>;

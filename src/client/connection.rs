@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::link::Link;
 use super::{Answered, Ask, Credentials, Endpoint, Failure};
-use crate::operation::RequestName;
+use crate::model::operation::RequestName;
 
 /// A connection to a replica that is made when it is needed, and again when it was lost. Clones share it.
 #[derive(Clone)]

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use hyper::header::HeaderValue;
 
-use crate::text::without_bom;
-use crate::tls::Connector;
-use crate::watched::File;
+use crate::model::text::without_bom;
+use crate::net::tls::Connector;
+use crate::net::watched::File;
 
 /// Where a client's certificates and token are. By default it has none.
 #[derive(Clone, Default, Debug)]

@@ -6,8 +6,8 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use super::{Endpoint, Failure, Location, Outcome, code_name};
-use crate::operation::RequestName;
-use crate::text::shown;
+use crate::model::operation::RequestName;
+use crate::model::text::shown;
 
 /// A call that failed: all its tries did, or one of them in a way that no other try would change.
 ///

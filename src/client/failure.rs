@@ -6,7 +6,7 @@ use std::error::Error;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::operation::IntegerOp;
+use crate::model::operation::IntegerOp;
 
 /// What is known of an operation whose call failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -11,8 +11,8 @@ use super::host::Host;
 use super::replicas::Replicas;
 use super::retry::Round;
 use super::{Failure, FailureCause};
-use crate::proto::Place;
-use crate::types::MAX_SLOTS;
+use crate::model::types::MAX_SLOTS;
+use crate::net::proto::Place;
 
 /// The reason with which a removed replica refuses calls.
 pub(super) const REMOVED: &str = "REMOVED";

@@ -30,8 +30,8 @@ use super::codec::Encoded;
 use super::credentials::{Contents, Credentials};
 use super::endpoint::Endpoint;
 use super::failure::{Failure, deepest};
-use crate::proto::{StatusRequest, StatusResponse};
-use crate::tls::Stream;
+use crate::net::proto::{StatusRequest, StatusResponse};
+use crate::net::tls::Stream;
 
 /// How long a connection with calls in flight can be silent before the peer is pinged, and how long the reply can take.
 /// Otherwise a connection whose peer has vanished would hang for as long as TCP retransmits: minutes.

@@ -49,7 +49,7 @@ use self::names::{Ended, Names};
 use self::replica::Connected;
 use self::replicas::Replicas;
 use self::retry::{Bounds, Cluster, Step, Tried};
-use crate::operation::{Answer, IntegerOp, QueueId, RequestName};
+use crate::model::operation::{Answer, IntegerOp, QueueId, RequestName};
 
 pub(crate) use ask::Ask;
 pub(crate) use connection::Connection;

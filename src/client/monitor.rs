@@ -6,8 +6,8 @@ use prost::Message as _;
 
 use super::link::{Link, decode};
 use super::{Answered, Ask, CallError, Client, Failure};
-use crate::operation::RequestName;
-use crate::proto::{
+use crate::model::operation::RequestName;
+use crate::net::proto::{
     ListEventsRequest, ListEventsResponse, ListQueueStatusesRequest, ListQueueStatusesResponse,
     ListWorkersRequest, ListWorkersResponse,
 };

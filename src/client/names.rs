@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use super::random;
-use crate::operation::RequestName;
+use crate::model::operation::RequestName;
 
 /// How many numbers may be in flight: as many answers as the replicas keep of a client.
 const WINDOW: u64 = 32;

@@ -9,7 +9,7 @@ use tonic::Code;
 use super::asking::AnyAsking;
 use super::link::Link;
 use super::{Answered, Credentials, Failure, FailureCause, Location};
-use crate::operation::RequestName;
+use crate::model::operation::RequestName;
 
 /// A replica and the connection to it: made when it is first needed, and made again when it was closed, or when a call
 /// on it was not answered.

@@ -18,9 +18,9 @@ use tonic_health::ServingStatus;
 use tonic_types::{ErrorDetails, StatusExt as _};
 
 use super::Endpoint;
-use crate::operation::{Answer, IntegerOp};
-use crate::proto::ft_queue_server::{FtQueue, FtQueueServer};
-use crate::proto::*;
+use crate::model::operation::{Answer, IntegerOp};
+use crate::net::proto::ft_queue_server::{FtQueue, FtQueueServer};
+use crate::net::proto::*;
 
 /// The queues that test replicas share, as those of a cluster do.
 #[derive(Clone, Default)]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::summary::Summary;
 use crate::client::Failure;
-use crate::storage::{self, BackupHeader, BackupReader};
+use crate::core::storage::{self, BackupHeader, BackupReader};
 
 /// Why there is no backup.
 pub(super) enum NotMade {

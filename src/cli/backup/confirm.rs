@@ -6,7 +6,7 @@ use prost::Message as _;
 use tokio::task::JoinSet;
 
 use crate::client::{Credentials, Endpoint, Link};
-use crate::proto::ConfirmBackupRequest;
+use crate::net::proto::ConfirmBackupRequest;
 
 /// How long a replica that is down can hold up the command.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -32,9 +32,9 @@ use super::output::progress::Progress;
 use super::stop::signals::Signals;
 use crate::cli::flags::credentials::CredentialArguments;
 use crate::client::{Answers, Credentials, Endpoint, Failure, FailureCause, Link, code_name};
-use crate::proto::BackupRequest;
-use crate::storage::BackupReader;
-use crate::text::shown;
+use crate::core::storage::BackupReader;
+use crate::model::text::shown;
+use crate::net::proto::BackupRequest;
 
 /// The pause before all replicas are tried again.
 const PAUSE: Duration = Duration::from_millis(200);

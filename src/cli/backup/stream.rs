@@ -11,7 +11,7 @@ use super::summary::Summary;
 use super::threads::feed;
 use crate::cli::output::progress::Progress;
 use crate::client::Answers;
-use crate::storage::BackupReader;
+use crate::core::storage::BackupReader;
 
 /// Writes the pieces of a backup as they come, and says what it is.
 ///

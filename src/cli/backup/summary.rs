@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::cli::flags::arguments::is_stream;
 use crate::cli::output::utc::utc;
-use crate::storage::BackupHeader;
+use crate::core::storage::BackupHeader;
 
 /// A backup that was read from beginning to end.
 pub(crate) struct Summary {

@@ -9,11 +9,11 @@ use tonic::transport::{Error, Server};
 use tonic::{Request, Response, Status};
 
 use super::*;
-use crate::proto::ft_queue_admin_server::{FtQueueAdmin, FtQueueAdminServer};
-use crate::proto::{BackupResponse, StatusRequest, StatusResponse};
-use crate::storage::BackupHeader;
-use crate::storage::BackupWriter;
-use crate::types::ReplicaId;
+use crate::core::storage::BackupHeader;
+use crate::core::storage::BackupWriter;
+use crate::model::types::ReplicaId;
+use crate::net::proto::ft_queue_admin_server::{FtQueueAdmin, FtQueueAdminServer};
+use crate::net::proto::{BackupResponse, StatusRequest, StatusResponse};
 
 type Piece = Result<BackupResponse, Status>;
 
@@ -30,22 +30,22 @@ impl FtQueueAdmin for Sends {
 
     async fn set_replicas(
         &self,
-        _: Request<crate::proto::SetReplicasRequest>,
-    ) -> Result<Response<crate::proto::SetReplicasResponse>, Status> {
+        _: Request<crate::net::proto::SetReplicasRequest>,
+    ) -> Result<Response<crate::net::proto::SetReplicasResponse>, Status> {
         Err(Status::unimplemented("it only makes backups"))
     }
 
     async fn confirm_backup(
         &self,
-        _: Request<crate::proto::ConfirmBackupRequest>,
-    ) -> Result<Response<crate::proto::ConfirmBackupResponse>, Status> {
+        _: Request<crate::net::proto::ConfirmBackupRequest>,
+    ) -> Result<Response<crate::net::proto::ConfirmBackupResponse>, Status> {
         Err(Status::unimplemented("it only makes backups"))
     }
 
     async fn check_bodies(
         &self,
-        _: Request<crate::proto::CheckBodiesRequest>,
-    ) -> Result<Response<crate::proto::CheckBodiesResponse>, Status> {
+        _: Request<crate::net::proto::CheckBodiesRequest>,
+    ) -> Result<Response<crate::net::proto::CheckBodiesResponse>, Status> {
         Err(Status::unimplemented("it only makes backups"))
     }
 
@@ -150,7 +150,7 @@ fn whole() -> Vec<u8> {
     };
     let mut bytes = Vec::new();
     let mut backup =
-        BackupWriter::begin(&mut bytes, &header, crate::types::Level::HIGHEST).unwrap();
+        BackupWriter::begin(&mut bytes, &header, crate::model::types::Level::HIGHEST).unwrap();
     backup.part(b"some of the state").unwrap();
     backup.end().unwrap();
     bytes

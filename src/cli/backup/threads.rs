@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::check::NotMade;
 use crate::cli::output::progress::Progress;
 use crate::client::Answers;
-use crate::proto::BackupResponse;
+use crate::net::proto::BackupResponse;
 
 /// How many pieces can wait to be written.
 const WAITING: usize = 2;

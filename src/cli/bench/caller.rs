@@ -6,7 +6,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::history::{Entry, Recorder};
 use crate::client::{Answered, Connection, Failure};
-use crate::operation::IntegerOp;
+use crate::model::operation::IntegerOp;
 
 /// A caller.
 pub(super) struct Caller {

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::client::{Answered, Failure};
-use crate::operation::{Answer, IntegerOp, QueueId};
+use crate::model::operation::{Answer, IntegerOp, QueueId};
 
 /// The queues that may hold items still.
 #[derive(Default)]

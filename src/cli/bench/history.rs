@@ -8,10 +8,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crate::cli::flags::arguments::is_stream;
+use crate::cli::history::{Record, op_name};
 use crate::cli::output::record::{error, sequence};
 use crate::client::{Answered, Endpoint, Failure, FailureCause};
-use crate::history::{Record, op_name};
-use crate::operation::IntegerOp;
+use crate::model::operation::IntegerOp;
 
 /// A call that ended.
 #[derive(Debug)]
@@ -142,7 +142,7 @@ fn record<'a>(entry: &'a Entry, endpoints: &'a [Endpoint]) -> Record<'a> {
 mod tests {
     use super::*;
     use crate::client::Outcome;
-    use crate::operation::Answer;
+    use crate::model::operation::Answer;
 
     fn entry(result: Result<Answered, Failure>) -> Entry {
         let action = IntegerOp::Push { queue: 1, item: 17 };

@@ -17,7 +17,7 @@ use super::plan::Load;
 use super::progress::Progress;
 use super::setup::Setup;
 use crate::client::{Connection, Failure};
-use crate::operation::QueueId;
+use crate::model::operation::QueueId;
 
 /// The result of a load.
 pub(super) struct Loaded {

@@ -6,9 +6,9 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
+use crate::cli::history::op_name;
 use crate::client::{Answered, Failure};
-use crate::history::op_name;
-use crate::operation::IntegerOp;
+use crate::model::operation::IntegerOp;
 
 /// The calls of a load that ended while it was measured.
 #[derive(Default)]
@@ -147,7 +147,7 @@ fn tenths(value: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operation::Answer;
+    use crate::model::operation::Answer;
 
     #[test]
     fn answers_are_timed_by_operation_and_failures_counted_by_reason() {

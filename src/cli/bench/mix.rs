@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::ser::SerializeMap as _;
 
 use crate::cli::flags::settings::list;
-use crate::operation::{IntegerOp, QueueId};
+use crate::model::operation::{IntegerOp, QueueId};
 
 /// The operations that a load may have, each with its weight: `push=50,pop=50`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

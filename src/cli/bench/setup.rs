@@ -9,7 +9,7 @@ use super::caller::Caller;
 use super::history::Recorder;
 use super::plan::Load;
 use crate::client::{Answered, Connection, Failure, Outcome};
-use crate::operation::{Answer, IntegerOp, QueueId};
+use crate::model::operation::{Answer, IntegerOp, QueueId};
 
 /// Makes and destroys a load's queues, at any endpoint.
 pub(super) struct Setup {

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 use super::numbers::{item, label, queue_id};
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::operation::{IntegerOp, QueueId, RequestName};
+use crate::model::operation::{IntegerOp, QueueId, RequestName};
 
 /// What is asked of the queues, with further arguments: those of the command line, none at the shell's prompt.
 #[derive(Subcommand, Debug)]

@@ -19,10 +19,10 @@ pub(crate) use self::resumed::{Resumed, forgotten_through};
 use super::exit::Exit;
 use super::output::record::CallRecord;
 use super::stop::signals::Signals;
+use crate::cli::history::op_name;
 use crate::client::{Called, Client};
-use crate::history::op_name;
-use crate::operation::{Answer, IntegerOp, RequestName};
-use crate::text::shown_json;
+use crate::model::operation::{Answer, IntegerOp, RequestName};
+use crate::model::text::shown_json;
 
 /// Runs the command. A signal ends it with what is known by then.
 ///

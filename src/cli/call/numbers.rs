@@ -2,7 +2,7 @@
 
 use std::num::IntErrorKind;
 
-use crate::operation::QueueId;
+use crate::model::operation::QueueId;
 
 /// Reads a queue's id.
 ///

@@ -9,12 +9,12 @@ use tokio::time::timeout;
 
 use super::tell;
 use crate::cli::flags::arguments::is_dev_cluster;
+use crate::cli::history::op_name;
 use crate::client::{
     Answered, Called, Client, Failure, FailureCause, Location, Outcome, code_name,
 };
-use crate::history::op_name;
-use crate::operation::{Answer, IntegerOp, QueueId, RequestName};
-use crate::text::shown;
+use crate::model::operation::{Answer, IntegerOp, QueueId, RequestName};
+use crate::model::text::shown;
 
 /// The longest wait for an extra read that the user did not ask for.
 const ASIDE: Duration = Duration::from_secs(1);

@@ -1,9 +1,9 @@
 //! The command line that repeats a call under its name, so that it counts once.
 
+use crate::cli::history::op_name;
 use crate::cli::output::paste::{quoted, quoted_visibly, typed};
 use crate::client::{Called, Endpoint, Outcome};
-use crate::history::op_name;
-use crate::operation::{IntegerOp, RequestName};
+use crate::model::operation::{IntegerOp, RequestName};
 
 /// The command that fetches an unwritten answer again, if there is no other way to get it: a popped item is no longer in any
 /// queue.

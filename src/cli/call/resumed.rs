@@ -4,7 +4,7 @@
 //! command's, the forgotten ones were executed.
 
 use crate::client::{Called, Failure};
-use crate::operation::RequestName;
+use crate::model::operation::RequestName;
 
 /// Skips forgotten requests, until the next one confirms that an earlier run made them.
 pub(crate) struct Resumed<T> {

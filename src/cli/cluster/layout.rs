@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, UdpSocket};
 
 use crate::client::Endpoint;
-use crate::runtime::Address;
+use crate::server::runtime::Address;
 
 /// The ports of a cluster on loopback.
 #[derive(Clone, PartialEq, Eq, Debug)]

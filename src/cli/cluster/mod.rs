@@ -32,9 +32,9 @@ use super::secure::folder::Folder;
 use super::serve::logs;
 use super::serve::secret::new_key;
 use super::stop::signals::{Signals, ignores_hangup};
-use crate::config::Config;
-use crate::runtime::Address;
-use crate::types::ReplicaId;
+use crate::core::config::Config;
+use crate::model::types::ReplicaId;
+use crate::server::runtime::Address;
 
 /// The arguments of `cluster`.
 #[derive(Args, Debug)]

@@ -11,8 +11,8 @@ use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 use super::settings;
 use crate::cli::output::paste::quoted;
 use crate::client::{Credentials, Source};
-use crate::tls::server_name;
-use crate::watched::File;
+use crate::net::tls::server_name;
+use crate::net::watched::File;
 
 /// The variable that may hold a token. Not a flag: flags are seen by all users of a machine.
 pub(in crate::cli) const TOKEN: &str = "FTQUEUE_TOKEN";

@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::cli::complain;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{duration, is_stream};
-use crate::history::{Checks, Class, Findings, History, Outcomes};
+use crate::cli::history::{Checks, Class, Findings, History, Outcomes};
 
 /// The arguments of `check-history`.
 #[derive(Args, Debug)]

@@ -10,9 +10,9 @@ use super::restore;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::is_stream;
 use crate::cli::output::progress::Progress;
-use crate::entry::{Body, Entry, Record};
-use crate::storage::{Error, Folder, Scan, count_set_aside, runs_ahead, scan};
-use crate::types::{ViewNumber, in_words};
+use crate::core::messages::entry::{Body, Entry, Record};
+use crate::core::storage::{Error, Folder, Scan, count_set_aside, runs_ahead, scan};
+use crate::model::types::{ViewNumber, in_words};
 
 /// The arguments of `inspect`.
 #[derive(Args, Debug)]

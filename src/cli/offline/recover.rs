@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::OutputArguments;
 use crate::cli::serve::{cluster_name, unix_milliseconds};
-use crate::entry::{DiskState, Salvage as _};
-use crate::queue::Stored;
-use crate::replica::Snapshot;
-use crate::storage::{self, BODIES, BodyFiles, DataDirectory, Folder, Found, Owner};
-use crate::types::{Incarnation, MAX_SLOTS, ReplicaId};
+use crate::core::jobs::queue::Stored;
+use crate::core::messages::entry::{DiskState, Salvage as _};
+use crate::core::replica::Snapshot;
+use crate::core::storage::{self, BODIES, BodyFiles, DataDirectory, Folder, Found, Owner};
+use crate::model::types::{Incarnation, MAX_SLOTS, ReplicaId};
 
 /// The arguments of `recover`.
 #[derive(Args, Debug)]

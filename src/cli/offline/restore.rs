@@ -14,12 +14,12 @@ use crate::cli::flags::arguments::{OutputArguments, is_stream};
 use crate::cli::output::paste::{quoted, typed};
 use crate::cli::output::progress::Progress;
 use crate::cli::serve::{cluster_name, unix_milliseconds};
-use crate::entry::Replacement;
-use crate::queue::{Limits, Queues, Stored};
-use crate::replica::Snapshot;
-use crate::storage::{self, BackupHeader, BackupReader, Owner, Restore};
-use crate::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
-use crate::wire::ClusterId;
+use crate::core::jobs::queue::{Limits, Queues, Stored};
+use crate::core::messages::entry::Replacement;
+use crate::core::messages::wire::ClusterId;
+use crate::core::replica::Snapshot;
+use crate::core::storage::{self, BackupHeader, BackupReader, Owner, Restore};
+use crate::model::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
 
 /// How many bytes of bodies go into one file.
 const BODY_FILE: u64 = 16 << 20;
@@ -264,8 +264,8 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::operation::{IntegerOp, Operation, RequestName};
-    use crate::storage::{BackupWriter, Error};
+    use crate::core::storage::{BackupWriter, Error};
+    use crate::model::operation::{IntegerOp, Operation, RequestName};
 
     fn queues() -> Queues {
         let mut queues = Queues::new(Limits::DEFAULT);
@@ -291,7 +291,7 @@ mod tests {
         change(&mut header);
         let mut bytes = Vec::new();
         let mut backup =
-            BackupWriter::begin(&mut bytes, &header, crate::types::Level::HIGHEST).unwrap();
+            BackupWriter::begin(&mut bytes, &header, crate::model::types::Level::HIGHEST).unwrap();
         queues.encode(&mut |part| backup.part(part)).unwrap();
         backup.end().unwrap();
         bytes

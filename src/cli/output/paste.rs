@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::text::shown;
+use crate::model::text::shown;
 
 /// A program as a person here would type it; quoted for a shell if it must be.
 pub(crate) fn typed(program: &Path) -> String {

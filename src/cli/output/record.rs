@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 
 use serde::Serialize;
 
+use crate::cli::history::{Arguments, ErrorRecord, ResultRecord, op_name};
 use crate::client::{Answered, Called, Failure, Outcome, code_name};
-use crate::history::{Arguments, ErrorRecord, ResultRecord, op_name};
-use crate::operation::{IntegerOp, RequestName};
+use crate::model::operation::{IntegerOp, RequestName};
 
 /// What `--json` prints of a call.
 #[derive(Serialize)]
@@ -101,7 +101,7 @@ pub(crate) fn error(failure: &Failure) -> ErrorRecord<'_> {
 mod tests {
     use super::*;
     use crate::client::{Endpoint, Location};
-    use crate::operation::Answer;
+    use crate::model::operation::Answer;
 
     fn location() -> Location {
         "127.0.0.1:7001".parse::<Endpoint>().unwrap().into()

@@ -9,7 +9,7 @@ use super::json::since_1970;
 use super::options::{header, short_text, time};
 use crate::cli::flags::arguments::duration;
 use crate::client::{Filter, ItemState};
-use crate::proto::ListEventsRequest;
+use crate::net::proto::ListEventsRequest;
 
 /// The id of all these flags together, for clap's rules.
 pub(super) const FILTER: &str = "filter";

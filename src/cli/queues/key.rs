@@ -11,7 +11,7 @@ use super::options::{format_length, short_text};
 use super::{named, names};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, KeyInfo};
-use crate::text::shown_apart;
+use crate::model::text::shown_apart;
 
 /// The arguments of `key`.
 #[derive(Args, Debug)]

@@ -16,8 +16,8 @@ use crate::cli::flags::arguments::{
     ConnectionArguments, OutputArguments, duration, positive_duration,
 };
 use crate::client::{Answered, CallError, Job, Receive, ReceiveOptions, Release};
-use crate::operation::work::limits::MAX_IDS;
-use crate::text::{shown, shown_json};
+use crate::model::operation::work::limits::MAX_IDS;
+use crate::model::text::{shown, shown_json};
 
 /// How many bytes a pipe takes whole or not at all, on any system.
 const PIPE_BUF: usize = 512;

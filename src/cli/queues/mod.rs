@@ -38,8 +38,8 @@ use super::exit::Exit;
 use super::flags::arguments::{ConnectionArguments, OutputArguments};
 use super::stop::signals::Signals;
 use crate::client::{CallError, Client};
-use crate::operation::work::limits::MAX_NAME;
-use crate::text::{shown_apart, shown_json};
+use crate::model::operation::work::limits::MAX_NAME;
+use crate::model::text::{shown_apart, shown_json};
 
 /// The commands for work queues.
 #[derive(Subcommand, Debug)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::client::Client;
-use crate::proto::{BlockedGroup, ListQueueStatusesRequest, QueueStatus};
+use crate::net::proto::{BlockedGroup, ListQueueStatusesRequest, QueueStatus};
 
 /// A group that is blocked for less is not worth a note, in milliseconds.
 const BLOCKED_MS: u64 = 60_000;

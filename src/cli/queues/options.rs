@@ -10,7 +10,7 @@ use super::{tell, variables};
 use crate::cli::flags::arguments::{duration, positive_duration};
 use crate::cli::output::paste::quoted;
 use crate::client::NewJob;
-use crate::operation::work::limits::MAX_NAME;
+use crate::model::operation::work::limits::MAX_NAME;
 
 /// What an item has besides its body and its due time.
 #[derive(Args, Debug)]

@@ -13,7 +13,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::utc::utc;
 use crate::client::{CallError, Job};
-use crate::text::{beginning, set_apart, shown, shown_apart};
+use crate::model::text::{beginning, set_apart, shown, shown_apart};
 
 /// The most items of a page.
 const PAGE: u32 = 1_000;

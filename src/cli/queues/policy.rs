@@ -10,7 +10,7 @@ use super::rate::Rate;
 use super::{items, named, queue_name};
 use crate::cli::flags::arguments::{duration, positive_duration};
 use crate::client::{Policy, QueueInfo, QueueUpdate};
-use crate::operation::work::limits::LONGEST_DEFAULT_DELAY;
+use crate::model::operation::work::limits::LONGEST_DEFAULT_DELAY;
 
 /// Changes to a policy.
 #[derive(Args, Debug)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::options::format_length;
 use crate::cli::flags::arguments::duration;
 use crate::client::{Policy, QueueUpdate};
-use crate::operation::work::limits::HOUR;
+use crate::model::operation::work::limits::HOUR;
 
 const EXPECTED: &str =
     "expected a whole number and a period, such as 10/s, 100/min, 1/10s or 500/day; or 0";

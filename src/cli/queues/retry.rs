@@ -10,7 +10,7 @@ use super::manage::QueueArguments;
 use super::{interruptible, tell};
 use crate::cli::exit::Exit;
 use crate::client::{Change, ItemState, Selection};
-use crate::operation::work::limits::MAX_IDS;
+use crate::model::operation::work::limits::MAX_IDS;
 
 /// The arguments of `retry`.
 #[derive(Args, Debug)]

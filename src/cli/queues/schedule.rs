@@ -20,8 +20,8 @@ use crate::cli::call::explain;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, Client, NewJob, NewSchedule, Schedule};
-use crate::cron::{NEVER, Timetable, zone_warning};
-use crate::text::{shown, shown_apart};
+use crate::core::jobs::cron::{NEVER, Timetable, zone_warning};
+use crate::model::text::{shown, shown_apart};
 
 /// How many queues are asked about at a time. Each call waits for the disks.
 pub(super) const AT_ONCE: usize = 16;

@@ -10,7 +10,7 @@ use std::os::unix::fs::FileTypeExt as _;
 use clap::Args;
 
 use super::tell;
-use crate::operation::work::limits::MAX_SCHEDULED;
+use crate::model::operation::work::limits::MAX_SCHEDULED;
 
 /// Where the body comes from.
 #[derive(Args, Debug)]

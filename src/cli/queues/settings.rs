@@ -13,7 +13,7 @@ use super::{Caller, named, names, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::positive_duration;
 use crate::client::{QueueInfo, QueueSettings, QueueUpdate};
-use crate::text::{shown, shown_apart};
+use crate::model::text::{shown, shown_apart};
 
 /// The arguments of `set`.
 #[derive(Args, Debug)]

@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use super::options::format_length;
 use super::{named, tell};
 use crate::client::{Client, QueueInfo, Schedule};
-use crate::cron::Timetable;
-use crate::text::shown_apart;
+use crate::core::jobs::cron::Timetable;
+use crate::model::text::shown_apart;
 
 /// How many of a schedule's next times are looked at.
 const TIMES: usize = 60;

@@ -15,9 +15,9 @@ use super::{Caller, motion, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, Client, NewSubscription, Subscription};
-use crate::operation::work::{TopicPattern, is_topic};
-use crate::proto::ListQueueStatusesRequest;
-use crate::text::shown_apart;
+use crate::model::operation::work::{TopicPattern, is_topic};
+use crate::model::text::shown_apart;
+use crate::net::proto::ListQueueStatusesRequest;
 
 /// The most entries of a page.
 const PAGE: u32 = 1_000;

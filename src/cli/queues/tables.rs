@@ -16,7 +16,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::stop::signals::Signals;
 use crate::client::Queue;
-use crate::proto::ListQueueStatusesRequest;
+use crate::net::proto::ListQueueStatusesRequest;
 
 /// The width of a table, whatever the terminal's: a line can be pasted anywhere.
 const WIDTH: u16 = 80;

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use crate::cli::flags::unknown_variables::{HEADER, ITEM};
 use crate::client::Job;
-use crate::text::{beginning, shown_apart};
+use crate::model::text::{beginning, shown_apart};
 
 /// The most bytes of the variables of all headers. Linux refuses to start a program with a variable of 128 KiB, and with a
 /// small stack that is also its limit for all variables together.

@@ -10,7 +10,7 @@ use super::tables::table;
 use super::{Caller, named, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::proto::{HeldItem, ListWorkersRequest, WorkerStatus};
+use crate::net::proto::{HeldItem, ListWorkersRequest, WorkerStatus};
 
 /// The arguments of `workers`.
 #[derive(Args, Debug)]

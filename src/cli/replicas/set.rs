@@ -14,8 +14,8 @@ use crate::cli::serve::members::Members;
 use crate::cli::status::json;
 use crate::cli::stop::signals::Signals;
 use crate::client::{Answered, Ask, Failure, Link, decode};
-use crate::operation::RequestName;
-use crate::proto::{Configuration, ReplicaAddress, SetReplicasRequest, SetReplicasResponse};
+use crate::model::operation::RequestName;
+use crate::net::proto::{Configuration, ReplicaAddress, SetReplicasRequest, SetReplicasResponse};
 
 /// How often the replicas are asked how far they are.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);

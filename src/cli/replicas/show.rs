@@ -1,8 +1,8 @@
 //! A list of replicas, for people.
 
 use crate::cli::status::table;
-use crate::proto::{Configuration, Place};
-use crate::text::shown;
+use crate::model::text::shown;
+use crate::net::proto::{Configuration, Place};
 
 /// How far a configuration is, in one line.
 pub(super) fn progress(configuration: &Configuration) -> String {

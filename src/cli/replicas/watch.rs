@@ -5,8 +5,8 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::ConnectionArguments;
 use crate::cli::status::ask_all;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause};
-use crate::monitor::diagnosis::latest;
-use crate::proto::{Configuration, Place, StatusResponse};
+use crate::net::proto::{Configuration, Place, StatusResponse};
+use crate::server::monitor::diagnosis::latest;
 
 /// What the replicas say of their list.
 pub(super) struct Known {

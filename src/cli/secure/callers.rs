@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::callers::{self, Caller, Right};
 use crate::cli::complain;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{OutputArguments, is_stream};
-use crate::queue::Pattern;
-use crate::text::{shown_apart, shown_json};
-use crate::watched::File;
+use crate::core::jobs::queue::Pattern;
+use crate::model::text::{shown_apart, shown_json};
+use crate::net::watched::File;
+use crate::server::callers::{self, Caller, Right};
 
 /// The arguments of `callers`.
 #[derive(Args, Debug)]

@@ -8,7 +8,7 @@ use clap::Args;
 use super::folder::Folder;
 use crate::cli::exit::Exit;
 use crate::cli::output::paste::quoted;
-use crate::tls::issue;
+use crate::net::tls::issue;
 
 /// The arguments of `certs`.
 #[derive(Args, Debug)]

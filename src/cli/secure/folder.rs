@@ -6,15 +6,15 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{self, Path, PathBuf};
 
 use super::token::section;
-use crate::callers::{is_whole_token, new_token};
 use crate::cli::backup::whole_file::WholeFile;
 use crate::cli::output::paste::quoted;
 use crate::cli::serve::secret::{new_key, random};
 use crate::client::{Credentials, Source};
-use crate::text::without_bom;
-use crate::tls::{Dates, issue};
-use crate::types::MAX_REPLICAS;
-use crate::watched::File;
+use crate::model::text::without_bom;
+use crate::model::types::MAX_REPLICAS;
+use crate::net::tls::{Dates, issue};
+use crate::net::watched::File;
+use crate::server::callers::{is_whole_token, new_token};
 
 const CA: &str = "ca.pem";
 const CA_KEY: &str = "ca.key";

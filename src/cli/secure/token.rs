@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::callers::{AccessKey, TokenHash, check_name, new_token};
 use crate::cli::complain;
 use crate::cli::exit::Exit;
 use crate::cli::serve::secret::{random, sqs_keys};
-use crate::watched::File;
+use crate::net::watched::File;
+use crate::server::callers::{AccessKey, TokenHash, check_name, new_token};
 
 const RIGHTS: &str = r#"# Add its rights: push, work, read or manage = ["QUEUE", "PREFIX*"]; publish or subscribe = ["TOPIC", "PREFIX*"]; backup or admin = true"#;
 

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use crate::runtime::Address;
+use crate::server::runtime::Address;
 
 /// The longest address that replicas pass on, in bytes.
 const LONGEST: usize = 255;

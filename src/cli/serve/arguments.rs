@@ -11,9 +11,9 @@ use super::security::SecurityArguments;
 use super::sqs::SqsArguments;
 use super::{advertise, logs};
 use crate::cli::memory;
-use crate::runtime::{self, Address, Durability};
-use crate::storage::SEGMENT_LENGTH;
-use crate::wire::{MAX_DATAGRAM, MIN_MAX_DATAGRAM};
+use crate::core::messages::wire::{MAX_DATAGRAM, MIN_MAX_DATAGRAM};
+use crate::core::storage::SEGMENT_LENGTH;
+use crate::server::runtime::{self, Address, Durability};
 
 /// The longest name of a cluster, in bytes.
 const MAX_NAME: usize = 64;

@@ -3,10 +3,10 @@
 use std::io;
 
 use crate::cli::exit::Exit;
-use crate::replica::ExitReason;
-use crate::runtime;
-use crate::storage;
-use crate::types::Incarnation;
+use crate::core::replica::ExitReason;
+use crate::core::storage;
+use crate::model::types::Incarnation;
+use crate::server::runtime;
 
 /// Why the replica did not run, or did not end well.
 #[derive(Debug)]

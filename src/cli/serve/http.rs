@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::runtime::Address;
+use crate::server::runtime::Address;
 
 /// Where the page and the JSON API are served.
 #[derive(Args, Debug)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::cli::flags::arguments::duration;
-use crate::journal::{Retention, Settings};
+use crate::server::journal::{Retention, Settings};
 
 /// What is kept of the items' events.
 #[derive(Args, Debug)]

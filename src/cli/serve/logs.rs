@@ -28,6 +28,9 @@ const OTHER_NAMES: [(&str, &str); 2] = [("warning", "warn"), ("err", "error")];
 /// The crates that log something. A filter may have their modules without a level, which means all levels.
 const CRATES: [&str; 5] = ["ftqueue", "h2", "hyper_util", "tonic", "tower"];
 
+/// The folders that a filter can leave out: `ftqueue::runtime` means `ftqueue::server::runtime`.
+const LAYERS: [&str; 6] = ["server", "net", "core", "core::jobs", "core::messages", "model"];
+
 /// How a line of the log is written.
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
 pub(super) enum Format {
@@ -85,14 +88,25 @@ fn names_span(part: &str) -> bool {
     part.contains('[')
 }
 
+/// What a filter lets pass. A module can be named with or without its layer.
+fn targets(filter: &str) -> Result<Targets, String> {
+    let mut parts = Vec::new();
+    for part in filter.split(',').filter(|part| !names_span(part)) {
+        parts.push(part.to_owned());
+        if let Some(rest) = part.strip_prefix("ftqueue::") {
+            parts.extend(LAYERS.map(|layer| format!("ftqueue::{layer}::{rest}")));
+        }
+    }
+    parts.join(",").parse().map_err(|error| format!("{error}"))
+}
+
 /// Starts logging what passes the filter. A line that cannot be written, because the disk is full or the reader is gone, is
 /// silently dropped. Reporting that on standard error would fail in the same way, and end the replica.
 ///
 /// # Errors
 /// Says what is wrong with the filter, or that there is a log already.
 pub(super) fn begin(filter: &str, format: Format) -> Result<(), String> {
-    let parts: Vec<&str> = filter.split(',').filter(|part| !names_span(part)).collect();
-    let filter: Targets = parts.join(",").parse().map_err(|error| format!("{error}"))?;
+    let filter = targets(filter)?;
     let builder = NonBlockingBuilder::default().buffered_lines_limit(MOST_LINES).lossy(true);
     let (lines, writer) = builder.thread_name("log").finish(io::stderr());
     *WRITER.lock().unwrap_or_else(PoisonError::into_inner) = Some(writer);
@@ -155,6 +169,23 @@ mod tests {
             ("2", "2"),
         ] {
             assert_eq!(filter(typed).as_deref(), Ok(read), "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_module_is_found_with_or_without_its_layer() {
+        use std::any::type_name;
+        let runtime = type_name::<crate::server::runtime::Handle>();
+        let service = type_name::<crate::core::jobs::service::Service>();
+        for (filter, shown) in [
+            ("info,ftqueue::runtime=debug", [true, false]),
+            ("info,ftqueue::server::runtime", [true, false]),
+            ("ftqueue=debug,ftqueue::runtime=warn", [false, true]),
+            ("info,ftqueue::service", [false, true]),
+        ] {
+            let targets = targets(filter).unwrap();
+            let passes = |module| targets.would_enable(module, &tracing::Level::DEBUG);
+            assert_eq!([runtime, service].map(passes), shown, "{filter}");
         }
     }
 

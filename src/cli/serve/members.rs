@@ -3,9 +3,9 @@
 use std::str::FromStr;
 
 use crate::cli::flags::settings::list;
-use crate::config::Config;
-use crate::runtime::Address;
-use crate::types::ReplicaId;
+use crate::core::config::Config;
+use crate::model::types::ReplicaId;
+use crate::server::runtime::Address;
 
 /// Where the ring of each replica listens, by id: `0=HOST:PORT,1=HOST:PORT,2=HOST:PORT`, in any order. Ids can have gaps.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -32,13 +32,13 @@ use self::security::{Keys, SecurityArguments};
 use self::sockets::{Sockets, bind};
 use super::exit::Exit;
 use super::memory::{self, SystemLimits};
-use crate::api::Security;
-use crate::config::Config;
-use crate::runtime::{Backups, Start};
-use crate::storage::{self, DataDirectory, Owner};
-use crate::types::{Incarnation, ReplicaId};
-use crate::watched::{Watcher, Watching};
-use crate::wire::{ClusterId, ClusterKey};
+use crate::core::config::Config;
+use crate::core::messages::wire::{ClusterId, ClusterKey};
+use crate::core::storage::{self, DataDirectory, Owner};
+use crate::model::types::{Incarnation, ReplicaId};
+use crate::net::watched::{Watcher, Watching};
+use crate::server::api::Security;
+use crate::server::runtime::{Backups, Start};
 
 /// Runs a replica until it is told to stop. The log begins with the warnings, unless another `ftqueue` started the replica
 /// and has already printed them.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 
 use super::failure::Failure;
-use crate::storage::{Disk as _, Folder, SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA};
+use crate::core::storage::{Disk as _, Folder, SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA};
 
 /// How soon a file is tried again that could not be made.
 const RETRY: Duration = Duration::from_secs(1);

@@ -10,14 +10,14 @@ use tracing::{debug, info, warn};
 use super::failure::{Failure, no_signals};
 use super::logs;
 use super::sockets::{Socket, Sockets, listen};
-use crate::api::{self, Security};
 use crate::cli::memory::Memory;
 use crate::cli::stop::signals::Signals;
 use crate::cli::stop::stdin;
-use crate::metrics;
-use crate::monitor::Monitor;
-use crate::runtime::{self, Backups, DRAIN_TIME, Durability, NotStarted, Start};
-use crate::wire::ClusterKey;
+use crate::core::messages::wire::ClusterKey;
+use crate::server::api::{self, Security};
+use crate::server::metrics;
+use crate::server::monitor::Monitor;
+use crate::server::runtime::{self, Backups, DRAIN_TIME, Durability, NotStarted, Start};
 
 /// How long connections may take to close once all calls are answered.
 const CLOSE_TIME: Duration = Duration::from_secs(1);

@@ -5,11 +5,11 @@ use std::io;
 use ring::hmac;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-use crate::api::Security;
-use crate::callers::SqsKey;
-use crate::text::{hex, unhex};
-use crate::watched::File;
-use crate::wire::{ClusterId, ClusterKey};
+use crate::core::messages::wire::{ClusterId, ClusterKey};
+use crate::model::text::{hex, unhex};
+use crate::net::watched::File;
+use crate::server::api::Security;
+use crate::server::callers::SqsKey;
 
 /// The environment variable that may hold it. Not a flag: flags are seen by all users of a machine.
 pub(crate) const VARIABLE: &str = "FTQUEUE_CLUSTER_KEY";

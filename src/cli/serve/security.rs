@@ -9,12 +9,12 @@ use tracing::warn;
 
 use super::protection::Protection;
 use super::secret::{self, Secrets};
-use crate::api::Gate;
-use crate::callers;
 use crate::cli::flags::settings;
-use crate::tls::{Acceptor, ClientCa, Identity};
-use crate::watched::{File, Watched, Watcher};
-use crate::wire::{ClusterId, ClusterKey};
+use crate::core::messages::wire::{ClusterId, ClusterKey};
+use crate::net::tls::{Acceptor, ClientCa, Identity};
+use crate::net::watched::{File, Watched, Watcher};
+use crate::server::api::Gate;
+use crate::server::callers;
 
 /// What protects a replica.
 #[derive(Args, Debug)]

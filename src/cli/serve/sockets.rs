@@ -7,8 +7,8 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Handle;
 
 use super::failure::Failure;
-use crate::api::SqsSettings;
-use crate::runtime::Address;
+use crate::server::api::SqsSettings;
+use crate::server::runtime::Address;
 
 /// How many connections may wait to be accepted.
 const BACKLOG: u32 = 1_024;

@@ -3,8 +3,8 @@
 use clap::Args;
 use hyper::Uri;
 
-use crate::api::SqsSettings;
-use crate::runtime::Address;
+use crate::server::api::SqsSettings;
+use crate::server::runtime::Address;
 
 /// Where the SQS API is served.
 #[derive(Args, Debug)]

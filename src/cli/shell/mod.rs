@@ -17,7 +17,7 @@ use super::exit::Exit;
 use super::flags::arguments::ConnectionArguments;
 use super::stop::signals::Signals;
 use crate::client::{Called, Client};
-use crate::operation::{IntegerOp, RequestName};
+use crate::model::operation::{IntegerOp, RequestName};
 
 /// The arguments of `shell`.
 #[derive(Args, Debug)]

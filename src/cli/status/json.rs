@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::monitor::diagnosis::{Answer, disk_percent, memory_percent};
-use crate::proto::{Configuration, Holder, Place, Usage};
+use crate::net::proto::{Configuration, Holder, Place, Usage};
+use crate::server::monitor::diagnosis::{Answer, disk_percent, memory_percent};
 
 /// A replica as `--json` has it. Keys are added, never renamed.
 pub(super) fn object((endpoint, answer): &Answer) -> Value {
@@ -12,13 +12,13 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
         Ok(status) => status,
     };
     let view = status.view.as_ref().map(|view| {
-        let member = |member: &crate::proto::Member| {
+        let member = |member: &crate::net::proto::Member| {
             json!({ "replica": member.replica, "incarnation": member.incarnation })
         };
         let members: Vec<_> = view.members.iter().map(member).collect();
         json!({ "number": view.number, "members": members, "start": view.start })
     });
-    let peer = |peer: &crate::proto::Peer| {
+    let peer = |peer: &crate::net::proto::Peer| {
         json!({
             "replica": peer.replica,
             "incarnation": peer.incarnation,

@@ -17,8 +17,8 @@ use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
-use crate::monitor::diagnosis::{Answer, counted, diagnose};
-use crate::proto::StatusResponse;
+use crate::net::proto::StatusResponse;
+use crate::server::monitor::diagnosis::{Answer, counted, diagnose};
 
 /// How long a replica has to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);

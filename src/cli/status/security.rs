@@ -1,10 +1,10 @@
 //! How the replicas are protected, and where they differ.
 
 use crate::cli::output::utc::utc;
-use crate::monitor::diagnosis::Answer;
-use crate::proto::Security;
-use crate::text::shown;
-use crate::types::{ReplicaId, in_words};
+use crate::model::text::shown;
+use crate::model::types::{ReplicaId, in_words};
+use crate::net::proto::Security;
+use crate::server::monitor::diagnosis::Answer;
 
 /// Lines for people. A cluster on loopback without TLS and callers has none, unless `verbose` asks for its key.
 pub(super) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {

@@ -2,8 +2,8 @@
 
 use bytesize::ByteSize;
 
-use crate::monitor::diagnosis::{Answer, usages};
-use crate::proto::Usage;
+use crate::net::proto::Usage;
+use crate::server::monitor::diagnosis::{Answer, usages};
 
 /// A line for each long task; if `verbose`, also one with each replica's sizes.
 pub(super) fn remarks(answers: &[Answer], verbose: bool) -> Vec<String> {

@@ -3,8 +3,8 @@
 use comfy_table::{ContentArrangement, Table, presets};
 
 use crate::cli::output::screen::WIDTH;
-use crate::monitor::diagnosis::{Answer, disk_percent, latest, memory_percent, time, told};
-use crate::proto::StatusResponse;
+use crate::net::proto::StatusResponse;
+use crate::server::monitor::diagnosis::{Answer, disk_percent, latest, memory_percent, time, told};
 
 /// What an operator needs first, in a width that every terminal has.
 pub(super) fn narrow(answers: &[Answer]) -> String {

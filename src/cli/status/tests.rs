@@ -1,8 +1,8 @@
 //! What `status` shows of each replica.
 
 use super::{space, table};
-use crate::monitor::diagnosis::tests::cluster;
-use crate::proto::Usage;
+use crate::net::proto::Usage;
+use crate::server::monitor::diagnosis::tests::cluster;
 
 #[test]
 fn the_table_fits_every_terminal() {

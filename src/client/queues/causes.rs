@@ -4,7 +4,7 @@ use std::error::Error;
 use std::iter::successors;
 use std::panic::Location;
 
-use crate::operation::work::limits::MAX_ERROR;
+use crate::model::operation::work::limits::MAX_ERROR;
 
 /// How many sources are read. A chain can be a circle.
 const DEEPEST: usize = 1_000;

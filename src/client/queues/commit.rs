@@ -2,7 +2,7 @@
 
 use super::NewJob;
 use crate::client::{Answered, CallError, Called, Client, Named};
-use crate::proto::{Batch, CommitRequest, CommitResponse, NewItem};
+use crate::net::proto::{Batch, CommitRequest, CommitResponse, NewItem};
 
 /// Leases to ack and jobs to send, all or nothing. So a pipeline neither loses nor doubles a stage.
 ///

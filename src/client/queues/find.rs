@@ -4,9 +4,9 @@ use std::time::SystemTime;
 
 use super::{ItemState, Job, Page, number, page};
 use crate::client::{Answered, CallError, Client};
-use crate::operation::work::limits::MAX_TOUCHED;
-use crate::proto::change_items_request::Action;
-use crate::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter};
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::net::proto::change_items_request::Action;
+use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter};
 
 /// Which jobs are meant. A job must match all that is given, so the default matches all jobs.
 #[derive(Clone, PartialEq, Default, Debug)]

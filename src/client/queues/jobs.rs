@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 
 use super::types::{Item, NewItem, Receive};
 use super::{duration, given, time};
-use crate::proto;
+use crate::net::proto;
 
 /// An item to send with [`Client::send_jobs`](crate::Client::send_jobs). A body alone or a [`NewItem`] converts to one.
 #[derive(Clone, PartialEq, Default, Debug)]

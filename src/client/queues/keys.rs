@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::client::{Answered, CallError, Client};
-use crate::operation::work::limits::MAX_TOUCHED;
-use crate::proto::{self, FreeKeyRequest, GetKeyRequest};
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::net::proto::{self, FreeKeyRequest, GetKeyRequest};
 
 /// The answer of [`Client::get_key`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -8,9 +8,9 @@ use super::older::{New, has_options, needing, push_by_commit, require, since_0_4
 use crate::client::ask::on_the_wire;
 use crate::client::link::{Link, decode};
 use crate::client::{Answered, Ask, Failure};
-use crate::operation::RequestName;
-use crate::proto::change_items_request::Action;
-use crate::proto::{
+use crate::model::operation::RequestName;
+use crate::net::proto::change_items_request::Action;
+use crate::net::proto::{
     AckRequest, AckResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
     CheckLeasesResponse, CommitRequest, CommitResponse, DeleteQueueRequest, DeleteQueueResponse,
     DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,

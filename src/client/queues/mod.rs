@@ -31,8 +31,8 @@ pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
 pub use self::types::{Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Remove};
 use super::{Answered, CallError, Called, Client, Failure, Named};
-use crate::proto::get_item_request::By;
-use crate::proto::{
+use crate::net::proto::get_item_request::By;
+use crate::net::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, GetItemRequest, GetQueueRequest, ListItemsRequest,
     ListQueuesRequest, PushRequest, PushResponse, ReleaseRequest, RemoveItemsRequest, RenewRequest,
     RetryItemsRequest, SetQueueRequest, item,
@@ -177,7 +177,7 @@ impl Client {
     ) -> Result<Answered<Page<QueueInfo>>, CallError> {
         let (page_size, page_token) = page(size, after);
         let request = ListQueuesRequest { prefix: prefix.to_owned(), page_size, page_token };
-        let read = |answer: crate::proto::ListQueuesResponse| {
+        let read = |answer: crate::net::proto::ListQueuesResponse| {
             Some(Page::new(answer.queues, answer.next_page_token))
         };
         self.call(request).await.typed(read)
@@ -198,7 +198,7 @@ impl Client {
         let (page_size, page_token) = page(size, after);
         let (queue, state) = (queue.to_owned(), number(state));
         let request = ListItemsRequest { queue, state, page_size, page_token, as_text: false };
-        let read = |answer: crate::proto::ListItemsResponse| {
+        let read = |answer: crate::net::proto::ListItemsResponse| {
             Some(Page::new(answer.items, answer.next_page_token))
         };
         self.call(request).await.typed(read)

@@ -1,8 +1,8 @@
 //! Moves ready jobs to another queue, or back to the queues in which they died.
 
 use crate::client::{CallError, Client};
-use crate::operation::work::limits::MAX_TOUCHED;
-use crate::proto::MoveItemsRequest;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::net::proto::MoveItemsRequest;
 
 /// The counts of [`Client::move_jobs`].
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]

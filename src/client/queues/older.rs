@@ -13,8 +13,8 @@ use tonic::Code;
 
 use crate::client::link::Link;
 use crate::client::{Answered, Ask, Failure, Outcome};
-use crate::operation::RequestName;
-use crate::proto::{
+use crate::model::operation::RequestName;
+use crate::net::proto::{
     Batch, CommitRequest, CommitResponse, NewItem, Policy, PushRequest, PushResponse, Rate,
     SetQueueRequest,
 };

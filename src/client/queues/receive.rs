@@ -8,8 +8,8 @@ use tokio::time::Instant;
 use super::{Job, ReceiveOptions, Received, duration};
 use crate::client::link::Link;
 use crate::client::{Answered, Ask, CallError, Client, ClientOptions, Failure, Outcome};
-use crate::operation::RequestName;
-use crate::proto::{ReceiveRequest, ReceiveResponse};
+use crate::model::operation::RequestName;
+use crate::net::proto::{ReceiveRequest, ReceiveResponse};
 
 /// The longest wait of a single call: a replica ends a call after 60 s.
 const LONGEST_WAIT: Duration = Duration::from_secs(20);

@@ -5,7 +5,7 @@
 
 use super::{ItemState, QueueInfo};
 use crate::client::{CallError, Client};
-use crate::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
+use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
 
 const PAGE: u32 = MAX_TOUCHED as u32;
 

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use super::{NewJob, Page, given, page, time};
 use crate::client::{Answered, CallError, Client};
-use crate::proto::{self, DeleteScheduleRequest, ListSchedulesRequest, SetScheduleRequest};
+use crate::net::proto::{self, DeleteScheduleRequest, ListSchedulesRequest, SetScheduleRequest};
 
 /// When to send which job: see [`Client::set_schedule`].
 #[derive(Clone, PartialEq, Debug)]

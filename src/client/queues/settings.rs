@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::types::{Queue, QueueSettings};
 use super::{duration, given};
-use crate::proto;
+use crate::net::proto;
 
 /// Changes to a queue's settings and policy. The default changes nothing. Times are rounded up to seconds.
 #[derive(Clone, PartialEq, Default, Debug)]

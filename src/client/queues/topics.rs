@@ -2,7 +2,7 @@
 
 use super::{NewJob, Page, page};
 use crate::client::{Answered, CallError, Client, Named};
-use crate::proto::{
+use crate::net::proto::{
     self, ListSubscriptionsRequest, PublishRequest, PublishResponse, SubscribeRequest,
     UnsubscribeRequest,
 };

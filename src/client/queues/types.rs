@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
-use crate::proto;
+use crate::net::proto;
 
 /// An item to send to a queue. A body alone is one, too: bytes or text.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]

@@ -7,7 +7,7 @@ use tonic::Code;
 
 use super::*;
 use crate::client::Endpoint;
-use crate::operation::Answer;
+use crate::model::operation::Answer;
 
 const ANSWER: Answered = Answered { answer: Answer::Pushed, sequence: 1, duplicate: false };
 

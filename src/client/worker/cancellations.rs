@@ -9,8 +9,8 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use crate::client::{CallError, Client};
-use crate::operation::work::limits::MAX_IDS;
-use crate::proto::CheckLeasesRequest;
+use crate::model::operation::work::limits::MAX_IDS;
+use crate::net::proto::CheckLeasesRequest;
 
 /// A job is watched once it has run this long. So quick jobs cost no call.
 const AFTER: Duration = Duration::from_millis(500);

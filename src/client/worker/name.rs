@@ -2,7 +2,7 @@
 
 use std::{env, fs, process};
 
-use crate::operation::work::limits::MAX_NAME;
+use crate::model::operation::work::limits::MAX_NAME;
 
 /// `host:pid`.
 pub(super) fn of_this_process() -> String {

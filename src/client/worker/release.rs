@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::pace::Pace;
 use super::{PAUSE, Trouble, Worker};
 use crate::client::{Job, Release};
-use crate::operation::work::limits::MAX_AHEAD;
+use crate::model::operation::work::limits::MAX_AHEAD;
 
 /// The longest delay that release 0.4.0 knows.
 const LONGEST_OF_OLDER: Duration = Duration::from_secs(12 * 3_600);

@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::client::{CallError, Item};
 // The client alone has no tables of Unicode.
 #[cfg(not(feature = "server"))]
-use crate::text::shown as shown_apart;
+use crate::model::text::shown as shown_apart;
 #[cfg(feature = "server")]
-use crate::text::shown_apart;
-use crate::text::{beginning, shown};
+use crate::model::text::shown_apart;
+use crate::model::text::{beginning, shown};
 
 const LAST: &str = "; no attempt follows";
 

@@ -11,7 +11,7 @@ use ftqueue::testing::{
 
 use super::{HERE, REPLICAS, Reached, key, pair};
 
-/// Where the parts of a datagram's prefix begin, and how long they are: see `src/wire/seal`.
+/// Where the parts of a datagram's prefix begin, and how long they are: see `src/core/messages/wire/seal`.
 const PREFIX: [(usize, usize); 6] = [(0, 1), (1, 1), (2, 8), (10, 1), (11, 8), (19, 8)];
 
 /// What a sender sealed, in the order of its counter.

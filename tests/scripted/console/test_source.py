@@ -12,4 +12,4 @@ def test_the_source_passes(command):
     words = command.split()
     if not shutil.which(words[0]):
         pytest.skip(f"{words[0]} is missing, and so is micromamba, which would install it")
-    subprocess.run(words, cwd=Path(__file__).parents[3] / "src/console", check=True)
+    subprocess.run(words, cwd=Path(__file__).parents[3] / "src/server/console", check=True)

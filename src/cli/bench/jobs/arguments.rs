@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 
 use super::ledger::NUMBER_BYTES;
 use crate::cli::flags::arguments::duration;
-use crate::operation::work::limits::{MAX_BODY, MAX_ITEMS};
+use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 
 /// The shape of a load of jobs. The report repeats it.
 #[derive(Args, Serialize, Clone, Copy, Debug)]

@@ -7,8 +7,8 @@ use serde::Serialize;
 
 use crate::cli::output::utc::utc;
 use crate::cli::queues::print;
-use crate::proto::JobEvent;
-use crate::text::{set_apart, shown, shown_apart};
+use crate::model::text::{set_apart, shown, shown_apart};
+use crate::net::proto::JobEvent;
 
 /// How many attempts are remembered that have begun and not ended.
 const RUNNING: usize = 100_000;

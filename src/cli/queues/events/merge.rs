@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::proto::{JobEvent, JournalGap, ListEventsResponse};
+use crate::net::proto::{JobEvent, JournalGap, ListEventsResponse};
 
 /// It sorts after every position.
 const FOR_EVER: &str = "~";

@@ -20,8 +20,8 @@ use crate::cli::exit::Exit;
 use crate::cli::output::utc::utc;
 use crate::cli::stop::signals::Signals;
 use crate::client::CallError;
-use crate::operation::work::job_event::EventKind;
-use crate::proto::{JournalGap, ListEventsRequest};
+use crate::model::operation::work::job_event::EventKind;
+use crate::net::proto::{JournalGap, ListEventsRequest};
 
 /// The most events of a page.
 const PAGE: usize = 1_000;

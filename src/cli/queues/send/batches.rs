@@ -14,8 +14,8 @@ use ring::digest::{SHA256, digest};
 
 use crate::cli::call::{Resumed, forgotten_through};
 use crate::client::{Called, Failure, NewJob};
-use crate::operation::RequestName;
-use crate::text::hex;
+use crate::model::operation::RequestName;
+use crate::model::text::hex;
 
 /// How many items went which way.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Read as _};
 
-use crate::operation::work::limits::MAX_BODY;
+use crate::model::operation::work::limits::MAX_BODY;
 
 /// The most bytes that are read of a line: a body, with room for a byte order mark and a line end.
 const LONGEST: usize = MAX_BODY + 16;

@@ -25,8 +25,8 @@ use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::{quoted, quoted_visibly};
 use crate::cli::stop::signals::Signals;
 use crate::client::{Ask, Called, Client, Failure, NewJob, Outcome};
-use crate::operation::RequestName;
-use crate::text::shown;
+use crate::model::operation::RequestName;
+use crate::model::text::shown;
 
 /// The longest line that repeats a command, in bytes.
 const MOST_TO_PASTE: usize = 4_000;

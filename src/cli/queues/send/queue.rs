@@ -12,8 +12,8 @@ use crate::cli::exit::Exit;
 use crate::cli::queues::key::holders;
 use crate::cli::queues::{items, named, print, queue_name, tell};
 use crate::client::{Client, NewJob, push_request};
-use crate::proto::{PushRequest, PushResponse};
-use crate::text::shown_apart;
+use crate::model::text::shown_apart;
+use crate::net::proto::{PushRequest, PushResponse};
 
 /// How long the question for a key's holder may take. During an upgrade it is refused until the timeout.
 const FOR_HOLDER: Duration = Duration::from_secs(1);

@@ -14,7 +14,7 @@ use super::lines::Lines;
 use super::tally::Tally;
 use crate::cli::queues::tell;
 use crate::client::NewJob;
-use crate::operation::work::limits::{MAX_BODY, MAX_ITEMS};
+use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 
 /// How many bytes of items go into one call, unless a single item has more. A push above 64 KiB gives way to other calls;
 /// the rest of that is for the names.

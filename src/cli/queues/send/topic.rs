@@ -11,8 +11,8 @@ use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::subscriptions::topic_name;
 use crate::cli::queues::{items, print, tell};
 use crate::client::{Client, Failure, NewJob, publish_request};
-use crate::proto::{PublishRequest, PublishResponse};
-use crate::text::shown_apart;
+use crate::model::text::shown_apart;
+use crate::net::proto::{PublishRequest, PublishResponse};
 
 /// The arguments of `publish`.
 #[derive(Args, Debug)]

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::messages::End;
-use crate::operation::work::limits::MAX_BODY;
+use crate::model::operation::work::limits::MAX_BODY;
 
 /// How long a finished job's children can keep its output open. One of them may be a filter, as in `> >(gzip)`.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -7,7 +7,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 
 use super::output::{BACKLOG, Log};
-use crate::operation::work::limits::MAX_ERROR;
+use crate::model::operation::work::limits::MAX_ERROR;
 
 /// Passes a job's standard error on to the log, and keeps its end.
 pub(super) struct Errors {

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::client::Item;
-use crate::text::shown;
+use crate::model::text::shown;
 
 /// How many different jobs of a queue must end so in a row, until the command is to blame.
 const STREAK: usize = 3;

@@ -33,7 +33,7 @@ use self::stopping::{Phase, StopSignals};
 use super::{failed, names};
 use crate::cli::exit::Exit;
 use crate::client::{Job, Trouble, Worker};
-use crate::operation::work::limits::MAX_NAMES;
+use crate::model::operation::work::limits::MAX_NAMES;
 
 /// How often an idle worker checks that its output is open.
 const LOOK: Duration = Duration::from_secs(1);

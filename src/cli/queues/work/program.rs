@@ -15,7 +15,7 @@ use tokio::net::unix::pipe;
 
 use super::capture::Capture;
 use super::messages::{End, Job};
-use crate::text::{shown, without_bom};
+use crate::model::text::{shown, without_bom};
 
 const CRLF: &str = "it has Windows line ends (CRLF); convert it, for example with dos2unix";
 

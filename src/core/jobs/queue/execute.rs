@@ -1,0 +1,209 @@
+//! Executes one operation. A push goes through `deliver`, `apply`, `execute` and `work`, and then to `store.rs`.
+
+use super::Queues;
+use super::digest::Digest;
+use super::requests::{Asked, Judgement};
+use crate::model::operation::work::{JobOp, JobReply};
+use crate::model::operation::{
+    Command, Condition, Executed, InternalOp, Operation, Rejection, Reply, decode_operations,
+};
+use crate::model::types::{Level, Member};
+
+impl Queues {
+    /// Executes the next operation in the order, which `origin` sent. Gives its caller's answer, if it has one.
+    pub fn deliver(&mut self, origin: Member, operation: &Operation) -> Option<Executed> {
+        self.steps += 1;
+        let (memory, items) = (self.items_memory(), self.items);
+        let executed = match &operation.command {
+            Command::Internal(internal) => self.internal(origin, internal),
+            Command::Integer(_) | Command::Job(_) => Some(self.apply(operation)),
+            Command::Configure(_) | Command::InForce(_) => None,
+        };
+        self.trim_notes();
+        self.make_up_for(
+            self.items_memory().saturating_sub(memory),
+            self.items.saturating_sub(items),
+        );
+        executed
+    }
+
+    /// Executes a call, unless its request's name says that it was executed before: then the answer is the first
+    /// one again. Every call takes the next sequence, reads, rejected ones and duplicates too; a rejected one
+    /// changes nothing of the queues.
+    pub fn apply(&mut self, operation: &Operation) -> Executed {
+        self.sequence += 1;
+        self.taken.clear();
+        if let Some(name) = operation.terms().one_time_name {
+            return self.apply_once(name, operation);
+        }
+        let named = operation
+            .request
+            .as_ref()
+            .and_then(|name| Some((name, Asked::of(&operation.command, self.level)?)));
+        let Some((name, asked)) = named else {
+            return self.execute(operation);
+        };
+        let mut judge =
+            |asked| self.requests.judge(name, asked, operation.unknown_at(), self.sequence);
+        let judgement = match judge(asked) {
+            // The first try may have come before the level rose, when pushes had another hash.
+            reused @ Judgement::Refuse(Rejection::RequestReused) => {
+                Asked::of(&operation.command, Level::WORK).map_or(reused, judge)
+            }
+            other => other,
+        };
+        match judgement {
+            Judgement::Execute => {
+                let executed = self.execute(operation);
+                self.requests.keep(name, asked, &executed);
+                executed
+            }
+            Judgement::Repeat(first) => first,
+            Judgement::Refuse(rejection) => {
+                Executed { sequence: self.sequence, duplicate: false, result: Err(rejection) }
+            }
+        }
+    }
+
+    /// Executes a push, unless one with the same one-time name, queue and bodies is still known to have been stored.
+    ///
+    /// Headers and options do not count: a proxy or a tracer can give each try a trace header of its own.
+    fn apply_once(&mut self, name: [u64; 2], operation: &Operation) -> Executed {
+        let Command::Job(work) = &operation.command else { return self.execute(operation) };
+        let JobOp::Push { queue, items } = &**work else { return self.execute(operation) };
+        let mut digest = Digest::new();
+        digest.add_bytes(queue.as_bytes());
+        items.iter().for_each(|item| digest.add_long(item.body(), Level::WIDE));
+        let key = (name[0], name[1] ^ digest.finish());
+        self.requests.one_time_answer(key).unwrap_or_else(|| {
+            let executed = self.execute(operation);
+            self.requests.keep_one_time(key, &executed);
+            executed
+        })
+    }
+
+    /// An `IntegerOp` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
+    fn execute(&mut self, operation: &Operation) -> Executed {
+        let result = match &operation.command {
+            Command::Integer(action) => self.act(*action).map(Reply::Integer),
+            Command::Job(work) => {
+                if !self.has_worked {
+                    self.begin_work();
+                }
+                self.steps += self.listed_by(work);
+                self.check(operation.terms().condition, work)
+                    .and_then(|()| self.work(work))
+                    .map(Reply::Job)
+            }
+            Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => {
+                unreachable!("it is no call")
+            }
+        };
+        Executed { sequence: self.sequence, duplicate: false, result }
+    }
+
+    fn check(&self, condition: Option<Condition>, work: &JobOp) -> Result<(), Rejection> {
+        let exists = |name| self.find(name).is_some();
+        match condition {
+            Some(Condition::Exists) if !work.queues().all(exists) => Err(Rejection::NameNotFound),
+            Some(Condition::IsNew) if work.queues().any(exists) => Err(Rejection::NameTaken),
+            _ => Ok(()),
+        }
+    }
+
+    fn work(&mut self, work: &JobOp) -> Result<JobReply, Rejection> {
+        match work {
+            JobOp::Push { .. } | JobOp::Commit { .. } => self.store(work.leases(), work.batches()),
+            JobOp::Publish { acks, pushes, publications } => {
+                self.publish(acks, pushes, publications)
+            }
+            JobOp::Receive { queues, most, lease, extras } => {
+                self.receive(queues, (*most, *lease), extras)
+            }
+            JobOp::Ack { leases } => Ok(JobReply::Lost(self.ack(leases))),
+            JobOp::Renew { leases, lease } => Ok(JobReply::Lost(self.renew(leases, *lease))),
+            JobOp::Release { leases, as_what, error } => {
+                Ok(JobReply::Lost(self.release(leases, *as_what, error)))
+            }
+            JobOp::ById { queue, ids, report } => self.report_by_id(queue, ids, report),
+            JobOp::Set { queue, changes, texts } => self.set(queue, changes, texts),
+            JobOp::GetQueue { queue } => self
+                .summary(queue)
+                .map(Box::new)
+                .map(JobReply::Settings)
+                .ok_or(Rejection::NameNotFound),
+            JobOp::Move { queue, to, ids, time } => {
+                self.move_items((queue, to.as_deref()), ids, *time)
+            }
+            JobOp::FreeOldestKeys { queue } => self.free_oldest_keys(queue),
+            JobOp::Delete { queue } => {
+                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                self.delete(id);
+                Ok(JobReply::Deleted)
+            }
+            JobOp::ListQueues { prefix, after, most } => {
+                Ok(self.list_queues(prefix, after.as_deref(), *most))
+            }
+            JobOp::ListItems { queue, state, after, most } => {
+                let id = self.find(queue).ok_or(Rejection::NameNotFound)?;
+                self.list_items(id, *state, *after, *most)
+            }
+            JobOp::Remove { queue, which } => self.remove(queue, which),
+            JobOp::Retry { queue, ids } => self.retry(queue, ids),
+            JobOp::Change { queue, action, selection } => {
+                self.change_items(queue, *action, selection)
+            }
+            JobOp::GetKey { queue, key } => self.get_key(queue, key),
+            JobOp::FreeKey { queue, key } => self.free_key(queue, key),
+            JobOp::GetItem { queue, by } => self.get_item(queue, by),
+            JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
+            JobOp::DeleteSchedule { queue, name } => Ok(self.delete_schedule(queue, name)),
+            JobOp::ListSchedules { queue, after, most } => self.list_schedules(queue, after, *most),
+            JobOp::Subscribe { queue, pattern, lossy } => self.subscribe(queue, pattern, *lossy),
+            JobOp::Unsubscribe { queue, pattern } => Ok(self.unsubscribe(queue, pattern)),
+            JobOp::ListSubscriptions { queue, topic, after, most } => {
+                self.list_subscriptions((queue.as_deref(), topic.as_deref()), after.as_ref(), *most)
+            }
+        }
+    }
+
+    /// An operation that replicas send by themselves. Only the end of an upload has an answer, and only if no piece is missing.
+    fn internal(&mut self, origin: Member, internal: &InternalOp) -> Option<Executed> {
+        match internal {
+            InternalOp::Tick { from } => self.tick(*from),
+            InternalOp::Sweep { at } => self.sweep(*at),
+            InternalOp::Due { now } => self.reach(*now),
+            InternalOp::Fire { version, now, at, next } => self.fire(*version, *now, *at, *next),
+            InternalOp::Refill { batch, count } => self.refill(*batch, *count),
+            InternalOp::InUse { queue } => self.note_use(*queue),
+            InternalOp::Raise { level } => {
+                self.level = self.level.max(*level);
+                self.set_memory(self.memory);
+            }
+            InternalOp::Limit { memory } => {
+                self.level = self.level.max(Level::WIDE);
+                self.set_memory(Some(*memory));
+            }
+            InternalOp::GiveBack { leases } => self.give_back(leases),
+            InternalOp::Piece { upload, bytes } => self.uploads.add(origin, *upload, bytes),
+            InternalOp::Whole { upload, length, check } => {
+                let bytes = self.uploads.take(origin, *upload, *length, *check)?;
+                let operations = match decode_operations(&bytes) {
+                    Ok(operations) => operations,
+                    Err(malformed) => {
+                        self.unreadable = Some(malformed);
+                        return None;
+                    }
+                };
+                // Only a member that lies can have sent another one, or more of them.
+                return match &*operations {
+                    [call @ Operation { command: Command::Integer(_) | Command::Job(_), .. }] => {
+                        Some(self.apply(call))
+                    }
+                    _ => None,
+                };
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,49 @@
+//! The dead items of a queue, by id and by the tick at which they died.
+
+use crate::core::jobs::packed::Table;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Dead {
+    /// Those whose tick is 0. A queue that keeps dead items for ever has no others, and needs no second table.
+    undated: Table<u64>,
+    dated: Table<u64>,
+    by_tick: Table<(u64, u64)>,
+}
+
+impl Dead {
+    pub(in crate::core::jobs::queue) fn len(&self) -> u64 {
+        self.undated.len() + self.dated.len()
+    }
+
+    pub(in crate::core::jobs::queue) fn insert(&mut self, tick: u64, id: u64) -> bool {
+        match tick {
+            0 => self.undated.insert(&id, &()),
+            _ => self.dated.insert(&id, &()) && self.by_tick.insert(&(tick, id), &()),
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64) -> bool {
+        match tick {
+            0 => self.undated.remove(&id),
+            _ => self.dated.remove(&id) && self.by_tick.remove(&(tick, id)),
+        }
+    }
+
+    /// The tick and the id of the item that died first.
+    pub(in crate::core::jobs::queue) fn oldest(&self) -> Option<(u64, u64)> {
+        self.undated.first().map(|(id, ())| (0, id)).or_else(|| Some(self.by_tick.first()?.0))
+    }
+
+    /// The lowest ids from this one on: one more than an operation touches, if there are so many.
+    pub(in crate::core::jobs::queue) fn ids_from(&self, from: u64) -> Vec<u64> {
+        let sets = [&self.undated, &self.dated].into_iter();
+        let mut ids: Vec<u64> = sets
+            .flat_map(|set| set.iter_from(&from).take(MAX_TOUCHED + 1))
+            .map(|(id, ())| id)
+            .collect();
+        ids.sort_unstable();
+        ids.truncate(MAX_TOUCHED + 1);
+        ids
+    }
+}

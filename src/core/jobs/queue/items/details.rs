@@ -1,0 +1,75 @@
+//! What only some records have: the options of their items, read once, the names of their workers, and their past.
+
+use std::sync::Arc;
+
+use super::line::Rank;
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::codec::Writer;
+use crate::model::operation::work::{Content, Past};
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Details {
+    pub(in crate::core::jobs::queue) worker: Option<Arc<str>>,
+    /// Never the default.
+    pub(in crate::core::jobs::queue) past: Option<Box<Past>>,
+    /// Without options, the fields below have their defaults.
+    pub(in crate::core::jobs::queue) has_options: bool,
+    pub(in crate::core::jobs::queue) group: Option<Arc<str>>,
+    pub(in crate::core::jobs::queue) key: Option<Arc<str>>,
+    pub(in crate::core::jobs::queue) rank: Rank,
+    /// Whether it replaces, and can be replaced by, another item with its key.
+    pub(in crate::core::jobs::queue) replaces: bool,
+    /// Whether it was pushed with a time to live.
+    pub(in crate::core::jobs::queue) has_ttl: bool,
+    /// In milliseconds since 1970. A retry of a dead item clears it.
+    pub(in crate::core::jobs::queue) expires: Option<u64>,
+    /// Whether the calendar has reached that time. The state does not keep the calendar.
+    pub(in crate::core::jobs::queue) has_expired: bool,
+}
+
+impl Details {
+    /// Those of a new item, and when it is due. None if it has no options.
+    pub(in crate::core::jobs::queue) fn of(content: &Content) -> Option<(Self, Option<u64>)> {
+        if content.is_plain() {
+            return None;
+        }
+        let (options, push_time) = (content.options(), content.push_time());
+        let (due, expires) = (options.due(push_time), options.expiry(push_time));
+        let rank = Rank::try_from(-options.priority.unwrap_or(0)).unwrap_or(0);
+        let (group, key, has_ttl) = (options.group, options.key, expires.is_some());
+        let replaces = options.replace.is_some();
+        Some((
+            Self {
+                has_options: true,
+                group,
+                key,
+                rank,
+                replaces,
+                has_ttl,
+                expires,
+                ..Self::default()
+            },
+            due,
+        ))
+    }
+
+    /// What the options add to the size of an item, from its push on.
+    pub(in crate::core::jobs::queue) fn options_size(&self) -> Size {
+        if !self.has_options {
+            return Size::default();
+        }
+        Size::of_options(self.group.as_deref(), self.key.as_deref(), self.has_ttl)
+    }
+
+    /// Adds what the item's content does not have.
+    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
+        digest.add_bytes(self.worker.as_deref().unwrap_or_default().as_bytes());
+        digest.add(u64::from(self.expires.is_some()) << 1 | u64::from(self.has_expired));
+        if let Some(past) = &self.past {
+            let mut bytes = Vec::new();
+            past.encode(&mut Writer::new(&mut bytes));
+            digest.add_bytes(&bytes);
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Why an item's last attempt failed.
+
+use std::sync::Arc;
+
+use crate::model::codec::{Malformed, Reader, Writer};
+use crate::model::operation::work::limits::MAX_ERROR;
+use crate::model::types::Level;
+
+/// Why the last attempt failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Error {
+    None,
+    LeaseEnded(Streak),
+    Told(Arc<str>),
+    /// There was no room for what was told.
+    NotKept,
+    Expired,
+    /// It expired after an attempt whose lease ended.
+    ExpiredAfterLease,
+    /// It expired after an attempt of which this was told.
+    ExpiredAfter(Arc<str>),
+    Cancelled,
+}
+
+/// How many attempts in a row have ended with their leases. Below [`Level::SNOOZE`] it is always one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Streak {
+    /// The one lease that ended was renewed afterwards.
+    Zero,
+    One,
+    Several,
+}
+
+/// What is said of an attempt that nobody reported on.
+pub(in crate::core::jobs::queue) const LEASE_ENDED: &str = "lease ended";
+/// And of one whose error had no room.
+pub(in crate::core::jobs::queue) const NOT_KEPT: &str =
+    "the error was not kept: the queues are full";
+/// And of an item whose time to live is over.
+const EXPIRED: &str = "expired";
+
+impl Error {
+    /// What a worker said, if there is room for so many bytes.
+    pub(in crate::core::jobs::queue) fn told(error: &str, room: u64) -> Self {
+        match error.len() as u64 {
+            0 => Self::None,
+            length if length > room => Self::NotKept,
+            _ => Self::Told(error.into()),
+        }
+    }
+
+    /// What it becomes when its item's lease ends.
+    pub(in crate::core::jobs::queue) fn after_lease(&self, level: Level) -> Self {
+        Self::LeaseEnded(match self {
+            Self::LeaseEnded(Streak::One | Streak::Several) if level >= Level::SNOOZE => {
+                Streak::Several
+            }
+            _ => Streak::One,
+        })
+    }
+
+    /// A lease that had ended is renewed. Its attempt goes on, and must not count twice if the lease ends again.
+    pub(in crate::core::jobs::queue) fn note_late_renewal(&mut self, level: Level) {
+        if let Self::LeaseEnded(streak) = self
+            && level >= Level::SNOOZE
+        {
+            *streak = if *streak == Streak::Several { Streak::One } else { Streak::Zero };
+        }
+    }
+
+    /// Whether its item may be what crashes workers. One ended lease is no sign of that: all jobs of a crashed worker have one.
+    pub(in crate::core::jobs::queue) fn is_suspect(&self) -> bool {
+        *self == Self::LeaseEnded(Streak::Several)
+    }
+
+    /// What it becomes when its item expires. That never takes more room.
+    pub(in crate::core::jobs::queue) fn after_expiry(&self, level: Level) -> Self {
+        match self {
+            Self::Told(error) if level >= Level::RATES => Self::ExpiredAfter(Arc::clone(error)),
+            Self::LeaseEnded(_) if level >= Level::RATES => Self::ExpiredAfterLease,
+            _ => Self::Expired,
+        }
+    }
+
+    /// What callers read.
+    pub(in crate::core::jobs::queue) fn text(&self) -> Option<Arc<str>> {
+        let expired_after = |error: &str| format!("{EXPIRED}; last error: {error}").into();
+        Some(match self {
+            Self::None => return None,
+            Self::LeaseEnded(_) => LEASE_ENDED.into(),
+            Self::Told(error) => Arc::clone(error),
+            Self::NotKept => NOT_KEPT.into(),
+            Self::Expired => EXPIRED.into(),
+            Self::Cancelled => "cancelled".into(),
+            Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
+            Self::ExpiredAfter(error) => expired_after(error),
+        })
+    }
+
+    /// What a worker said, if it has that.
+    pub(in crate::core::jobs::queue) fn told_text(&self) -> Option<&str> {
+        match self {
+            Self::Told(error) | Self::ExpiredAfter(error) => Some(error),
+            _ => None,
+        }
+    }
+
+    /// The same without what a worker said.
+    pub(in crate::core::jobs::queue) fn without_text(&self) -> Self {
+        match self {
+            Self::Told(_) => Self::NotKept,
+            Self::ExpiredAfter(_) => Self::Expired,
+            other => other.clone(),
+        }
+    }
+
+    /// Its bytes, in snapshots and in rows.
+    pub(in crate::core::jobs::queue) fn encode(&self, writer: &mut Writer<'_>) {
+        writer.u8(match self {
+            Self::None => 0,
+            Self::LeaseEnded(Streak::One) => 1,
+            Self::Told(_) => TOLD,
+            Self::NotKept => 3,
+            Self::Expired => 4,
+            Self::ExpiredAfterLease => 5,
+            Self::ExpiredAfter(_) => EXPIRED_AFTER,
+            Self::Cancelled => 7,
+            Self::LeaseEnded(Streak::Several) => 8,
+            Self::LeaseEnded(Streak::Zero) => 9,
+        });
+        if let Some(text) = self.told_text() {
+            writer.count(text.len());
+            writer.bytes(text.as_bytes());
+        }
+    }
+
+    /// # Errors
+    /// If [`Self::encode`] cannot have written it.
+    pub(in crate::core::jobs::queue) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (tag, text) = split(reader)?;
+        let text =
+            || str::from_utf8(text).map(Arc::from).map_err(|_| Malformed("a text is not UTF-8"));
+        Ok(match tag {
+            0 => Self::None,
+            1 => Self::LeaseEnded(Streak::One),
+            TOLD => Self::Told(text()?),
+            3 => Self::NotKept,
+            4 => Self::Expired,
+            5 => Self::ExpiredAfterLease,
+            EXPIRED_AFTER => Self::ExpiredAfter(text()?),
+            7 => Self::Cancelled,
+            8 => Self::LeaseEnded(Streak::Several),
+            9 => Self::LeaseEnded(Streak::Zero),
+            _ => return Err(Malformed("an item's error is unknown")),
+        })
+    }
+
+    /// Reads past one.
+    ///
+    /// # Errors
+    /// If its bytes end early.
+    pub(in crate::core::jobs::queue) fn skip(reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        split(reader).map(drop)
+    }
+}
+
+/// The tags that a text follows.
+const TOLD: u8 = 2;
+const EXPIRED_AFTER: u8 = 6;
+
+/// The tag and the text of an encoded error.
+fn split<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
+    let tag = reader.u8()?;
+    let length = if matches!(tag, TOLD | EXPIRED_AFTER) { reader.count(MAX_ERROR)? } else { 0 };
+    Ok((tag, reader.take(length)?))
+}

@@ -1,0 +1,383 @@
+//! The items of a queue that have no options and were never handed out, by their ids. Integers take eight bytes each: only the first of a run of
+//! ids is written down.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::core::blocks::Blocks;
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::operation::integer;
+use crate::model::operation::work::Content;
+use crate::model::types::Stub;
+
+/// What an item holds.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Value {
+    /// Pushed by `QPush`.
+    Integer(i64),
+    /// Pushed by `Push`.
+    Content(Content),
+}
+
+impl Value {
+    /// The integer that it is for the seven calls, if it is one.
+    pub(in crate::core::jobs::queue) fn integer(&self) -> Option<i64> {
+        match self {
+            Self::Integer(item) => Some(*item),
+            Self::Content(content) => integer(content.body()),
+        }
+    }
+
+    /// The same for the calls of `Queues`.
+    pub(in crate::core::jobs::queue) fn content(&self) -> Content {
+        match self {
+            Self::Integer(item) => Content::new(0, Vec::new(), item.to_string().as_bytes()),
+            Self::Content(content) => content.clone(),
+        }
+    }
+
+    /// When it was pushed, in milliseconds since 1970. An integer does not know that.
+    pub(in crate::core::jobs::queue) fn push_time(&self) -> Option<u64> {
+        match self {
+            Self::Integer(_) => None,
+            Self::Content(content) => Some(content.push_time()),
+        }
+    }
+
+    /// Adds all of it.
+    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
+        match self {
+            Self::Integer(item) => digest.add(item.cast_unsigned()),
+            Self::Content(content) => digest.add_bytes(content.bytes()),
+        }
+    }
+
+    /// What it counts for towards the limits.
+    pub(in crate::core::jobs::queue) fn size(&self) -> Size {
+        match self {
+            Self::Integer(_) => Size::INTEGER,
+            Self::Content(content) => Size::of(content),
+        }
+    }
+
+    /// The stub of its body, if that is long.
+    pub(in crate::core::jobs::queue) fn stub(&self) -> Option<Stub> {
+        match self {
+            Self::Integer(_) => None,
+            Self::Content(content) => content.stub(),
+        }
+    }
+}
+
+/// Items of one kind whose ids follow each other.
+#[derive(Clone, Debug)]
+pub(in crate::core::jobs::queue) struct Run {
+    /// The first one's id.
+    pub(in crate::core::jobs::queue) first: u64,
+    pub(in crate::core::jobs::queue) values: Values,
+}
+
+#[derive(Clone, Debug)]
+pub(in crate::core::jobs::queue) enum Values {
+    Integers(Blocks<i64>),
+    Contents(Blocks<Content>),
+}
+
+impl Run {
+    fn of(id: u64, value: Value) -> Self {
+        let values = match value {
+            Value::Integer(_) => Values::Integers(Blocks::default()),
+            Value::Content(_) => Values::Contents(Blocks::default()),
+        };
+        let mut run = Self { first: id, values };
+        run.push(value).expect("it is of its kind");
+        run
+    }
+
+    /// Appends a value, or gives it back where it is of the other kind.
+    fn push(&mut self, value: Value) -> Result<(), Value> {
+        match (&mut self.values, value) {
+            (Values::Integers(items), Value::Integer(item)) => items.push_back(item),
+            (Values::Contents(items), Value::Content(item)) => items.push_back(item),
+            (_, value) => return Err(value),
+        }
+        Ok(())
+    }
+
+    fn len(&self) -> u64 {
+        match &self.values {
+            Values::Integers(items) => items.len() as u64,
+            Values::Contents(items) => items.len() as u64,
+        }
+    }
+
+    fn get(&self, place: usize) -> Option<Value> {
+        match &self.values {
+            Values::Integers(items) => items.get(place).copied().map(Value::Integer),
+            Values::Contents(items) => items.get(place).cloned().map(Value::Content),
+        }
+    }
+
+    /// Where the item of this id stands.
+    fn place_of(&self, id: u64) -> Option<usize> {
+        let place = id.checked_sub(self.first).filter(|place| *place < self.len())?;
+        usize::try_from(place).ok()
+    }
+
+    fn pop_front(&mut self) -> Option<Value> {
+        let value = match &mut self.values {
+            Values::Integers(items) => items.pop_front().map(Value::Integer),
+            Values::Contents(items) => items.pop_front().map(Value::Content),
+        };
+        self.first += u64::from(value.is_some());
+        value
+    }
+
+    fn split_off(&mut self, place: usize) -> Self {
+        let values = match &mut self.values {
+            Values::Integers(items) => Values::Integers(items.split_off(place)),
+            Values::Contents(items) => Values::Contents(items.split_off(place)),
+        };
+        Self { first: self.first + place as u64, values }
+    }
+}
+
+/// The items, in the order of their ids.
+#[derive(Clone, Debug)]
+pub(in crate::core::jobs::queue) struct Fresh {
+    /// How many there are.
+    count: u64,
+    /// Empty only where there are no others.
+    head: Run,
+    /// The runs after it, by their first ids. None of them is empty.
+    #[expect(clippy::box_collection, reason = "few queues have any, and all pay for its size")]
+    more: Option<Box<BTreeMap<u64, Run>>>,
+}
+
+impl Default for Fresh {
+    fn default() -> Self {
+        let head = Run { first: 0, values: Values::Integers(Blocks::default()) };
+        Self { count: 0, head, more: None }
+    }
+}
+
+impl Fresh {
+    /// Appends an item whose id is above all others.
+    pub(in crate::core::jobs::queue) fn push(&mut self, id: u64, value: Value) {
+        self.count += 1;
+        let last = self.more.as_mut().and_then(|more| more.last_entry());
+        let last = last.map_or(&mut self.head, |last| last.into_mut());
+        if last.len() == 0 {
+            *last = Run::of(id, value);
+            return;
+        }
+        let follows = last.first + last.len() == id;
+        let value = if follows { last.push(value).err() } else { Some(value) };
+        if let Some(value) = value {
+            self.more.get_or_insert_default().insert(id, Run::of(id, value));
+        }
+    }
+
+    /// Whether a content with this id would begin a further run.
+    pub(in crate::core::jobs::queue) fn would_begin_run(&self, id: u64) -> bool {
+        let last = self.more.as_ref().and_then(|more| more.last_key_value());
+        let last = last.map_or(&self.head, |(_, last)| last);
+        last.len() > 0
+            && (last.first + last.len() != id || matches!(last.values, Values::Integers(_)))
+    }
+
+    /// The ids of the run that has this id, if it is a further run of at most so many contents.
+    pub(in crate::core::jobs::queue) fn short_run_with(
+        &self,
+        id: u64,
+        most: u64,
+    ) -> Option<Range<u64>> {
+        let (_, run) = self.more.as_ref()?.range(..=id).next_back()?;
+        let is_short = matches!(run.values, Values::Contents(_)) && run.len() <= most;
+        Some(run.first..run.first + run.len()).filter(|ids| is_short && ids.contains(&id))
+    }
+
+    /// Whether this id is of an integer in the middle of a run.
+    pub(in crate::core::jobs::queue) fn is_between_integers(&self, id: u64) -> bool {
+        let ids = [id.saturating_sub(1), id, id.saturating_add(1)];
+        ids.into_iter().all(|id| matches!(self.get(id), Some(Value::Integer(_))))
+    }
+
+    /// How many there are.
+    pub(in crate::core::jobs::queue) fn len(&self) -> u64 {
+        self.count
+    }
+
+    /// How many runs there are after the first.
+    pub(in crate::core::jobs::queue) fn further_runs(&self) -> u64 {
+        self.more.as_ref().map_or(0, |more| more.len() as u64)
+    }
+
+    /// The ids of the first run begin with 1: the only one, where no item ever left but the first.
+    pub(in crate::core::jobs::queue) fn renumber(&mut self) {
+        debug_assert!(self.more.is_none(), "no item has left from the middle");
+        self.head.first = 1;
+    }
+
+    /// The first item's id.
+    pub(in crate::core::jobs::queue) fn first_id(&self) -> Option<u64> {
+        (self.head.len() > 0).then_some(self.head.first)
+    }
+
+    /// The last item's id.
+    pub(in crate::core::jobs::queue) fn last_id(&self) -> Option<u64> {
+        let last = self.more.as_ref().and_then(|more| more.last_key_value());
+        let last = last.map_or(&self.head, |(_, last)| last);
+        (last.len() > 0).then(|| last.first + last.len() - 1)
+    }
+
+    /// All ids, rising.
+    pub(in crate::core::jobs::queue) fn ids(&self) -> impl Iterator<Item = u64> {
+        self.runs().flat_map(|run| run.first..run.first + run.len())
+    }
+
+    /// The item of this id.
+    pub(in crate::core::jobs::queue) fn get(&self, id: u64) -> Option<Value> {
+        let after = self.more.as_ref().and_then(|more| more.range(..=id).next_back());
+        let run = after.map_or(&self.head, |(_, run)| run);
+        run.get(run.place_of(id)?)
+    }
+
+    /// Takes the first item.
+    fn pop_front(&mut self) -> Option<(u64, Value)> {
+        let id = self.head.first;
+        let value = self.head.pop_front()?;
+        self.count -= 1;
+        self.tidy();
+        Some((id, value))
+    }
+
+    /// Takes an item from wherever it stands.
+    pub(in crate::core::jobs::queue) fn remove(&mut self, id: u64) -> Option<Value> {
+        if self.first_id() == Some(id) {
+            return self.pop_front().map(|(_, value)| value);
+        }
+        let after = self.more.as_mut().and_then(|more| more.range_mut(..=id).next_back());
+        let run = after.map_or(&mut self.head, |(_, run)| run);
+        let mut rest = run.split_off(run.place_of(id)?);
+        let value = rest.pop_front();
+        // The head is never empty now: its first item was looked at before.
+        let empty = (run.len() == 0).then_some(run.first);
+        self.count -= u64::from(value.is_some());
+        let more = self.more.get_or_insert_default();
+        if let Some(first) = empty {
+            more.remove(&first);
+        }
+        if rest.len() > 0 {
+            more.insert(rest.first, rest);
+        }
+        self.tidy();
+        value
+    }
+
+    /// The items with ids above `after`.
+    pub(in crate::core::jobs::queue) fn after(
+        &self,
+        after: u64,
+    ) -> impl Iterator<Item = (u64, Value)> {
+        let from = after.saturating_add(1);
+        // The last run that begins before them may have some; those before it have none.
+        let more = self.more.iter().flat_map(move |more| {
+            let begin = more.range(..=from).next_back().map_or(from, |(first, _)| *first);
+            more.range(begin..).map(|(_, run)| run)
+        });
+        let runs = std::iter::once(&self.head).chain(more);
+        runs.flat_map(move |run| {
+            let skipped = from.saturating_sub(run.first).min(run.len());
+            (skipped..run.len()).map_while(|place| {
+                Some((run.first + place, run.get(usize::try_from(place).ok()?)?))
+            })
+        })
+    }
+
+    /// The stubs of the long bodies.
+    pub(in crate::core::jobs::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
+        let contents = self.runs().filter_map(|run| match &run.values {
+            Values::Integers(_) => None,
+            Values::Contents(items) => Some(items.iter()),
+        });
+        contents.flatten().filter_map(Content::stub)
+    }
+
+    /// The runs, in the order of their ids; the first may be empty.
+    pub(in crate::core::jobs::queue) fn runs(&self) -> impl Iterator<Item = &Run> {
+        std::iter::once(&self.head).chain(self.more.iter().flat_map(|more| more.values()))
+    }
+
+    /// Where the head has become empty the next run takes its place.
+    fn tidy(&mut self) {
+        let Some(more) = &mut self.more else {
+            return;
+        };
+        if self.head.len() == 0
+            && let Some((_, next)) = more.pop_first()
+        {
+            self.head = next;
+        }
+        if more.is_empty() {
+            self.more = None;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::test_tools::Random;
+
+    /// Callers choose after which id they go on.
+    #[test]
+    fn nothing_follows_the_last_ids() {
+        let mut fresh = Fresh::default();
+        for _ in 0..2 {
+            for after in [u64::MAX, u64::MAX - 1] {
+                assert_eq!(fresh.after(after).next(), None);
+            }
+            fresh.push(7, Value::Integer(7));
+        }
+    }
+
+    #[test]
+    fn runs_do_not_show() {
+        let mut random = Random::new(1);
+        let (mut fresh, mut model, mut next) = (Fresh::default(), BTreeMap::new(), 1);
+        for _ in 0..60_000 {
+            match random.below(12) {
+                0 => next += random.below(3),
+                1 => {
+                    let id = random.below(next + 1);
+                    assert_eq!(fresh.remove(id), model.remove(&id), "removing {id}");
+                }
+                2..5 => assert_eq!(fresh.pop_front(), model.pop_first()),
+                kind => {
+                    let item = random.next().cast_signed();
+                    let value = if kind < 11 {
+                        Value::Integer(item)
+                    } else {
+                        Value::Content(Content::new(1, Vec::new(), &item.to_le_bytes()))
+                    };
+                    fresh.push(next, value.clone());
+                    model.insert(next, value);
+                    next += 1;
+                }
+            }
+            assert_eq!(fresh.len(), model.len() as u64);
+            assert_eq!(fresh.first_id(), model.first_key_value().map(|(id, _)| *id));
+            assert!(fresh.ids().take(50).eq(model.keys().copied().take(50)));
+            if random.below(50) == 0 {
+                let after = random.below(next + 1);
+                let expected = model.range(after + 1..).map(|(id, value)| (*id, value.clone()));
+                assert!(fresh.after(after).eq(expected), "after {after}");
+                assert!(fresh.runs().skip(1).all(|run| run.len() > 0));
+            }
+        }
+    }
+}

@@ -1,0 +1,349 @@
+//! The groups of a queue, and which of them is served next.
+//!
+//! A group takes turns while it has an item that is ready, is leased, or waits for its retry. It has room below the queue's limit of
+//! leases for a group. At a limit of 1, a retry also takes that room, so the group stays in order. No function here visits a
+//! group that has no room.
+
+use std::sync::Arc;
+
+use super::line::{Place, Rank};
+use crate::core::jobs::packed::{Buffer, Pack, Table};
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::types::Level;
+
+/// The lowest one is served next: the rank of its first item, then its leases, then its turn.
+pub(in crate::core::jobs::queue) type Claim = (Rank, u64, u64);
+
+/// As [`Claim`], with "has retries" in second place. Under each rank and each of those, the groups with room come first. So a
+/// change of the limit touches no group.
+type Order = (Rank, bool, u32, u64);
+
+/// What an item is to its group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Role {
+    Ready(Place),
+    Leased,
+    Retry,
+    /// It is not due yet, or dead.
+    Idle,
+}
+
+/// Turns rise: a group takes the next one when it is created or served. Both are 0 while there is no group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Turns {
+    pub(in crate::core::jobs::queue) last: u64,
+    /// That of the items without a group.
+    pub(in crate::core::jobs::queue) ungrouped: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Groups {
+    /// All groups that an item names, so each is counted from its first push on.
+    groups: Table<Arc<str>, Group>,
+    /// How many of them have a turn.
+    active: u64,
+    last_number: u64,
+    /// The ready items of all groups, by the group's number.
+    lines: Table<(u64, (Rank, Place)), u64>,
+    /// The groups that have ready items.
+    order: Table<Order, Head>,
+    leases: u64,
+    size: Size,
+    pub(in crate::core::jobs::queue) turns: Turns,
+}
+
+/// A group's number, its first ready item, and how many ready items it has.
+type Head = (u64, u64, u32);
+
+#[derive(Clone, Debug, Default)]
+struct Group {
+    /// It stands for the name in other tables. Replicas can differ in it.
+    number: u64,
+    /// How many items name it, in any state.
+    items: u32,
+    ready: u32,
+    leases: u32,
+    retries: u32,
+    /// The rank of its first ready item, if it has one.
+    rank: Rank,
+    /// 0 while it takes no turns.
+    turn: u64,
+    /// The item that was leased or failed last, while it is leased or waits for its retry; or 0. Only people read it.
+    busy: u64,
+}
+
+impl Pack for Group {
+    fn pack(&self, buffer: &mut Buffer) {
+        let Self { number, items, ready, leases, retries, rank, turn, busy } = *self;
+        (number, (items, ready, leases, retries), rank, (turn, busy)).pack(buffer);
+    }
+
+    fn unpack(bytes: &mut &[u8]) -> Self {
+        let (number, (items, ready, leases, retries), rank, (turn, busy)) = Pack::unpack(bytes);
+        Self { number, items, ready, leases, retries, rank, turn, busy }
+    }
+}
+
+impl Group {
+    fn order(&self) -> Option<Order> {
+        (self.ready > 0).then_some((self.rank, self.retries > 0, self.leases, self.turn))
+    }
+
+    fn count(&mut self, role: Role) -> Option<&mut u32> {
+        match role {
+            Role::Ready(_) => Some(&mut self.ready),
+            Role::Leased => Some(&mut self.leases),
+            Role::Retry => Some(&mut self.retries),
+            Role::Idle => None,
+        }
+    }
+}
+
+/// Where the groups begin that follow those with this rank, and with or without retries.
+fn after_class((rank, has_retries): (Rank, bool)) -> Order {
+    if has_retries { (rank + 1, false, 0, 0) } else { (rank, true, 0, 0) }
+}
+
+fn has_capacity(has_retries: bool, leases: u32, limit: u32) -> bool {
+    limit == 0 || leases < limit && !(limit == 1 && has_retries)
+}
+
+impl Groups {
+    /// Whether none takes turns.
+    pub(in crate::core::jobs::queue) fn is_empty(&self) -> bool {
+        self.active == 0
+    }
+
+    /// What the groups count for, besides their items.
+    pub(in crate::core::jobs::queue) fn size(&self) -> Size {
+        self.size
+    }
+
+    /// How many of their items are ready.
+    pub(in crate::core::jobs::queue) fn ready(&self) -> u64 {
+        self.lines.len()
+    }
+
+    /// How many of their items are leased.
+    pub(in crate::core::jobs::queue) fn leases(&self) -> u64 {
+        self.leases
+    }
+
+    /// How many items name a group.
+    pub(in crate::core::jobs::queue) fn items_of(&self, name: &Arc<str>) -> u32 {
+        self.groups.get(name).map_or(0, |group| group.items)
+    }
+
+    /// The ids of their ready items, group by group. From [`Level::RATES`] on, that visits no group without any.
+    pub(in crate::core::jobs::queue) fn ids(&self, level: Level) -> impl Iterator<Item = u64> {
+        let by_name = self
+            .groups
+            .iter()
+            .map(|(_, group)| group.number)
+            .take_while(move |_| level < Level::RATES);
+        let by_order = self
+            .order
+            .iter()
+            .map(|(_, (number, ..))| number)
+            .take_while(move |_| level >= Level::RATES);
+        by_name.chain(by_order).flat_map(|number| self.lines.under(&number)).map(|(_, id)| id)
+    }
+
+    /// 0 if it takes no turns.
+    pub(in crate::core::jobs::queue) fn turn_of(&self, name: &Arc<str>) -> u64 {
+        self.groups.get(name).map_or(0, |group| group.turn)
+    }
+
+    /// The item of the group with room that has the best claim.
+    pub(in crate::core::jobs::queue) fn next(&self, limit: u32) -> Option<(Claim, u64)> {
+        let mut best: Option<(Claim, u64)> = None;
+        let mut first = self.order.first();
+        // Only the first group of a class can be the best, and no later rank can.
+        while let Some(((rank, has_retries, leases, turn), (_, id, _))) = first
+            && best.is_none_or(|((its, ..), _)| its == rank)
+        {
+            if has_capacity(has_retries, leases, limit) {
+                best = best.into_iter().chain([((rank, leases.into(), turn), id)]).min();
+                // At a limit of 1, a group with a retry has no room.
+                if limit == 1 {
+                    break;
+                }
+            }
+            first = self.order.iter_from(&after_class((rank, has_retries))).next();
+        }
+        best
+    }
+
+    /// The id of a group's first ready item, whether the group has room or not.
+    pub(in crate::core::jobs::queue) fn first_id_of(&self, name: &Arc<str>) -> Option<u64> {
+        self.first_of(&self.groups.get(name)?).map(|(_, id)| id)
+    }
+
+    /// How many items of a group are leased.
+    pub(in crate::core::jobs::queue) fn leases_of(&self, name: &Arc<str>) -> u32 {
+        self.groups.get(name).map_or(0, |group| group.leases)
+    }
+
+    /// How many items can be handed out, counted up to `most`.
+    pub(in crate::core::jobs::queue) fn available(&self, limit: u32, most: u64) -> u64 {
+        let mut count = 0;
+        for ((_, _, leases, _), (.., ready)) in self.with_capacity(limit).flatten() {
+            count += u64::from(if limit == 0 { ready } else { ready.min(limit - leases) });
+            if count >= most {
+                return most;
+            }
+        }
+        count
+    }
+
+    /// Whether this ready item can be leased without breaking its group's limit or order.
+    pub(in crate::core::jobs::queue) fn admits(
+        &self,
+        name: &Arc<str>,
+        id: u64,
+        limit: u32,
+    ) -> bool {
+        self.groups.get(name).is_some_and(|group| {
+            has_capacity(group.retries > 0, group.leases, limit)
+                && (limit != 1 || self.first_of(&group).is_some_and(|(_, first)| first == id))
+        })
+    }
+
+    /// The id of an item that takes a group's capacity, if the group has none left.
+    pub(in crate::core::jobs::queue) fn blocker_of(
+        &self,
+        name: &Arc<str>,
+        limit: u32,
+    ) -> Option<u64> {
+        let group = self.groups.get(name).filter(|group| group.busy > 0)?;
+        (!has_capacity(group.retries > 0, group.leases, limit)).then_some(group.busy)
+    }
+
+    /// The first ready item of each group that has a retry. Within a rank, those that were served longest ago come first.
+    pub(in crate::core::jobs::queue) fn behind_retries(&self) -> impl Iterator<Item = u64> {
+        let rank_from = |rank: Rank| Some(self.order.iter_from(&(rank, false, 0, 0)).next()?.0.0);
+        let ranks = std::iter::successors(rank_from(Rank::MIN), move |rank| rank_from(rank + 1));
+        ranks.flat_map(|rank| {
+            let rest = self.order.iter_from(&(rank, true, 0, 0));
+            rest.map_while(move |(order, (_, id, _))| (order.0 == rank).then_some(id))
+        })
+    }
+
+    /// The groups with room: in their order, for each rank with and without retries.
+    fn with_capacity(
+        &self,
+        limit: u32,
+    ) -> impl Iterator<Item = impl Iterator<Item = (Order, Head)>> {
+        let class_from = |from: Order| {
+            let (first, _) = self.order.iter_from(&from).next()?;
+            Some((first.0, first.1))
+        };
+        let first = class_from((Rank::MIN, false, 0, 0));
+        let classes = std::iter::successors(first, move |class| class_from(after_class(*class)));
+        classes.map(move |class @ (rank, has_retries)| {
+            let rest = self.order.iter_from(&(rank, has_retries, 0, 0));
+            rest.take_while(move |(it, _)| {
+                (it.0, it.1) == class && has_capacity(has_retries, it.2, limit)
+            })
+        })
+    }
+
+    /// A group is served, or the items without one: it goes behind the others.
+    pub(in crate::core::jobs::queue) fn serve(&mut self, name: Option<&Arc<str>>) {
+        if self.is_empty() {
+            return;
+        }
+        self.turns.last += 1;
+        let turn = self.turns.last;
+        match name {
+            Some(name) => self.change(name, |_, group| group.turn = turn),
+            None => self.turns.ungrouped = turn,
+        }
+    }
+
+    /// An item changes its role; None is outside the queue.
+    pub(in crate::core::jobs::queue) fn shift(
+        &mut self,
+        name: &Arc<str>,
+        (rank, id): (Rank, u64),
+        roles: [Option<Role>; 2],
+    ) {
+        let [before, after] = roles;
+        if before == after {
+            return;
+        }
+        self.leases += u64::from(after == Some(Role::Leased));
+        self.leases -= u64::from(before == Some(Role::Leased));
+        self.change(name, |groups, group| {
+            group.items = group.items + u32::from(after.is_some()) - u32::from(before.is_some());
+            before.and_then(|role| group.count(role)).into_iter().for_each(|count| *count -= 1);
+            after.and_then(|role| group.count(role)).into_iter().for_each(|count| *count += 1);
+            if let Some(Role::Ready(place)) = before {
+                groups.lines.remove(&(group.number, (rank, place)));
+            }
+            if let Some(Role::Ready(place)) = after {
+                groups.lines.insert(&(group.number, (rank, place)), &id);
+            }
+            if matches!(after, Some(Role::Leased | Role::Retry)) {
+                group.busy = id;
+            } else if group.busy == id {
+                group.busy = 0;
+            }
+            if [group.ready, group.leases, group.retries] == [0; 3] {
+                group.turn = 0;
+            } else if group.turn == 0 {
+                groups.turns.last += 1;
+                group.turn = groups.turns.last;
+            }
+        });
+    }
+
+    /// Gives a group of a snapshot this turn, unless it has one. An item that takes turns must follow.
+    pub(in crate::core::jobs::queue) fn restore(&mut self, name: &Arc<str>, turn: u64) {
+        if self.turn_of(name) == 0 {
+            self.change(name, |_, group| group.turn = turn);
+        }
+    }
+
+    /// Changes a group, and its place in the order. Creates it before, or drops it afterwards.
+    fn change(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Self, &mut Group)) {
+        let mut group = self.groups.get(name).unwrap_or_else(|| {
+            self.size += Size::of_group(name);
+            self.last_number += 1;
+            Group { number: self.last_number, ..Group::default() }
+        });
+        if let Some(order) = group.order() {
+            self.order.remove(&order);
+        }
+        let was_active = group.turn > 0;
+        change(self, &mut group);
+        if let Some((rank, id)) = self.first_of(&group) {
+            group.rank = rank;
+            let order = group.order().expect("it has a ready item");
+            self.order.insert(&order, &(group.number, id, group.ready));
+        }
+        self.active = self.active + u64::from(group.turn > 0) - u64::from(was_active);
+        if was_active && self.is_empty() {
+            self.turns = Turns::default();
+        }
+        if group.items > 0 || group.turn > 0 {
+            self.groups.insert(name, &group);
+        } else {
+            self.size -= Size::of_group(name);
+            self.groups.remove(name);
+        }
+    }
+
+    /// The rank and the id of a group's first ready item.
+    fn first_of(&self, group: &Group) -> Option<(Rank, u64)> {
+        let first = (group.ready > 0).then(|| self.lines.under(&group.number).next()).flatten();
+        first.map(|((rank, _), id)| (rank, id))
+    }
+
+    /// Adds what the records do not have.
+    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
+        let turns = self.groups.iter().map(|(_, group)| group.turn);
+        turns.filter(|turn| *turn > 0).for_each(|turn| digest.add(turn));
+    }
+}

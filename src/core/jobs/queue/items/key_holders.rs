@@ -1,0 +1,54 @@
+//! What holds a key of a queue, and what a push with that key does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::keys::Keys;
+use super::record::end_of;
+use crate::core::jobs::queue::StoredQueue;
+use crate::model::operation::work::KeyStatus;
+
+impl StoredQueue {
+    fn keys(&self) -> Option<&Keys> {
+        self.records()?.lists.keys()
+    }
+
+    /// Whether a new item with this key is skipped, unless it replaces another.
+    pub(in crate::core::jobs::queue) fn is_taken(&self, key: &Arc<str>) -> bool {
+        self.keys().is_some_and(|keys| match self.settings().key_window {
+            0 => keys.is_taken(key, self.settings().keep_keys > 0),
+            _ => keys.kept_since(key).is_some(),
+        })
+    }
+
+    /// The id of the newest item that waits with this key, if that one can be replaced.
+    pub(in crate::core::jobs::queue) fn replaceable(&self, key: &Arc<str>) -> Option<u64> {
+        let id = self.keys()?.holder(key, false)?;
+        self.record(id)?.details.as_ref()?.replaces.then_some(id)
+    }
+
+    pub(in crate::core::jobs::queue) fn key_status(&self, key: &Arc<str>, clock: u64) -> KeyStatus {
+        let (Some(keys), seconds) = (self.keys(), self.settings().key_time()) else {
+            return KeyStatus::default();
+        };
+        let kept = keys.kept_since(key).filter(|_| seconds > 0);
+        let holder = match self.settings().key_window {
+            0 => keys.holder(key, seconds > 0),
+            _ => kept.map(|(_, id)| id).filter(|id| *id > 0),
+        };
+        let left = |(tick, _)| Duration::from_secs(end_of(tick, seconds).saturating_sub(clock + 1));
+        KeyStatus { holder, kept_for: kept.map(left) }
+    }
+
+    /// An item is pushed with this key, which the queue's window keeps.
+    pub(in crate::core::jobs::queue) fn open_window(
+        &mut self,
+        key: &Arc<str>,
+        id: u64,
+        clock: u64,
+    ) {
+        self.with_records(|work, _| {
+            work.lists.indexes.get_or_insert_default().keys.keep(key, clock, id)
+        });
+    }
+}

@@ -1,0 +1,168 @@
+//! The order of a queue's ready items that have no group: by priority, then by place.
+//!
+//! The line has two stores. Plain items that were never handed out stand in [`Fresh`], by their ids. All others have
+//! a record, so the line keeps only their places. [`ReadyList::ids`] merges the two.
+
+use super::fresh::{Fresh, Value};
+use crate::core::jobs::packed::Table;
+use crate::model::codec::Malformed;
+
+/// A place in the line. A new item has (its id, 0). An item that joins the end again has the last id that was given out,
+/// and a number that rises.
+pub(in crate::core::jobs::queue) type Place = (u64, u64);
+
+/// The opposite of a priority: the lowest one is handed out first.
+pub(in crate::core::jobs::queue) type Rank = i8;
+
+/// The place of a delayed item that will join the end of the line.
+pub(in crate::core::jobs::queue) const NO_PLACE: Place = (0, 0);
+
+/// The entry that a fresh item would have among those with a record.
+fn as_returned(id: u64) -> ((Rank, Place), u64) {
+    ((0, (id, 0)), id)
+}
+
+/// The ready items of a queue that have no group. It also gives out the ids and places of those that have one.
+#[derive(Clone, Debug)]
+pub(in crate::core::jobs::queue) struct ReadyList {
+    /// Ids below this one were given out.
+    next_id: u64,
+    fresh: Fresh,
+    /// Boxed, because queues of integers never need it.
+    returned: Option<Box<Returned>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Returned {
+    ids: Table<(Rank, Place), u64>,
+    /// How many items have joined the end again.
+    joined: u64,
+}
+
+impl ReadyList {
+    /// An empty line. Its next item gets this id, and so many items have joined its end again.
+    pub(in crate::core::jobs::queue) fn new(next_id: u64, joined: u64) -> Self {
+        let returned = (joined > 0).then(|| Box::new(Returned { joined, ..Returned::default() }));
+        Self { next_id, fresh: Fresh::default(), returned }
+    }
+
+    /// How many items stand in it.
+    pub(in crate::core::jobs::queue) fn len(&self) -> u64 {
+        self.fresh.len() + self.returned.as_ref().map_or(0, |it| it.ids.len())
+    }
+
+    /// The ranks and ids of its items, in their order.
+    pub(in crate::core::jobs::queue) fn ids(&self) -> impl Iterator<Item = (Rank, u64)> {
+        let mut returned = self.returned.iter().flat_map(|returned| returned.ids.iter()).peekable();
+        let mut fresh = self.fresh.ids().map(as_returned).peekable();
+        std::iter::from_fn(move || {
+            let earlier = returned.next_if(|first| fresh.peek().is_none_or(|other| first < other));
+            earlier.or_else(|| fresh.next()).map(|((rank, _), id)| (rank, id))
+        })
+    }
+
+    /// Its first item.
+    pub(in crate::core::jobs::queue) fn first(&self) -> Option<(Rank, u64)> {
+        let returned = self.returned.as_ref().and_then(|returned| returned.ids.first());
+        let first = returned.into_iter().chain(self.fresh.first_id().map(as_returned)).min();
+        first.map(|((rank, _), id)| (rank, id))
+    }
+
+    /// Its first item that has a record.
+    pub(in crate::core::jobs::queue) fn first_returned(&self) -> Option<(Rank, u64)> {
+        self.returned.as_ref()?.ids.first().map(|((rank, _), id)| (rank, id))
+    }
+
+    /// Gives out an id, which is at least `least_id`.
+    pub(in crate::core::jobs::queue) fn new_id(&mut self, least_id: u64) -> u64 {
+        let id = self.next_id.max(least_id);
+        self.next_id = id + 1;
+        id
+    }
+
+    /// Whether a new content would begin a further run in [`Fresh`].
+    pub(in crate::core::jobs::queue) fn would_begin_run(&self, least_id: u64) -> bool {
+        self.fresh.would_begin_run(self.next_id.max(least_id))
+    }
+
+    /// Appends a new item without options. Gives its id, which is at least `least_id`.
+    pub(in crate::core::jobs::queue) fn push(&mut self, value: Value, least_id: u64) -> u64 {
+        let id = self.new_id(least_id);
+        self.fresh.push(id, value);
+        id
+    }
+
+    /// Takes out an item that was never handed out. Gives the place that it had, too.
+    pub(in crate::core::jobs::queue) fn take_fresh(&mut self, id: u64) -> Option<(Place, Value)> {
+        self.fresh.remove(id).map(|value| ((id, 0), value))
+    }
+
+    /// A new place behind all others.
+    pub(in crate::core::jobs::queue) fn place_at_end(&mut self) -> Place {
+        let returned = self.returned.get_or_insert_default();
+        returned.joined += 1;
+        (self.next_id - 1, returned.joined)
+    }
+
+    /// An item with a record takes a place. False if another item had it.
+    pub(in crate::core::jobs::queue) fn enter(
+        &mut self,
+        rank: Rank,
+        place: Place,
+        id: u64,
+    ) -> bool {
+        self.returned.get_or_insert_default().ids.insert(&(rank, place), &id)
+    }
+
+    /// An item with a record leaves its place.
+    pub(in crate::core::jobs::queue) fn leave(&mut self, rank: Rank, place: Place) {
+        if let Some(returned) = &mut self.returned {
+            returned.ids.remove(&(rank, place));
+        }
+    }
+
+    /// No record remembers a place any more, so places count from the start again.
+    pub(in crate::core::jobs::queue) fn forget_places(&mut self) {
+        self.returned = None;
+    }
+
+    /// The items, which are integers that were never handed out, get the ids from 1 on.
+    pub(in crate::core::jobs::queue) fn renumber(&mut self) {
+        self.fresh.renumber();
+        self.next_id = self.fresh.len() + 1;
+    }
+
+    /// The items that were never handed out, to be read by id.
+    pub(in crate::core::jobs::queue) fn fresh(&self) -> &Fresh {
+        &self.fresh
+    }
+
+    /// Ids below this one were given out.
+    pub(in crate::core::jobs::queue) fn next_id(&self) -> u64 {
+        self.next_id
+    }
+
+    /// How many items have joined the end again.
+    pub(in crate::core::jobs::queue) fn joined(&self) -> u64 {
+        self.returned.as_ref().map_or(0, |returned| returned.joined)
+    }
+
+    /// Appends an item from a snapshot.
+    ///
+    /// # Errors
+    /// If its id was not given out, or does not rise.
+    pub(in crate::core::jobs::queue) fn restore(
+        &mut self,
+        id: u64,
+        value: Value,
+    ) -> Result<(), Malformed> {
+        if id <= self.fresh.last_id().unwrap_or(0) {
+            return Err(Malformed("items are out of order"));
+        }
+        if id >= self.next_id {
+            return Err(Malformed("an item's id was not given out"));
+        }
+        self.fresh.push(id, value);
+        Ok(())
+    }
+}

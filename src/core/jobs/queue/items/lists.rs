@@ -1,0 +1,177 @@
+//! The lists in which a queue's records stand. They follow from the records: [`Lists::shift`] is told of every move.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::dead::Dead;
+use super::groups::{Groups, Role};
+use super::keys::Keys;
+use super::line::{Place, ReadyList};
+use super::record::{ItemState, Record};
+use crate::core::jobs::packed::{Pack, Table};
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Lists {
+    /// The items that are leased, and those whose retry is delayed: by the tick at which that ends, and id.
+    pub(in crate::core::jobs::queue) leased: BTreeSet<(u64, u64)>,
+    pub(in crate::core::jobs::queue) delayed: Table<(u64, u64)>,
+    pub(in crate::core::jobs::queue) dead: Dead,
+    /// The items that have notes, by their last leases: the oldest come first.
+    pub(in crate::core::jobs::queue) noted: Table<u64, u64>,
+    /// Only while there are items with options, or kept keys.
+    pub(in crate::core::jobs::queue) indexes: Option<Box<Indexes>>,
+}
+
+/// The lists that options need.
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Indexes {
+    /// How many items have options.
+    pub(in crate::core::jobs::queue) items: u64,
+    pub(in crate::core::jobs::queue) groups: Groups,
+    pub(in crate::core::jobs::queue) keys: Keys,
+    /// By the calendar's time, and id.
+    pub(in crate::core::jobs::queue) due_times: Table<(u64, u64)>,
+    pub(in crate::core::jobs::queue) expiries: Table<(u64, u64)>,
+}
+
+/// All that can change of a record and that the lists depend on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::core::jobs::queue) struct Position {
+    state: ItemState,
+    place: Place,
+    /// Only while that is still to come.
+    expires: Option<u64>,
+    /// Its last lease, if it has notes.
+    noted: Option<u64>,
+}
+
+impl Position {
+    pub(in crate::core::jobs::queue) fn of(record: &Record) -> Self {
+        let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
+        let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
+        let noted = record.has_notes().then_some(record.lease);
+        Self { state: record.state, place: record.place, expires, noted }
+    }
+
+    /// What the item is to its group.
+    pub(in crate::core::jobs::queue) fn role(self) -> Role {
+        match self.state {
+            ItemState::Ready { .. } => Role::Ready(self.place),
+            ItemState::Leased { .. } => Role::Leased,
+            ItemState::Delayed { .. } => Role::Retry,
+            ItemState::NotDue { .. } | ItemState::Dead { .. } => Role::Idle,
+        }
+    }
+
+    fn due(self) -> Option<u64> {
+        if let ItemState::NotDue { due } = self.state { Some(due) } else { None }
+    }
+}
+
+impl Lists {
+    /// An item moves from one position to another; None is outside the queue. False if another item has its new place.
+    pub(in crate::core::jobs::queue) fn shift(
+        &mut self,
+        line: &mut ReadyList,
+        (id, record): (u64, &Record),
+        positions @ [before, after]: [Option<Position>; 2],
+    ) -> bool {
+        if before == after {
+            return true;
+        }
+        shift_entry(&mut self.noted, positions.map(|it| it?.noted), &id);
+        let is_in_line = record.group().is_none();
+        match before.map(|before| (before.state, before.place)) {
+            Some((ItemState::Ready { .. }, place)) if is_in_line => {
+                line.leave(record.rank(), place)
+            }
+            Some((ItemState::Leased { until, .. }, _)) => drop(self.leased.remove(&(until, id))),
+            Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
+            Some((ItemState::Dead { since }, _)) => drop(self.dead.remove(since, id)),
+            _ => {}
+        }
+        if self.leased.is_empty() {
+            // An empty tree keeps its last node.
+            self.leased = BTreeSet::new();
+        }
+        if record.has_options() {
+            self.indexes.get_or_insert_default().shift(id, record, positions);
+            self.tidy();
+        }
+        match after.map(|after| (after.state, after.place)) {
+            Some((ItemState::Ready { .. }, place)) if is_in_line => {
+                line.enter(record.rank(), place, id)
+            }
+            Some((ItemState::Leased { until, .. }, _)) => self.leased.insert((until, id)),
+            Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
+            Some((ItemState::Dead { since }, _)) => self.dead.insert(since, id),
+            _ => true,
+        }
+    }
+
+    /// The groups, if there are any.
+    pub(in crate::core::jobs::queue) fn groups(&self) -> Option<&Groups> {
+        self.indexes.as_ref().map(|indexes| &indexes.groups).filter(|groups| !groups.is_empty())
+    }
+
+    pub(in crate::core::jobs::queue) fn keys(&self) -> Option<&Keys> {
+        self.indexes.as_ref().map(|indexes| &indexes.keys)
+    }
+
+    /// Forgets the oldest kept key. False if there is none.
+    pub(in crate::core::jobs::queue) fn forget_key(&mut self) -> bool {
+        let had_one = self.indexes.as_mut().is_some_and(|indexes| indexes.keys.forget_oldest());
+        self.tidy();
+        had_one
+    }
+
+    /// Forgets a kept key. False if it is not kept.
+    pub(in crate::core::jobs::queue) fn free_key(&mut self, key: &Arc<str>) -> bool {
+        let was_kept = self.indexes.as_mut().is_some_and(|indexes| indexes.keys.forget(key));
+        self.tidy();
+        was_kept
+    }
+
+    fn tidy(&mut self) {
+        self.indexes.take_if(|indexes| indexes.items == 0 && indexes.keys.oldest_tick().is_none());
+    }
+}
+
+impl Indexes {
+    fn shift(
+        &mut self,
+        id: u64,
+        record: &Record,
+        positions @ [before, after]: [Option<Position>; 2],
+    ) {
+        self.items = self.items + u64::from(after.is_some()) - u64::from(before.is_some());
+        if let Some(group) = record.group() {
+            self.groups.shift(
+                group,
+                (record.rank(), id),
+                positions.map(|it| it.map(Position::role)),
+            );
+        }
+        if let Some(key) = record.key() {
+            self.keys.shift(key, id, positions.map(|it| Some(it?.state)));
+        }
+        shift_entry(&mut self.due_times, positions.map(|it| Some((it?.due()?, id))), &());
+        shift_entry(&mut self.expiries, positions.map(|it| Some((it?.expires?, id))), &());
+    }
+}
+
+/// Moves an entry to another key; None is outside the table.
+fn shift_entry<K: Pack + PartialEq, V: Pack>(
+    table: &mut Table<K, V>,
+    [before, after]: [Option<K>; 2],
+    value: &V,
+) {
+    if before != after {
+        if let Some(key) = before {
+            table.remove(&key);
+        }
+        if let Some(key) = after {
+            table.insert(&key, value);
+        }
+    }
+}

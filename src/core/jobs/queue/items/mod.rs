@@ -1,0 +1,506 @@
+//! One queue: its items, and where each of them stands.
+//!
+//! Plain items that were never handed out stand in the line by their ids, in runs, and are nowhere else. Any other has a
+//! record until it is done, removed or deleted. So a queue of integers that the seven calls use has no records.
+
+mod actions;
+pub(super) mod dead;
+pub(super) mod details;
+pub(super) mod error;
+pub(super) mod fresh;
+pub(super) mod groups;
+mod key_holders;
+pub(super) mod keys;
+pub(super) mod leases;
+pub(super) mod line;
+pub(super) mod lists;
+pub(super) mod order;
+pub(super) mod rate;
+pub(super) mod record;
+pub(super) mod records;
+pub(super) mod rows;
+pub(super) mod search;
+pub(super) mod slots;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use self::details::Details;
+use self::error::Error;
+use self::fresh::Value;
+use self::groups::{Groups, Role};
+use self::leases::Leases;
+use self::line::{NO_PLACE, ReadyList};
+use self::lists::Position;
+use self::record::{ItemState, Record, end_of, short};
+use self::records::Records;
+use crate::core::jobs::queue::Now;
+use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::codec::{Malformed, Writer};
+use crate::model::operation::Name;
+use crate::model::operation::options::Options as _;
+use crate::model::operation::work::{Content, Item, Released, Settings, Texts};
+use crate::model::types::Stub;
+
+/// A run of at most so many contents is not worth its own memory.
+const SHORT_RUN: u64 = 64;
+
+/// A queue.
+#[derive(Clone, Debug)]
+pub(in crate::core::jobs::queue) struct StoredQueue {
+    pub(in crate::core::jobs::queue) name: Name,
+    line: ReadyList,
+    /// Of the items without a record.
+    size: Size,
+    work: Option<Box<Records>>,
+}
+
+/// The terms of a hand-out.
+pub(in crate::core::jobs::queue) struct Lease<'a> {
+    pub(in crate::core::jobs::queue) number: u64,
+    /// None for the queue's.
+    pub(in crate::core::jobs::queue) seconds: Option<u32>,
+    pub(in crate::core::jobs::queue) worker: Option<&'a Arc<str>>,
+    /// See `ReceiveExtras::time`.
+    pub(in crate::core::jobs::queue) time: u64,
+}
+
+impl StoredQueue {
+    /// An empty queue whose first item has this id.
+    pub(in crate::core::jobs::queue) fn new(name: Name, next_id: u64) -> Self {
+        Self { name, line: ReadyList::new(next_id, 0), size: Size::default(), work: None }
+    }
+
+    /// Appends an item. Gives its id, which is at least `least_id`.
+    pub(in crate::core::jobs::queue) fn push(&mut self, value: Value, least_id: u64) -> u64 {
+        self.size += value.size();
+        self.line.push(value, least_id)
+    }
+
+    /// As [`Self::push`]. An item with `options` gets a record, and can wait for the due time that comes with them. With
+    /// `saves_runs`, so does a plain item that would begin a further run: that takes several times the memory of a row.
+    pub(in crate::core::jobs::queue) fn push_content(
+        &mut self,
+        content: Content,
+        options: Option<(Box<Details>, Option<u64>)>,
+        (least_id, saves_runs): (u64, bool),
+    ) -> u64 {
+        let value = Value::Content(content);
+        if options.is_none() && !(saves_runs && self.line.would_begin_run(least_id)) {
+            return self.push(value, least_id);
+        }
+        let (id, (details, due)) = (self.line.new_id(least_id), options.unzip());
+        let (state, place) = match due.flatten() {
+            Some(due) => (ItemState::NotDue { due }, NO_PLACE),
+            None => (ItemState::Ready { claimed: false }, (id, 0)),
+        };
+        self.add_record(id, Record::unleased(value, place, state, details));
+        id
+    }
+
+    /// The removal of this item may have cut a run. Short runs beside it become rows, so that removals do not add memory.
+    pub(in crate::core::jobs::queue) fn dissolve_runs_beside(&mut self, id: u64) {
+        for beside in [id.saturating_sub(1), id.saturating_add(1)] {
+            for id in self.line.fresh().short_run_with(beside, SHORT_RUN).into_iter().flatten() {
+                self.leave_run(id);
+            }
+        }
+    }
+
+    /// Appends a ready item that comes from another queue. Gives its id, which is at least `least_id`.
+    pub(in crate::core::jobs::queue) fn push_record(
+        &mut self,
+        record: Record,
+        least_id: u64,
+    ) -> u64 {
+        let id = self.line.new_id(least_id);
+        self.add_record(id, Record { place: (id, 0), ..record });
+        id
+    }
+
+    /// An item that stands in a run gets a record instead.
+    fn leave_run(&mut self, id: u64) {
+        let Some((place, value)) = self.line.take_fresh(id) else { return };
+        self.size -= value.size();
+        self.add_record(
+            id,
+            Record::unleased(value, place, ItemState::Ready { claimed: false }, None),
+        );
+    }
+
+    /// The ready items that have no group.
+    pub(in crate::core::jobs::queue) fn line(&self) -> &ReadyList {
+        &self.line
+    }
+
+    /// What it has only while workers use it.
+    pub(in crate::core::jobs::queue) fn records(&self) -> Option<&Records> {
+        self.work.as_deref()
+    }
+
+    /// Changes the records, if there are any.
+    pub(in crate::core::jobs::queue) fn with_records<T>(
+        &mut self,
+        change: impl FnOnce(&mut Records, &mut ReadyList) -> T,
+    ) -> Option<T> {
+        let changed = change(self.work.as_mut()?, &mut self.line);
+        self.tidy();
+        Some(changed)
+    }
+
+    /// Its groups, if it has any.
+    pub(in crate::core::jobs::queue) fn groups(&self) -> Option<&Groups> {
+        self.records()?.lists.groups()
+    }
+
+    /// What it counts for towards the limits, with all that it holds.
+    pub(in crate::core::jobs::queue) fn size(&self) -> Size {
+        let own = Size::of_queue(&self.name, self.line.fresh().further_runs());
+        let records = self.records().map(Records::size);
+        self.size + own + Size::of_use(self.size, records) + records.unwrap_or_default()
+    }
+
+    /// Whether it has paid for settings.
+    pub(in crate::core::jobs::queue) fn is_in_use(&self) -> bool {
+        Size::of_use(self.size, self.records().map(Records::size)) != Size::default()
+    }
+
+    /// What it would take more with an item that has options, besides that item.
+    pub(in crate::core::jobs::queue) fn size_of_first_options(&self) -> Size {
+        let has_indexes = self.records().is_some_and(|work| work.lists.indexes.is_some());
+        let parts = [(self.is_in_use(), Size::IN_USE), (has_indexes, Size::INDEXES)];
+        parts.into_iter().filter(|(is_paid, _)| !is_paid).map(|(_, size)| size).sum()
+    }
+
+    /// The stubs of its long bodies.
+    pub(in crate::core::jobs::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
+        self.records()
+            .into_iter()
+            .flat_map(|work| work.records.stubs())
+            .chain(self.line.fresh().stubs())
+    }
+
+    pub(in crate::core::jobs::queue) fn settings(&self) -> &Settings {
+        self.work.as_ref().map_or(&Settings::DEFAULT, |work| &work.settings)
+    }
+
+    /// Changes the settings, and the texts if there are new ones.
+    pub(in crate::core::jobs::queue) fn set(
+        &mut self,
+        settings: Settings,
+        texts: Option<Texts>,
+        clock: u64,
+    ) {
+        let work = self.work.get_or_insert_default();
+        work.set(settings, clock);
+        texts.into_iter().for_each(|texts| work.set_texts(texts));
+        self.tidy();
+    }
+
+    /// Its settings that are texts, if it has any.
+    pub(in crate::core::jobs::queue) fn texts(&self) -> Option<&Arc<Texts>> {
+        self.records()?.texts()
+    }
+
+    /// How many items are ready, leased, delayed and dead.
+    pub(in crate::core::jobs::queue) fn counts(&self) -> [u64; 4] {
+        let ready = self.line.len();
+        self.records().map_or([ready, 0, 0, 0], |Records { lists, .. }| {
+            let indexes = lists.indexes.as_ref();
+            let (grouped, not_due) =
+                indexes.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
+            let [leased, delayed] = [lists.leased.len() as u64, lists.delayed.len() + not_due];
+            [ready + grouped, leased, delayed, lists.dead.len()]
+        })
+    }
+
+    /// How many of its items name this group.
+    pub(in crate::core::jobs::queue) fn items_of_group(&self, name: &Arc<str>) -> u32 {
+        let indexes = self.records().and_then(|work| work.lists.indexes.as_ref());
+        indexes.map_or(0, |indexes| indexes.groups.items_of(name))
+    }
+
+    /// What a ready item counts for once it is handed out, besides what it counts for now.
+    pub(in crate::core::jobs::queue) fn needs(&self, id: u64, value: &Value) -> Size {
+        let has_record = self.records().is_some_and(|work| work.records.contains(id));
+        if has_record { Size::default() } else { Record::overhead(value) }
+    }
+
+    /// Frees any item or kept key of a deleted queue. False if none is left.
+    pub(in crate::core::jobs::queue) fn free_any(
+        &mut self,
+        leases: &mut Leases,
+        bodies: &mut Bodies,
+    ) -> bool {
+        let with_record = self.records().and_then(|work| work.records.any_id());
+        let id = with_record.or_else(|| self.line.fresh().first_id());
+        match id.and_then(|id| self.remove(id, leases)) {
+            Some(value) => bodies.leave(&value),
+            None => return self.work.as_mut().is_some_and(|work| work.lists.forget_key()),
+        }
+        true
+    }
+
+    /// Hands out a ready item. The lease of its hand-out before no longer counts.
+    pub(in crate::core::jobs::queue) fn hand_out(
+        &mut self,
+        id: u64,
+        lease: &Lease<'_>,
+        now: Now,
+        leases: &mut Leases,
+    ) -> Option<Item> {
+        let (work, clock) = (self.work.get_or_insert_default(), now.clock);
+        let seconds = lease.seconds.unwrap_or(work.settings.lease);
+        let state = ItemState::Leased { until: end_of(clock, seconds), since: short(clock) };
+        let Some((place, value)) = self.line.take_fresh(id) else {
+            work.change(&mut self.line, id, |record| {
+                leases.remove(std::mem::replace(&mut record.lease, lease.number));
+                (record.state, record.seconds) = (state, seconds);
+                record.note_hand_out(lease.time);
+                record.attempts = record.attempts.saturating_add(1);
+                record.set_worker(lease.worker.cloned());
+            });
+            // Afterwards, because the leased record has its group's name at hand.
+            work.serve(id, now);
+            return self.item(id, clock);
+        };
+        work.serve(id, now);
+        self.size -= value.size();
+        let (error, details) = (Error::None, None);
+        let mut record = Record {
+            value,
+            lease: lease.number,
+            seconds,
+            attempts: 1,
+            place,
+            state,
+            error,
+            details,
+        };
+        record.set_worker(lease.worker.cloned());
+        record.set_first_time(lease.time);
+        let item = record.item(self.name.clone(), id, clock);
+        self.add_record(id, record).then_some(item)
+    }
+
+    /// Adds an item with a record. False if another item has its id or its place.
+    pub(in crate::core::jobs::queue) fn add_record(&mut self, id: u64, record: Record) -> bool {
+        self.work.get_or_insert_default().add(&mut self.line, id, record)
+    }
+
+    /// By how much the ack of this lease would undo the push of its item. None if the lease does not count any more.
+    ///
+    /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
+    pub(in crate::core::jobs::queue) fn freed_by_ack(&self, id: u64, lease: u64) -> Option<Size> {
+        let record = self.record(id).filter(|record| record.is_claimed_by(lease))?;
+        let kept = record.key().filter(|_| self.settings().keeps_acked_keys());
+        let kept = kept.map(|key| Size::of_kept_key(key, false)).unwrap_or_default();
+        Some(self.freed_by_removal(&record).beyond(kept))
+    }
+
+    /// The same for the removal of an item.
+    pub(in crate::core::jobs::queue) fn freed_by_removal(&self, record: &Record) -> Size {
+        let group = record.group().filter(|name| self.items_of_group(name) == 1);
+        record.pushed_size() + group.map(|name| Size::of_group(name)).unwrap_or_default()
+    }
+
+    /// An item is done. Gives its record, unless the lease does not count any more.
+    pub(in crate::core::jobs::queue) fn ack(
+        &mut self,
+        (id, lease): (u64, u64),
+        clock: u64,
+        leases: &mut Leases,
+    ) -> Option<Record> {
+        if !self.claimed(id, lease) {
+            return None;
+        }
+        self.keep_key(id, clock);
+        self.remove_record(id, leases)
+    }
+
+    /// A ready item is handed out and acked in one step.
+    pub(in crate::core::jobs::queue) fn pop(
+        &mut self,
+        id: u64,
+        now: Now,
+        leases: &mut Leases,
+    ) -> Option<Value> {
+        self.work.iter_mut().for_each(|work| work.serve(id, now));
+        self.keep_key(id, now.clock);
+        self.remove(id, leases)
+    }
+
+    fn keep_key(&mut self, id: u64, clock: u64) {
+        if let Some(work) = self.work.as_mut().filter(|work| work.settings.keeps_acked_keys())
+            && let Some(key) = work.records.get(id).and_then(|record| record.key().cloned())
+        {
+            work.lists.indexes.get_or_insert_default().keys.keep(&key, clock, 0);
+        }
+    }
+
+    /// A lease starts again. False if it does not count any more, or has ended and another one cannot begin. That also
+    /// needs the memory for it.
+    pub(in crate::core::jobs::queue) fn renew(
+        &mut self,
+        id: u64,
+        lease: u64,
+        seconds: Option<u32>,
+        Now { clock, level }: Now,
+        has_memory: bool,
+    ) -> bool {
+        let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {
+            return false;
+        };
+        let since = match record.state {
+            ItemState::Leased { since, .. } => since,
+            _ if has_memory && self.admits_late_renewal(id, &record) => short(clock),
+            _ => return false,
+        };
+        let seconds = seconds.unwrap_or(record.seconds);
+        let state = ItemState::Leased { until: end_of(clock, seconds), since };
+        self.with_records(|work, line| {
+            work.change(line, id, |it| {
+                if !matches!(it.state, ItemState::Leased { .. }) {
+                    it.error.note_late_renewal(level);
+                }
+                (it.state, it.seconds) = (state, seconds);
+            })
+        });
+        true
+    }
+
+    /// A leased item is given back, and its error is kept if it takes `room` at most. False where the lease does not count
+    /// any more.
+    pub(in crate::core::jobs::queue) fn release(
+        &mut self,
+        (id, lease): (u64, u64),
+        as_what: Released,
+        (error, room): (&str, u64),
+        now: Now,
+    ) -> bool {
+        let claimed = self.claimed(id, lease);
+        if let Some(work) = self.work.as_mut().filter(|_| claimed) {
+            if as_what.is_failure() || !error.is_empty() {
+                work.change(&mut self.line, id, |record| {
+                    let replaced = record.error.told_text().map_or(0, |text| text.len() as u64);
+                    record.error = Error::told(error, room.saturating_add(replaced));
+                });
+            }
+            work.release(&mut self.line, id, as_what, now);
+        }
+        claimed
+    }
+
+    /// Takes an item away, wherever it stands. Gives what it held, if there is one.
+    pub(in crate::core::jobs::queue) fn remove(
+        &mut self,
+        id: u64,
+        leases: &mut Leases,
+    ) -> Option<Value> {
+        if let Some(record) = self.remove_record(id, leases) {
+            return Some(record.value);
+        }
+        let (_, value) = self.line.take_fresh(id)?;
+        self.size -= value.size();
+        Some(value)
+    }
+
+    fn remove_record(&mut self, id: u64, leases: &mut Leases) -> Option<Record> {
+        let record = self.work.as_mut()?.take(&mut self.line, id)?;
+        leases.remove(record.lease);
+        self.tidy();
+        Some(record)
+    }
+
+    /// The items, which are integers that were never handed out, get the ids from 1 on.
+    pub(in crate::core::jobs::queue) fn renumber(&mut self) {
+        self.line.renumber();
+    }
+
+    /// A queue from a snapshot that workers use. Its items follow.
+    pub(in crate::core::jobs::queue) fn restored(
+        name: Name,
+        line: ReadyList,
+        work: Records,
+    ) -> Self {
+        Self { name, line, size: Size::default(), work: Some(Box::new(work)) }
+    }
+
+    /// Appends an item from a snapshot that was never handed out.
+    ///
+    /// # Errors
+    /// Those of [`ReadyList::restore`].
+    pub(in crate::core::jobs::queue) fn restore(
+        &mut self,
+        id: u64,
+        value: Value,
+    ) -> Result<(), Malformed> {
+        self.size += value.size();
+        self.line.restore(id, value)
+    }
+
+    /// As [`Self::add_record`], for an item from a snapshot whose group has this turn.
+    pub(in crate::core::jobs::queue) fn restore_record(
+        &mut self,
+        id: u64,
+        record: Record,
+        turn: u64,
+    ) -> bool {
+        if let Some(name) = record.group().filter(|_| Position::of(&record).role() != Role::Idle) {
+            let lists = &mut self.work.get_or_insert_default().lists;
+            lists.indexes.get_or_insert_default().groups.restore(name, turn);
+        }
+        self.add_record(id, record)
+    }
+
+    /// Adds all of it; `with_ids`: also the items' ids.
+    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest, with_ids: bool) {
+        match &self.name {
+            Name::Label(label) => digest.add(label.cast_unsigned()),
+            Name::Text(text) => digest.add_bytes(text.as_bytes()),
+        }
+        digest.add(self.line.fresh().len());
+        let (mut next, mut is_plain) = (1, true);
+        for (id, value) in self.line.fresh().after(0) {
+            is_plain &= id == next;
+            next = id + 1;
+            value.add_to(digest);
+        }
+        if !with_ids || is_plain && next == self.line.next_id() && self.work.is_none() {
+            return;
+        }
+        digest.add(self.line.next_id());
+        self.line.fresh().after(0).for_each(|(id, _)| digest.add(id));
+        let Some(work) = &self.work else {
+            return;
+        };
+        let changes = work.settings.changes();
+        if changes.needs_tags() {
+            let mut bytes = Vec::new();
+            changes.encode_tagged(&mut Writer::new(&mut bytes));
+            digest.add_bytes(&bytes);
+        } else {
+            work.settings.untagged().into_iter().for_each(|word| digest.add(word));
+        }
+        digest.add(self.line.joined());
+        work.add_to(digest);
+    }
+
+    pub(in crate::core::jobs::queue) fn record(&self, id: u64) -> Option<Cow<'_, Record>> {
+        self.work.as_ref()?.records.get(id)
+    }
+
+    fn claimed(&self, id: u64, lease: u64) -> bool {
+        self.record(id).is_some_and(|record| record.is_claimed_by(lease))
+    }
+
+    /// A queue that no worker uses any more takes no more than one that none ever used.
+    fn tidy(&mut self) {
+        if self.work.as_ref().is_some_and(|work| work.is_unused()) {
+            self.work = None;
+            self.line.forget_places();
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Which item a queue hands out next, and how many its limits allow.
+
+use std::sync::Arc;
+
+use super::fresh::Value;
+use super::line::Rank;
+use super::record::Record;
+use crate::core::jobs::queue::StoredQueue;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+
+impl StoredQueue {
+    /// The id of the item that is next, and what it holds. Limits of the whole queue do not count here.
+    pub(in crate::core::jobs::queue) fn first(&self) -> Option<(u64, Value)> {
+        let id = self.choose(self.line().first())?;
+        let value = self.line().fresh().get(id).or_else(|| self.records()?.records.value(id))?;
+        Some((id, value))
+    }
+
+    /// The same while a group can be giving a run. The run ends when that group has nothing ready.
+    pub(in crate::core::jobs::queue) fn next_of(
+        &self,
+        run: &mut Option<Arc<str>>,
+    ) -> Option<(u64, Value)> {
+        let id = run.as_ref().and_then(|name| self.groups()?.first_id_of(name));
+        let Some(id) = id else {
+            *run = None;
+            return self.first();
+        };
+        Some((id, self.records()?.records.value(id)?))
+    }
+
+    /// The group of an item that was just handed out, if the group had no lease before.
+    pub(in crate::core::jobs::queue) fn run_begun_by(&self, id: u64) -> Option<Arc<str>> {
+        let name = self.records()?.records.group_of(id)?;
+        (self.groups()?.leases_of(&name) == 1).then_some(name)
+    }
+
+    /// As [`Self::first`], among the items that have a record.
+    pub(in crate::core::jobs::queue) fn first_with_record(&self) -> Option<(u64, Value)> {
+        let id = self.choose(self.line().first_returned())?;
+        Some((id, self.records()?.records.value(id)?))
+    }
+
+    /// The items without a group compete as one group that always has room.
+    fn choose(&self, ungrouped: Option<(Rank, u64)>) -> Option<u64> {
+        let Some(groups) = self.groups() else { return ungrouped.map(|(_, id)| id) };
+        let leases = self.leased() - groups.leases();
+        let ungrouped = ungrouped.map(|(rank, id)| ((rank, leases, groups.turns.ungrouped), id));
+        let grouped = groups.next(self.settings().max_leased_per_group);
+        ungrouped.into_iter().chain(grouped).min().map(|(_, id)| id)
+    }
+
+    /// How many hand-outs the limits of the whole queue allow now.
+    pub(in crate::core::jobs::queue) fn allowance(&self) -> u64 {
+        match self.records() {
+            None => u64::MAX,
+            Some(work) if work.settings.paused => 0,
+            Some(work) => self.free_leases().min(work.allowed_by_rate()),
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn free_leases(&self) -> u64 {
+        match self.settings().max_leased {
+            0 => u64::MAX,
+            most => u64::from(most).saturating_sub(self.leased()),
+        }
+    }
+
+    /// How many items can be handed out now. Those of groups are counted up to [`MAX_TOUCHED`].
+    pub(in crate::core::jobs::queue) fn available(&self) -> u64 {
+        let (allowance, limit) = (self.allowance(), self.settings().max_leased_per_group);
+        let most = allowance.min(MAX_TOUCHED as u64);
+        allowance.min(self.line().len() + self.groups().map_or(0, |it| it.available(limit, most)))
+    }
+
+    /// [`Self::available`], unless that takes a look at groups.
+    pub(in crate::core::jobs::queue) fn available_at_a_glance(&self) -> Option<u64> {
+        let allowance = self.allowance();
+        let is_plain = allowance == 0 || self.groups().is_none_or(|groups| groups.ready() == 0);
+        is_plain.then(|| allowance.min(self.line().len()))
+    }
+
+    /// Whether an item whose lease has ended can be leased again by a renewal.
+    pub(in crate::core::jobs::queue) fn admits_late_renewal(
+        &self,
+        id: u64,
+        record: &Record,
+    ) -> bool {
+        let (group, limit) =
+            (record.group().zip(self.groups()), self.settings().max_leased_per_group);
+        self.free_leases() > 0 && group.is_none_or(|(name, groups)| groups.admits(name, id, limit))
+    }
+
+    fn leased(&self) -> u64 {
+        self.records().map_or(0, |work| work.lists.leased.len() as u64)
+    }
+}

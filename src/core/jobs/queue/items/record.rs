@@ -1,0 +1,248 @@
+//! An item that was handed out, or has options, and where it stands until it is done, removed or deleted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::details::Details;
+use super::error::{Error, Streak};
+use super::fresh::Value;
+use super::line::{Place, Rank};
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::operation::Name;
+use crate::model::operation::work::{Item, Past, State};
+
+/// An item that was handed out, or has options.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) struct Record {
+    pub(in crate::core::jobs::queue) value: Value,
+    /// Its last hand-out; 0 before the first.
+    pub(in crate::core::jobs::queue) lease: u64,
+    /// How long that lease was, in seconds.
+    pub(in crate::core::jobs::queue) seconds: u32,
+    /// How many hand-outs count.
+    pub(in crate::core::jobs::queue) attempts: u32,
+    /// Its place in the line, or the last one that it had.
+    pub(in crate::core::jobs::queue) place: Place,
+    pub(in crate::core::jobs::queue) state: ItemState,
+    pub(in crate::core::jobs::queue) error: Error,
+    /// None if it has no options, no name of a worker and no past.
+    pub(in crate::core::jobs::queue) details: Option<Box<Details>>,
+}
+
+/// Where a record's item stands.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum ItemState {
+    /// In the line. If its lease ended by itself, its worker can still ack or renew it.
+    Ready { claimed: bool },
+    /// With a worker, until the clock shows `until`. Renewals keep `since`, the [`short`] time of the hand-out. That is
+    /// for the metrics alone: it is in no snapshot or digest, so replicas can differ in it.
+    Leased { until: u64, since: u32 },
+    /// It joins the line when the clock shows this.
+    Delayed { until: u64 },
+    /// It joins the line when the calendar shows this.
+    NotDue { due: u64 },
+    /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
+    /// for ever.
+    Dead { since: u64 },
+}
+
+impl ItemState {
+    pub(in crate::core::jobs::queue) fn for_callers(self) -> State {
+        match self {
+            Self::Ready { .. } => State::Ready,
+            Self::Leased { .. } => State::Leased,
+            Self::Delayed { .. } | Self::NotDue { .. } => State::Delayed,
+            Self::Dead { .. } => State::Dead,
+        }
+    }
+}
+
+impl Record {
+    /// Of an item that was never handed out.
+    pub(in crate::core::jobs::queue) fn unleased(
+        value: Value,
+        place: Place,
+        state: ItemState,
+        details: Option<Box<Details>>,
+    ) -> Self {
+        Self { value, lease: 0, seconds: 0, attempts: 0, place, state, error: Error::None, details }
+    }
+
+    /// What it counts for towards the limits.
+    pub(in crate::core::jobs::queue) fn size(&self) -> Size {
+        let record = if self.has_options() { Size::default() } else { Self::overhead(&self.value) };
+        self.pushed_size() + record + self.changing_size()
+    }
+
+    /// What it counted for when it was pushed, or moved here.
+    pub(in crate::core::jobs::queue) fn pushed_size(&self) -> Size {
+        let Some(details) = &self.details else { return self.value.size() };
+        self.value.size()
+            + details.options_size()
+            + self.past().map(Size::of_move).unwrap_or_default()
+    }
+
+    /// The part of its size that can change: its notes, and what a lease adds.
+    pub(in crate::core::jobs::queue) fn changing_size(&self) -> Size {
+        let (error, worker) = (self.error.told_text(), self.worker().map(|name| &**name));
+        match self.state {
+            ItemState::Leased { .. } => {
+                Size::of_lease(error, worker, [self.group(), self.key()])
+                    + self.past().map(Size::of_leased_past).unwrap_or_default()
+            }
+            _ if self.first_time() > 0 => Size::of_notes_with_time(error, worker),
+            _ => Size::of_notes(error, worker),
+        }
+    }
+
+    /// Whether it has notes, which can be dropped for lack of memory: an error's text, a worker's name or a first time.
+    pub(in crate::core::jobs::queue) fn has_notes(&self) -> bool {
+        let has_texts = self.error.told_text().is_some() || self.worker().is_some();
+        (has_texts || self.first_time() > 0) && !matches!(self.state, ItemState::Leased { .. })
+    }
+
+    pub(in crate::core::jobs::queue) fn has_options(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.has_options)
+    }
+
+    pub(in crate::core::jobs::queue) fn group(&self) -> Option<&Arc<str>> {
+        self.details.as_ref()?.group.as_ref()
+    }
+
+    pub(in crate::core::jobs::queue) fn key(&self) -> Option<&Arc<str>> {
+        self.details.as_ref()?.key.as_ref()
+    }
+
+    pub(in crate::core::jobs::queue) fn rank(&self) -> Rank {
+        self.details.as_ref().map_or(0, |details| details.rank)
+    }
+
+    /// Whether its time to live ended while it was leased.
+    pub(in crate::core::jobs::queue) fn has_expired(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.has_expired)
+    }
+
+    /// The name of the worker that got it last.
+    pub(in crate::core::jobs::queue) fn worker(&self) -> Option<&Arc<str>> {
+        self.details.as_ref()?.worker.as_ref()
+    }
+
+    pub(in crate::core::jobs::queue) fn set_worker(&mut self, worker: Option<Arc<str>>) {
+        if worker.is_some() || self.details.is_some() {
+            self.change_details(|details| details.worker = worker);
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn past(&self) -> Option<&Past> {
+        self.details.as_ref()?.past.as_deref()
+    }
+
+    pub(in crate::core::jobs::queue) fn set_past(&mut self, past: Past) {
+        self.change_details(|it| it.past = (past != Past::default()).then(|| Box::new(past)));
+    }
+
+    fn first_time(&self) -> u64 {
+        self.past().map_or(0, |past| past.first_time)
+    }
+
+    /// 0 forgets it.
+    pub(in crate::core::jobs::queue) fn set_first_time(&mut self, first_time: u64) {
+        if first_time != self.first_time() {
+            self.set_past(Past { first_time, ..self.past().cloned().unwrap_or_default() });
+        }
+    }
+
+    /// It is about to be handed out at this time, or 0 if that is not known. A time stays only while its attempt counts.
+    pub(in crate::core::jobs::queue) fn note_hand_out(&mut self, time: u64) {
+        let was_tried = self.attempts > 0 || self.past().is_some_and(|it| it.source.is_some());
+        if !was_tried || self.first_time() == 0 {
+            self.set_first_time(time);
+        }
+    }
+
+    fn change_details(&mut self, change: impl FnOnce(&mut Details)) {
+        change(self.details.get_or_insert_default());
+        self.details.take_if(|it| !it.has_options && it.worker.is_none() && it.past.is_none());
+    }
+
+    /// What a record adds to the size of this value.
+    pub(in crate::core::jobs::queue) fn overhead(value: &Value) -> Size {
+        Size::of_record(matches!(value, Value::Integer(_)))
+    }
+
+    /// Whether a worker that has this lease may still finish.
+    pub(in crate::core::jobs::queue) fn is_claimed_by(&self, lease: u64) -> bool {
+        self.lease == lease
+            && matches!(self.state, ItemState::Leased { .. } | ItemState::Ready { claimed: true })
+    }
+
+    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
+        let Self { value, lease, seconds, attempts, place, state, error, details } = self;
+        value.add_to(digest);
+        let (kind, until) = match state {
+            ItemState::Ready { claimed } => (u64::from(*claimed), 0),
+            ItemState::Leased { until, .. } => (2, *until),
+            ItemState::Delayed { until } => (3, *until),
+            ItemState::Dead { since } => (4, *since),
+            ItemState::NotDue { due } => (5, *due),
+        };
+        let words = [*lease, (*seconds).into(), (*attempts).into(), place.0, place.1, kind, until];
+        words.into_iter().for_each(|word| digest.add(word));
+        match error {
+            Error::None => digest.add(0),
+            Error::LeaseEnded(Streak::One) => digest.add(1),
+            Error::Told(error) => digest.add_bytes(error.as_bytes()),
+            Error::NotKept => digest.add(2),
+            Error::Expired => digest.add(3),
+            Error::ExpiredAfterLease => digest.add(4),
+            Error::Cancelled => digest.add(6),
+            Error::LeaseEnded(Streak::Several) => digest.add(7),
+            Error::LeaseEnded(Streak::Zero) => digest.add(8),
+            Error::ExpiredAfter(error) => {
+                digest.add(5);
+                digest.add_bytes(error.as_bytes());
+            }
+        }
+        if let Some(details) = details {
+            details.add_to(digest);
+        }
+    }
+
+    /// Its item as callers see it.
+    pub(in crate::core::jobs::queue) fn item(&self, queue: Name, id: u64, clock: u64) -> Item {
+        let until = match self.state {
+            ItemState::Leased { until, .. } | ItemState::Delayed { until } => until,
+            ItemState::Ready { .. } | ItemState::NotDue { .. } | ItemState::Dead { .. } => 0,
+        };
+        Item {
+            queue,
+            id,
+            lease: self.lease,
+            content: self.value.content(),
+            attempts: self.attempts,
+            last_error: self.error.text(),
+            suspect: self.error.is_suspect(),
+            max_attempts: None,
+            state: self.state(),
+            time_left: Duration::from_secs(until.saturating_sub(clock + 1).min(u32::MAX.into())),
+            expires: self.details.as_ref().and_then(|details| details.expires),
+            worker: self.worker().cloned(),
+            past: self.details.as_ref().and_then(|details| details.past.clone()),
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn state(&self) -> State {
+        self.state.for_callers()
+    }
+}
+
+/// When something ends that lasts for so many seconds from now on: the next tick may follow at once, so one more.
+pub(in crate::core::jobs::queue) fn end_of(clock: u64, seconds: u32) -> u64 {
+    clock + u64::from(seconds) + 1
+}
+
+/// The low bits of the clock. They fit into a record's padding, and are enough for differences of 136 years.
+pub(in crate::core::jobs::queue) fn short(clock: u64) -> u32 {
+    u32::try_from(clock & u64::from(u32::MAX)).unwrap_or_default()
+}

@@ -1,0 +1,338 @@
+//! What a queue has only while workers use it: its settings, its records, and the moves that these make.
+
+use std::sync::Arc;
+
+use super::error::Error;
+use super::groups::Turns;
+use super::line::{NO_PLACE, ReadyList};
+use super::lists::{Lists, Position};
+use super::rate::Debt;
+use super::record::{ItemState, Record, end_of};
+use super::rows::Rows;
+use super::slots::Slots;
+use crate::core::jobs::queue::Now;
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::model::codec::Writer;
+use crate::model::operation::work::{Released, Settings, Texts};
+use crate::model::types::Level;
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Records {
+    pub(in crate::core::jobs::queue) settings: Settings,
+    /// Never the default.
+    texts: Option<Arc<Texts>>,
+    /// By id. Change one only through [`Self::change`].
+    pub(in crate::core::jobs::queue) records: Rows,
+    pub(in crate::core::jobs::queue) lists: Lists,
+    pub(in crate::core::jobs::queue) debt: Debt,
+    pub(in crate::core::jobs::queue) slots: Slots,
+    /// The tick at which `keep_dead` was switched on; 0 while it is off.
+    pub(in crate::core::jobs::queue) keeps_dead_since: u64,
+    /// The tick at which a worker last used it, or its settings were changed; 0 without `max_idle`.
+    pub(in crate::core::jobs::queue) used_at: u64,
+    size: Size,
+}
+
+/// Whether the next attempt has to wait.
+pub(in crate::core::jobs::queue) enum Wait {
+    Until(u64),
+    Not { claimed: bool },
+}
+
+impl Records {
+    /// Those of a snapshot, before its items: with these settings, and what [`Self::counters`] gave.
+    pub(in crate::core::jobs::queue) fn restored(settings: Settings, counters: [u64; 5]) -> Self {
+        let [owed, at, keeps_dead_since, last, ungrouped] = counters;
+        let mut work =
+            Self { settings, debt: Debt { owed, at }, keeps_dead_since, ..Self::default() };
+        if last > 0 {
+            work.lists.indexes.get_or_insert_default().groups.turns = Turns { last, ungrouped };
+        }
+        work
+    }
+
+    /// The numbers that follow from no record. All are 0 in a queue that release 0.2.0 could have.
+    pub(in crate::core::jobs::queue) fn counters(&self) -> [u64; 5] {
+        let turns = self.lists.groups().map(|groups| groups.turns).unwrap_or_default();
+        [self.debt.owed, self.debt.at, self.keeps_dead_since, turns.last, turns.ungrouped]
+    }
+
+    pub(in crate::core::jobs::queue) fn set(&mut self, settings: Settings, clock: u64) {
+        let rate = |settings: &Settings| (settings.max_per_period, settings.rate_period);
+        if rate(&settings) != rate(&self.settings) {
+            self.debt = Debt::default();
+            self.slots.change_rate(&settings);
+        }
+        match (self.settings.keep_dead, settings.keep_dead) {
+            (_, 0) => self.keeps_dead_since = 0,
+            (0, _) => self.keeps_dead_since = clock,
+            _ => {}
+        }
+        self.used_at = if settings.max_idle > 0 { clock } else { 0 };
+        self.settings = settings;
+    }
+
+    pub(in crate::core::jobs::queue) fn texts(&self) -> Option<&Arc<Texts>> {
+        self.texts.as_ref()
+    }
+
+    pub(in crate::core::jobs::queue) fn set_texts(&mut self, texts: Texts) {
+        self.size -= self.texts.as_deref().map(Size::of_texts).unwrap_or_default();
+        self.size += Size::of_texts(&texts);
+        self.texts = (texts != Texts::default()).then(|| Arc::new(texts));
+    }
+
+    /// What the texts, the records, their items, their groups and the kept keys count for.
+    pub(in crate::core::jobs::queue) fn size(&self) -> Size {
+        let mut size =
+            self.size + Size::of_stores(!self.records.is_empty(), !self.lists.leased.is_empty());
+        if let Some(indexes) = &self.lists.indexes {
+            size += Size::INDEXES + indexes.keys.kept_size() + indexes.groups.size();
+        }
+        size
+    }
+
+    /// The memory of the records that hand-outs made, without their items.
+    pub(in crate::core::jobs::queue) fn handed_out_memory(&self) -> u64 {
+        let with_options = self.lists.indexes.as_ref().map_or(0, |indexes| indexes.items);
+        Size::of_handed_out(self.records.len() - with_options)
+    }
+
+    /// Adds an item. False if another item has its id or its place.
+    pub(in crate::core::jobs::queue) fn add(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        record: Record,
+    ) -> bool {
+        self.size += record.size();
+        let has_place = self.lists.shift(line, (id, &record), [None, Some(Position::of(&record))]);
+        self.records.put(id, record) && has_place
+    }
+
+    /// Takes an item away.
+    pub(in crate::core::jobs::queue) fn take(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+    ) -> Option<Record> {
+        let record = self.records.take(id)?;
+        self.size -= record.size();
+        self.lists.shift(line, (id, &record), [Some(Position::of(&record)), None]);
+        Some(record)
+    }
+
+    /// Changes a record, and its size and lists with it.
+    pub(in crate::core::jobs::queue) fn change(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        change: impl FnOnce(&mut Record),
+    ) {
+        self.records.change(id, |record| {
+            let (before, size) = (Position::of(record), record.changing_size());
+            change(record);
+            self.size = self.size - size + record.changing_size();
+            self.lists.shift(line, (id, record), [Some(before), Some(Position::of(record))]);
+        });
+    }
+
+    /// Drops the notes of the item that failed longest ago.
+    pub(in crate::core::jobs::queue) fn drop_oldest_notes(&mut self, line: &mut ReadyList) {
+        let Some((_, id)) = self.lists.noted.first() else { return };
+        self.change(line, id, |record| {
+            record.error = record.error.without_text();
+            record.set_worker(None);
+            record.set_first_time(0);
+        });
+    }
+
+    /// Moves an item to where it stands now.
+    pub(in crate::core::jobs::queue) fn put(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        state: ItemState,
+    ) {
+        self.change(line, id, |record| record.state = state);
+    }
+
+    /// The item joins the end of its line.
+    pub(in crate::core::jobs::queue) fn join(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        claimed: bool,
+    ) {
+        let place = line.place_at_end();
+        self.change(line, id, |record| {
+            (record.state, record.place) = (ItemState::Ready { claimed }, place)
+        });
+    }
+
+    /// A delayed item gets ready: in its old place if it has kept that, or else at the end.
+    pub(in crate::core::jobs::queue) fn end_delay(&mut self, line: &mut ReadyList, id: u64) {
+        match self.records.get(id).is_some_and(|record| record.place == NO_PLACE) {
+            true => self.join(line, id, false),
+            false => self.put(line, id, ItemState::Ready { claimed: false }),
+        }
+    }
+
+    /// How many hand-outs the rate allows now. Without a debt and without held slots, both rules allow the same.
+    pub(in crate::core::jobs::queue) fn allowed_by_rate(&self) -> u64 {
+        let by_slots = self.slots.allowance(&self.settings);
+        match self.debt.owed {
+            0 => by_slots,
+            _ => by_slots.min(self.debt.allowance(self.settings.max_per_period)),
+        }
+    }
+
+    /// An item is served: it takes its share of the rate, and its group's turn.
+    pub(in crate::core::jobs::queue) fn serve(&mut self, id: u64, now: Now) {
+        // An upgrade forgives no debt: both rules hold until it is paid.
+        if now.level < Level::RATES || self.debt.owed > 0 {
+            self.debt.charge(self.settings.max_per_period, now.clock);
+        }
+        if now.level >= Level::RATES {
+            self.slots.take(&self.settings, now.clock);
+        }
+        if let Some(indexes) = self.lists.indexes.as_mut().filter(|it| !it.groups.is_empty()) {
+            indexes.groups.serve(self.records.group_of(id).as_ref());
+        }
+    }
+
+    /// A worker gives an item back.
+    pub(in crate::core::jobs::queue) fn release(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        as_what: Released,
+        now: Now,
+    ) {
+        let clock = now.clock;
+        let Some(record) = self.records.get(id) else { return };
+        let (delay, keeps_place) = match as_what {
+            Released::Dead => return self.bury(line, id, clock),
+            Released::Failed(Some(0)) => {
+                return self.fail(line, id, Wait::Not { claimed: false }, now);
+            }
+            Released::Failed(delay) => {
+                let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
+                return self.fail(line, id, Wait::Until(end_of(clock, delay)), now);
+            }
+            Released::Untried(delay) => (delay, true),
+            Released::Snoozed(delay) => (delay, record.group().is_some()),
+        };
+        let has_expired = record.has_expired();
+        self.change(line, id, |record| record.attempts = record.attempts.saturating_sub(1));
+        match delay {
+            _ if has_expired => self.bury_expired(line, id, now),
+            0 => self.put_back(line, id, Wait::Not { claimed: false }, keeps_place),
+            _ => self.put_back(line, id, Wait::Until(end_of(clock, delay)), keeps_place),
+        }
+    }
+
+    /// An attempt has failed: the item is dead after its last one, waits, or is ready. Only in a group does it keep its place.
+    pub(in crate::core::jobs::queue) fn fail(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        wait: Wait,
+        now: Now,
+    ) {
+        let Some(record) = self.records.get(id) else { return };
+        let (most, keeps_place) = (self.settings.max_attempts, record.group().is_some());
+        if record.has_expired() {
+            self.bury_expired(line, id, now);
+        } else if most > 0 && record.attempts >= most {
+            self.bury(line, id, now.clock);
+        } else {
+            self.put_back(line, id, wait, keeps_place);
+        }
+    }
+
+    /// An item waits for its next attempt: in its old place, or at the end of its line.
+    fn put_back(&mut self, line: &mut ReadyList, id: u64, wait: Wait, keeps_place: bool) {
+        match wait {
+            Wait::Until(until) => self.change(line, id, |record| {
+                record.state = ItemState::Delayed { until };
+                record.place = if keeps_place { record.place } else { NO_PLACE };
+            }),
+            Wait::Not { claimed } if keeps_place => {
+                self.put(line, id, ItemState::Ready { claimed })
+            }
+            Wait::Not { claimed } => self.join(line, id, claimed),
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn bury_expired(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        now: Now,
+    ) {
+        self.change(line, id, |record| record.error = record.error.after_expiry(now.level));
+        self.bury(line, id, now.clock);
+    }
+
+    pub(in crate::core::jobs::queue) fn cancel(
+        &mut self,
+        line: &mut ReadyList,
+        id: u64,
+        clock: u64,
+    ) {
+        self.change(line, id, |record| record.error = Error::Cancelled);
+        self.bury(line, id, clock);
+    }
+
+    fn bury(&mut self, line: &mut ReadyList, id: u64, clock: u64) {
+        let since = if self.settings.keep_dead > 0 { clock } else { 0 };
+        self.put(line, id, ItemState::Dead { since });
+    }
+
+    pub(in crate::core::jobs::queue) fn is_unused(&self) -> bool {
+        self.records.is_empty()
+            && self.lists.indexes.is_none()
+            && self.settings == Settings::DEFAULT
+            && self.texts.is_none()
+    }
+
+    /// Adds all but the settings.
+    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
+        for (id, record) in self.records.iter() {
+            digest.add(id);
+            record.add_to(digest);
+        }
+        if self.counters() != [0; 5] {
+            self.counters().into_iter().for_each(|word| digest.add(word));
+        }
+        if self.settings.max_idle > 0 {
+            digest.add(self.used_at);
+        }
+        self.slots.numbers().into_iter().flatten().flatten().for_each(|word| digest.add(word));
+        if let Some(indexes) = &self.lists.indexes {
+            indexes.groups.add_to(digest);
+            indexes.keys.add_to(digest);
+        }
+        if let Some(texts) = &self.texts {
+            let mut bytes = Vec::new();
+            texts.changes().encode(&mut Writer::new(&mut bytes));
+            digest.add_bytes(&bytes);
+        }
+    }
+}
+
+/// How many seconds an item waits after a failed attempt, unless its worker says so.
+fn retry_delay(settings: &Settings, record: &Record) -> u32 {
+    let doubled =
+        settings.retry_delay.saturating_mul(1 << record.attempts.saturating_sub(1).min(30));
+    // A long first delay is meant as it is, also if the maximum was left at its default.
+    let delay = doubled.min(settings.max_retry_delay).max(settings.retry_delay);
+    if !settings.retry_jitter {
+        return delay;
+    }
+    let mut hash = Digest::new();
+    hash.add(record.lease);
+    delay + u32::try_from(hash.finish() % u64::from(delay.div_ceil(2) + 1)).unwrap_or(0)
+}

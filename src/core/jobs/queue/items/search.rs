@@ -1,0 +1,104 @@
+//! Finds items of a queue: by state, by key, and page by page. One operation looks at [`MAX_TOUCHED`] items at most.
+
+use std::time::Duration;
+
+use crate::core::jobs::queue::StoredQueue;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::model::operation::work::{By, Item, State};
+use crate::model::types::Level;
+
+impl StoredQueue {
+    /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones
+    /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others.
+    pub(in crate::core::jobs::queue) fn first_in(&self, state: State, level: Level) -> Vec<u64> {
+        let lists = self.records().map(|work| &work.lists);
+        let indexes = lists.and_then(|lists| lists.indexes.as_deref());
+        let first = |ids: &mut dyn Iterator<Item = u64>| ids.take(MAX_TOUCHED).collect();
+        match state {
+            State::Ready => {
+                let grouped = indexes.into_iter().flat_map(|indexes| indexes.groups.ids(level));
+                first(&mut self.line().ids().map(|(_, id)| id).chain(grouped))
+            }
+            State::Leased => {
+                first(&mut lists.into_iter().flat_map(|it| &it.leased).map(|(_, id)| *id))
+            }
+            State::Delayed => {
+                let not_due = indexes.into_iter().flat_map(|indexes| indexes.due_times.keys());
+                let delayed = lists.into_iter().flat_map(|lists| lists.delayed.keys());
+                first(&mut delayed.chain(not_due).map(|(_, id)| id))
+            }
+            State::Dead => first(&mut lists.into_iter().flat_map(|lists| lists.dead.ids_from(0))),
+        }
+    }
+
+    /// The ids of the first items with this key.
+    pub(in crate::core::jobs::queue) fn with_key(&self, key: &str) -> Vec<u64> {
+        let keys = self.records().and_then(|work| work.lists.keys());
+        keys.map(|keys| keys.ids(&key.into()).take(MAX_TOUCHED).collect()).unwrap_or_default()
+    }
+
+    /// One item as callers see it.
+    pub(in crate::core::jobs::queue) fn find(&self, by: &By, clock: u64) -> Option<Item> {
+        let id = match by {
+            By::Id(id) => *id,
+            By::Key(key) => self.records()?.lists.keys()?.newest(&(&**key).into())?,
+        };
+        self.item(id, clock)
+    }
+
+    /// The ids above `after` of items in a state, or in any, as far as one operation looks; and whether that was to the end.
+    pub(in crate::core::jobs::queue) fn ids_after(
+        &self,
+        after: u64,
+        state: Option<State>,
+    ) -> (Vec<u64>, Option<u64>) {
+        let from = after.saturating_add(1);
+        let work = self.records();
+        let records = work.into_iter().flat_map(|work| work.records.states_from(from));
+        let fresh = self.line().fresh().after(after).map(|(id, _)| (id, State::Ready));
+        let mut seen: Vec<(u64, State)> = match state {
+            // There may be many others before the next dead one.
+            Some(State::Dead) => {
+                let dead = work.into_iter().flat_map(|work| work.lists.dead.ids_from(from));
+                dead.map(|id| (id, State::Dead)).collect()
+            }
+            Some(State::Leased | State::Delayed) => records.take(MAX_TOUCHED + 1).collect(),
+            Some(State::Ready) | None => {
+                let records = records.take(MAX_TOUCHED + 1);
+                let mut both: Vec<_> = records.chain(fresh.take(MAX_TOUCHED + 1)).collect();
+                both.sort_unstable_by_key(|(id, _)| *id);
+                both
+            }
+        };
+        let is_more = seen.len() > MAX_TOUCHED;
+        seen.truncate(MAX_TOUCHED);
+        let looked_through = seen.last().map(|(id, _)| *id).filter(|_| is_more);
+        seen.retain(|(_, its)| state.is_none_or(|state| state == *its));
+        (seen.into_iter().map(|(id, _)| id).collect(), looked_through)
+    }
+
+    /// An item as callers see it.
+    pub(in crate::core::jobs::queue) fn item(&self, id: u64, clock: u64) -> Option<Item> {
+        let queue = self.name.clone();
+        let Some(record) = self.record(id) else {
+            let content = self.line().fresh().get(id)?.content();
+            let (lease, attempts, last_error, state) = (0, 0, None, State::Ready);
+            return Some(Item {
+                queue,
+                id,
+                lease,
+                content,
+                attempts,
+                last_error,
+                suspect: false,
+                max_attempts: None,
+                state,
+                time_left: Duration::ZERO,
+                expires: None,
+                worker: None,
+                past: None,
+            });
+        };
+        Some(record.item(queue, id, clock))
+    }
+}

@@ -1,0 +1,137 @@
+//! A queue's rate, from [`Level::RATES`](crate::model::types::Level::RATES) on: each hand-out holds a slot for a time.
+//!
+//! A rate of 2.5 a second has two slots that are held for a second, and one for the fraction, which is held for two seconds.
+//! So any k seconds have at most k times the rate, rounded up, wherever they begin.
+//!
+//! Ticks alone can only tell that a second has passed when two have come. So the replica that answered measures the time, and
+//! sends `Refill`. If it fails to, the ticks free the slot a little later.
+
+use std::time::Duration;
+
+use super::record::end_of;
+use crate::model::operation::SlotBatch;
+use crate::model::operation::work::Settings;
+
+/// The slots that are held. The default is none.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Slots {
+    /// The whole ones by the tick that frees them, even or odd: only the last two ticks hold any.
+    even: HeldSlots,
+    odd: HeldSlots,
+    fraction: HeldSlots,
+}
+
+/// Both are 0 if none is held.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(in crate::core::jobs::queue) struct HeldSlots {
+    pub(in crate::core::jobs::queue) count: u64,
+    pub(in crate::core::jobs::queue) until: u64,
+}
+
+/// Slots that a call took.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Taken {
+    pub batch: SlotBatch,
+    pub count: u64,
+    /// For how long.
+    pub time: Duration,
+}
+
+/// How many whole slots a rate has.
+fn whole_slots(settings: &Settings) -> u64 {
+    (settings.max_per_period / settings.rate_period).into()
+}
+
+/// How many milliseconds the slot for the fraction is held, if the rate has one.
+pub(in crate::core::jobs::queue) fn time_of_fraction(settings: &Settings) -> Option<u64> {
+    let rest = u64::from(settings.max_per_period % settings.rate_period);
+    (rest > 0).then(|| (u64::from(settings.rate_period) * 1_000).div_ceil(rest))
+}
+
+impl Slots {
+    /// How many items can be handed out now.
+    pub(in crate::core::jobs::queue) fn allowance(&self, settings: &Settings) -> u64 {
+        if settings.max_per_period == 0 {
+            return u64::MAX;
+        }
+        let has_fraction = self.fraction.count == 0 && time_of_fraction(settings).is_some();
+        self.free_whole(settings) + u64::from(has_fraction)
+    }
+
+    fn free_whole(&self, settings: &Settings) -> u64 {
+        whole_slots(settings).saturating_sub(self.even.count + self.odd.count)
+    }
+
+    /// An item is handed out, as the allowance permits.
+    pub(in crate::core::jobs::queue) fn take(&mut self, settings: &Settings, clock: u64) {
+        if self.free_whole(settings) > 0 {
+            let until = end_of(clock, 1);
+            let held = self.held(false, until);
+            // Those of an earlier tick are overdue.
+            *held =
+                HeldSlots { count: if held.until == until { held.count + 1 } else { 1 }, until };
+        } else if let Some(time) = time_of_fraction(settings) {
+            self.fraction = HeldSlots { count: 1, until: end_of(clock, 0) + time.div_ceil(1_000) };
+        }
+    }
+
+    /// The rate changes. The last second still counts, but a slow rate does not hold back its successor.
+    pub(in crate::core::jobs::queue) fn change_rate(&mut self, new: &Settings) {
+        self.fraction = HeldSlots::default();
+        if new.max_per_period == 0 {
+            *self = Self::default();
+        }
+    }
+
+    /// The next tick that frees any.
+    pub(in crate::core::jobs::queue) fn next_end(&self) -> Option<u64> {
+        self.all().into_iter().filter(|held| held.count > 0).map(|held| held.until).min()
+    }
+
+    /// Frees those whose tick has come.
+    pub(in crate::core::jobs::queue) fn end(&mut self, tick: u64) {
+        for held in [&mut self.even, &mut self.odd, &mut self.fraction] {
+            if held.until <= tick {
+                *held = HeldSlots::default();
+            }
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn refill(&mut self, batch: SlotBatch, count: u64) {
+        let held = self.held(batch.is_fraction, batch.until);
+        if held.until == batch.until {
+            *held = match held.count.saturating_sub(count) {
+                0 => HeldSlots::default(),
+                count => HeldSlots { count, ..*held },
+            };
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn count_of(mut self, batch: SlotBatch) -> u64 {
+        let held = self.held(batch.is_fraction, batch.until);
+        if held.until == batch.until { held.count } else { 0 }
+    }
+
+    fn held(&mut self, is_fraction: bool, until: u64) -> &mut HeldSlots {
+        match until % 2 {
+            _ if is_fraction => &mut self.fraction,
+            0 => &mut self.even,
+            _ => &mut self.odd,
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn all(&self) -> [HeldSlots; 3] {
+        [self.even, self.odd, self.fraction]
+    }
+
+    /// For snapshots and digests. None if no slot is held.
+    pub(in crate::core::jobs::queue) fn numbers(&self) -> Option<[[u64; 2]; 3]> {
+        (*self != Self::default()).then(|| self.all().map(|held| [held.count, held.until]))
+    }
+
+    /// The inverse of [`Self::numbers`].
+    pub(in crate::core::jobs::queue) fn restored(numbers: [[u64; 2]; 3]) -> Self {
+        let [even, odd, fraction] = numbers.map(|[count, until]| HeldSlots { count, until });
+        Self { even, odd, fraction }
+    }
+}

@@ -1,0 +1,335 @@
+//! What each thing counts for towards the limits. These numbers decide what is executed, so a change after a release needs a
+//! new level. The logs of earlier releases still need their own numbers, so each thing has a size in each [`Measure`].
+
+use std::iter::Sum;
+use std::ops::{Add, AddAssign, Sub, SubAssign};
+use std::sync::Arc;
+
+use crate::core::jobs::packed::memory_for;
+use crate::model::operation::Name;
+use crate::model::operation::work::{Content, Past, Schedule, Texts, TopicPattern};
+
+/// An item without its content: its row after any failure, its place in one list, and its last lease.
+const ITEM: u64 = 58;
+/// An integer that was never handed out, with the slack of its block.
+const INTEGER: u64 = 16;
+/// What an index has of an item besides a key's text; an expiry; a group's number in its line. All in packed bytes.
+const KEY: usize = 9;
+const EXPIRY: usize = 13;
+const IN_GROUP: usize = 3;
+/// A group besides its name; a kept key besides twice its text; the notes of an item besides their texts. Likewise.
+const GROUP: usize = 46;
+const KEPT_KEY: usize = 22;
+const NOTES: usize = 15;
+/// The id beside a key that a window keeps; a move, without its source's name; a first time. Likewise.
+const KEPT_ID: usize = 5;
+const MOVE: usize = 18;
+const FIRST_TIME: usize = 9;
+/// What a leased record takes more than a row, without its texts.
+const LEASE: u64 = 380;
+/// The first leased record of a queue begins two trees.
+const FIRST_LEASE: u64 = 1_300;
+/// A queue without its name.
+const QUEUE: u64 = 560;
+/// What a queue takes more with settings, and with the first pages that its items need when they fail.
+const IN_USE: u64 = 1_240;
+/// The indexes of a queue whose items have options, with their first pages.
+const INDEXES: u64 = 1_500;
+/// A further run of items in a line.
+const RUN: u64 = 300;
+/// A schedule, without its texts and its item.
+const SCHEDULE: u64 = 600;
+/// A subscription, without the two texts of its pattern.
+const SUBSCRIPTION: u64 = 320;
+/// A queue's texts with the first node of their tree, and each annotation besides its key and value.
+const TEXTS: u64 = 480;
+const ANNOTATION: u64 = 80;
+
+/// What releases 0.2.0 and 0.3.0 counted, for a state that took more memory than today's.
+mod released {
+    /// What an item prepays besides what it holds. An integer pays it only while it has a record.
+    pub(super) const PREPAID: u64 = 350;
+    pub(super) const RECORD: u64 = 340;
+    pub(super) const QUEUE: u64 = 400;
+    pub(super) const FIRST_RECORD: u64 = 2_400;
+    pub(super) const FIRST_INDEX: u64 = 3_600;
+    pub(super) const DETAILS: u64 = 96;
+    pub(super) const GROUP: u64 = 270;
+    pub(super) const KEY: u64 = 64;
+    pub(super) const EXPIRY: u64 = 34;
+    pub(super) const KEPT_KEY: u64 = 100;
+    pub(super) const PLACE: u64 = 16;
+    pub(super) const CATALOG: u64 = 32;
+}
+
+/// Which of its sizes counts in a state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Measure {
+    /// That of release 0.2.0. It holds until the replicas have told their memory.
+    Prepaid,
+    /// That of release 0.3.0, until the level rises.
+    Memory,
+    Lean,
+}
+
+impl Measure {
+    /// What counts against the limit of pushes.
+    pub(in crate::core::jobs::queue) fn of(self, size: Size) -> u64 {
+        match self {
+            Self::Prepaid => size.prepaid,
+            Self::Memory => size.memory,
+            Self::Lean => size.lean + size.leases,
+        }
+    }
+
+    /// What a new record needs of the memory for records.
+    pub(in crate::core::jobs::queue) fn of_record(self, size: Size) -> u64 {
+        if self == Self::Lean { size.integers } else { self.of(size) }
+    }
+}
+
+/// What something counts for, in bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Size {
+    /// For [`Measure::Prepaid`] and [`Measure::Memory`].
+    pub(in crate::core::jobs::queue) prepaid: u64,
+    pub(in crate::core::jobs::queue) memory: u64,
+    /// For [`Measure::Lean`]: what it takes in any state but leased, without notes.
+    pub(in crate::core::jobs::queue) lean: u64,
+    /// The part of that for the rows of integers, which no push has paid for.
+    pub(in crate::core::jobs::queue) integers: u64,
+    /// What it takes besides while it is leased.
+    pub(in crate::core::jobs::queue) leases: u64,
+    /// What the texts of errors and the names of workers take besides, at other times.
+    pub(in crate::core::jobs::queue) notes: u64,
+    /// Towards its queue's `max_bytes`.
+    pub(in crate::core::jobs::queue) payload: u64,
+}
+
+impl Size {
+    const ZERO: Self =
+        Self { prepaid: 0, memory: 0, lean: 0, integers: 0, leases: 0, notes: 0, payload: 0 };
+    pub(in crate::core::jobs::queue) const INTEGER: Self =
+        Self { memory: released::PLACE, lean: INTEGER, payload: 8, ..Self::ZERO };
+    pub(in crate::core::jobs::queue) const INDEXES: Self =
+        Self { memory: released::FIRST_INDEX, lean: INDEXES, ..Self::ZERO };
+    /// A queue pays this for its first job or its settings.
+    pub(in crate::core::jobs::queue) const IN_USE: Self = Self { lean: IN_USE, ..Self::ZERO };
+    /// What a removal from the middle of a run adds.
+    pub(in crate::core::jobs::queue) const CUT: Self = Self { lean: RUN, ..Self::ZERO };
+    /// A queue before its name is known.
+    pub(in crate::core::jobs::queue) const QUEUE: Self =
+        Self { memory: released::QUEUE, lean: QUEUE, ..Self::ZERO };
+
+    /// Of a queue with so many further runs, without its items.
+    pub(in crate::core::jobs::queue) fn of_queue(name: &Name, runs: u64) -> Self {
+        let name = if let Name::Text(text) = name { allocated(text.len()) } else { 0 };
+        Self::QUEUE + Self { memory: RUN * runs, lean: RUN * runs + name, ..Self::ZERO }
+    }
+
+    /// [`Self::IN_USE`], if a queue with these items in runs and these records pays it. No push of an integer has.
+    pub(in crate::core::jobs::queue) fn of_use(in_runs: Self, records: Option<Self>) -> Self {
+        match records {
+            None if in_runs.prepaid == 0 => Self::ZERO,
+            Some(records) if records.integers > 0 => Self { integers: IN_USE, ..Self::IN_USE },
+            _ => Self::IN_USE,
+        }
+    }
+
+    /// What a queue's stores add while it has any records, and any leased ones.
+    pub(in crate::core::jobs::queue) fn of_stores(has_records: bool, has_leases: bool) -> Self {
+        let (memory, leases) = (u64::from(has_records), u64::from(has_leases));
+        Self { memory: memory * released::FIRST_RECORD, leases: leases * FIRST_LEASE, ..Self::ZERO }
+    }
+
+    /// Of an item that holds this, or a stub for it.
+    pub(in crate::core::jobs::queue) fn of(content: &Content) -> Self {
+        let (stub, payload) = content.lengths();
+        let (length, catalog) =
+            stub.map_or((content.len() as u64, 0), |it| (it.length.into(), released::CATALOG));
+        Self {
+            prepaid: released::PREPAID + length,
+            memory: released::PLACE + allocated(content.len()) + catalog,
+            lean: ITEM + memory_for(content.len()),
+            payload: payload as u64,
+            ..Self::ZERO
+        }
+    }
+
+    /// What a record adds to an item without options.
+    pub(in crate::core::jobs::queue) fn of_record(is_integer: bool) -> Self {
+        let size = Self { memory: released::RECORD, ..Self::ZERO };
+        if is_integer {
+            Self { prepaid: released::PREPAID, lean: ITEM, integers: ITEM, ..size }
+        } else {
+            size
+        }
+    }
+
+    /// The [`Measure::Memory`] of so many such records in one queue.
+    pub(in crate::core::jobs::queue) fn of_handed_out(records: u64) -> u64 {
+        if records == 0 { 0 } else { released::FIRST_RECORD + records * released::RECORD }
+    }
+
+    /// What options add to an item.
+    pub(in crate::core::jobs::queue) fn of_options(
+        group: Option<&str>,
+        key: Option<&str>,
+        has_ttl: bool,
+    ) -> Self {
+        let memory = released::RECORD
+            + released::DETAILS
+            + released::EXPIRY
+            + group.map_or(0, |name| released::GROUP + 2 * allocated(name.len()))
+            + key.map_or(0, |key| released::KEY + allocated(key.len()));
+        let packed = group.map_or(0, |_| IN_GROUP)
+            + key.map_or(0, |key| KEY + key.len())
+            + usize::from(has_ttl) * EXPIRY;
+        Self { memory, lean: memory_for(packed), ..Self::ZERO }
+    }
+
+    /// Of a group, once for all its items.
+    pub(in crate::core::jobs::queue) fn of_group(name: &str) -> Self {
+        Self { lean: memory_for(GROUP + name.len()), ..Self::ZERO }
+    }
+
+    /// Of the text of an error and the name of a worker, in a row.
+    pub(in crate::core::jobs::queue) fn of_notes(
+        error: Option<&str>,
+        worker: Option<&str>,
+    ) -> Self {
+        let prepaid = error.map_or(0, |text| text.len() as u64);
+        let memory = prepaid + worker.map_or(0, |name| released::DETAILS + allocated(name.len()));
+        let texts = error.into_iter().chain(worker).map(str::len).reduce(usize::add);
+        Self {
+            prepaid,
+            memory,
+            notes: texts.map_or(0, |texts| memory_for(NOTES + texts)),
+            ..Self::ZERO
+        }
+    }
+
+    /// The same with the time of the first hand-out.
+    pub(in crate::core::jobs::queue) fn of_notes_with_time(
+        error: Option<&str>,
+        worker: Option<&str>,
+    ) -> Self {
+        let texts: usize = error.into_iter().chain(worker).map(str::len).sum();
+        Self { notes: memory_for(NOTES + FIRST_TIME + texts), ..Self::of_notes(error, worker) }
+    }
+
+    /// [`Self::of_notes`] in a leased record, with all else that it takes more than a row. `names` are its group and its key.
+    pub(in crate::core::jobs::queue) fn of_lease(
+        error: Option<&str>,
+        worker: Option<&str>,
+        names: [Option<&Arc<str>>; 2],
+    ) -> Self {
+        let texts = names.into_iter().flatten().map(|name| &**name).chain(error).chain(worker);
+        let leases = LEASE + texts.map(|text| allocated(text.len())).sum::<u64>();
+        Self { leases, notes: 0, ..Self::of_notes(error, worker) }
+    }
+
+    /// What an item with this past takes more because it was moved, if it was.
+    pub(in crate::core::jobs::queue) fn of_move(past: &Past) -> Self {
+        let source = past.source.as_ref().map(|source| source.queue.len());
+        let was_moved = source.is_some() || past.move_time > 0;
+        let lean = if was_moved { memory_for(MOVE + source.unwrap_or(0)) } else { 0 };
+        Self { lean, ..Self::ZERO }
+    }
+
+    /// What a past takes more in a leased record than in a row.
+    pub(in crate::core::jobs::queue) fn of_leased_past(past: &Past) -> Self {
+        let source = past.source.as_ref().map_or(0, |source| allocated(source.queue.len()));
+        Self { leases: allocated(size_of::<Past>()) + source, ..Self::ZERO }
+    }
+
+    /// A window keeps the id of the key's item too.
+    pub(in crate::core::jobs::queue) fn of_kept_key(key: &str, has_id: bool) -> Self {
+        let packed = KEPT_KEY + 2 * key.len() + usize::from(has_id) * KEPT_ID;
+        Self {
+            memory: released::KEPT_KEY + allocated(key.len()),
+            lean: memory_for(packed),
+            ..Self::ZERO
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn of_texts(texts: &Texts) -> Self {
+        let each = texts.annotations.iter().map(|(key, value)| allocated(key.len() + value.len()));
+        let name = texts.dead_queue.as_ref().map(|name| allocated(name.len()));
+        let all = each.map(|bytes| ANNOTATION + bytes).chain(name).reduce(u64::add);
+        let memory = all.map_or(0, |all| TEXTS + all);
+        Self { prepaid: memory, memory, lean: memory, ..Self::ZERO }
+    }
+
+    pub(in crate::core::jobs::queue) fn of_schedule(schedule: &Schedule) -> Self {
+        let Schedule { name, cron, zone, item, .. } = schedule;
+        let memory = SCHEDULE + (name.len() + cron.len() + zone.len() + item.len()) as u64;
+        Self { memory, lean: memory, ..Self::ZERO }
+    }
+
+    pub(in crate::core::jobs::queue) fn of_subscription(pattern: &TopicPattern) -> Self {
+        let memory = SUBSCRIPTION + 2 * allocated(pattern.as_str().len());
+        Self { memory, lean: memory, ..Self::ZERO }
+    }
+
+    /// By how much it is greater than another one, in each measure.
+    pub(in crate::core::jobs::queue) fn beyond(self, other: Self) -> Self {
+        self.combine(other, u64::saturating_sub)
+    }
+
+    #[inline]
+    fn combine(self, other: Self, each: impl Fn(u64, u64) -> u64) -> Self {
+        Self {
+            prepaid: each(self.prepaid, other.prepaid),
+            memory: each(self.memory, other.memory),
+            lean: each(self.lean, other.lean),
+            integers: each(self.integers, other.integers),
+            leases: each(self.leases, other.leases),
+            notes: each(self.notes, other.notes),
+            payload: each(self.payload, other.payload),
+        }
+    }
+}
+
+/// What an allocator takes for so many bytes behind two reference counts.
+fn allocated(bytes: usize) -> u64 {
+    (bytes as u64 + 24).next_multiple_of(16)
+}
+
+impl Add for Size {
+    type Output = Self;
+
+    #[inline]
+    fn add(self, other: Self) -> Self {
+        self.combine(other, u64::add)
+    }
+}
+
+impl Sub for Size {
+    type Output = Self;
+
+    #[inline]
+    fn sub(self, other: Self) -> Self {
+        self.combine(other, u64::sub)
+    }
+}
+
+impl AddAssign for Size {
+    #[inline]
+    fn add_assign(&mut self, other: Self) {
+        *self = *self + other;
+    }
+}
+
+impl SubAssign for Size {
+    #[inline]
+    fn sub_assign(&mut self, other: Self) {
+        *self = *self - other;
+    }
+}
+
+impl Sum for Size {
+    fn sum<I: Iterator<Item = Self>>(sizes: I) -> Self {
+        sizes.fold(Self::default(), Add::add)
+    }
+}

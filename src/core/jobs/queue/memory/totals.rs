@@ -1,0 +1,135 @@
+//! What is kept about all queues together: their items and size, which is due next, and which can wake receivers.
+//!
+//! Operations do not update these. They reach a queue through [`Queues::change`], which compares it before and after.
+
+use super::rankings::shift;
+use super::size::Size;
+use crate::core::jobs::queue::items::leases::Leases;
+use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::observe::recorder::Recorder;
+use crate::core::jobs::queue::{Bodies, ItemEvents, Queues, StoredQueue};
+use crate::model::operation::{Name, QueueId};
+
+/// What all queues share, for a change of one of them.
+pub(in crate::core::jobs::queue) struct Shared<'a> {
+    pub(in crate::core::jobs::queue) leases: &'a mut Leases,
+    pub(in crate::core::jobs::queue) bodies: &'a mut Bodies,
+    pub(in crate::core::jobs::queue) recorder: &'a mut Recorder,
+}
+
+/// What one queue adds to the totals. The default is that of a queue that does not exist.
+#[derive(Clone, Copy, Default)]
+pub(in crate::core::jobs::queue) struct Tally {
+    items: u64,
+    dead: u64,
+    counts: [u64; 4],
+    records: u64,
+    size: Size,
+    due: Option<u64>,
+    timer: Option<u64>,
+    removal: Option<u64>,
+    /// None if counting would take a look at groups.
+    available: Option<u64>,
+}
+
+impl Tally {
+    pub(in crate::core::jobs::queue) fn of(queue: &StoredQueue) -> Self {
+        let (counts @ [.., dead], work) = (queue.counts(), queue.records());
+        Self {
+            items: counts.iter().sum(),
+            dead,
+            counts,
+            records: work.map_or(0, Records::handed_out_memory),
+            size: queue.size(),
+            due: work.and_then(Records::next_end).map(|(tick, _)| tick),
+            timer: work.and_then(Records::next_timer).map(|(time, ..)| time),
+            removal: queue.next_removal().map(|(time, _)| time),
+            available: queue.available_at_a_glance(),
+        }
+    }
+}
+
+impl Queues {
+    /// Changes a queue, and the totals with it. None if there is no such queue.
+    pub(in crate::core::jobs::queue) fn change<T>(
+        &mut self,
+        id: QueueId,
+        change: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> T,
+    ) -> Option<T> {
+        let queue = self.queues.get_mut(&id)?;
+        let before = Tally::of(queue);
+        self.recorder.aim(self.sequence, id);
+        let (leases, bodies, recorder) = (&mut self.leases, &mut self.bodies, &mut self.recorder);
+        let changed = change(queue, &mut Shared { leases, bodies, recorder });
+        let after = Tally::of(queue);
+        self.settle(id, before, after);
+        Some(changed)
+    }
+
+    /// The one place that updates the totals.
+    pub(in crate::core::jobs::queue) fn settle(
+        &mut self,
+        id: QueueId,
+        before: Tally,
+        after: Tally,
+    ) {
+        self.items = self.items - before.items + after.items;
+        let mut moved = 1;
+        for (sum, (before, after)) in
+            self.by_state.iter_mut().zip(before.counts.iter().zip(after.counts))
+        {
+            *sum = *sum - before + after;
+            moved = after.abs_diff(*before).max(moved);
+        }
+        self.steps += moved;
+        self.records = self.records - before.records + after.records;
+        self.size = self.size - before.size + after.size;
+        self.rankings.shift(id, [before.size, after.size]);
+        if after.dead > before.dead {
+            self.note(id, |events| events.died += after.dead - before.dead);
+        }
+        shift(&mut self.due, id, [before.due, after.due]);
+        shift(&mut self.timers, id, [before.timer, after.timer]);
+        shift(&mut self.removals, id, [before.removal, after.removal]);
+        let may_have_more = match after.available {
+            Some(available) => available > before.available.unwrap_or(0),
+            None => after.items > 0,
+        };
+        if may_have_more
+            && let Some(woken) = &mut self.woken
+            && woken.last() != Some(&id)
+        {
+            woken.push(id);
+        }
+    }
+
+    /// Counts what happened to items of a queue.
+    pub(in crate::core::jobs::queue) fn note(
+        &mut self,
+        queue: QueueId,
+        count: impl Fn(&mut ItemEvents),
+    ) {
+        count(&mut self.events);
+        if let Some(noted) = &mut self.noted {
+            noted.count(queue, count);
+        }
+    }
+
+    /// From now on [`Self::take_woken`] tells which queues may have more to hand out.
+    pub fn watch(&mut self) {
+        self.woken.get_or_insert_default();
+    }
+
+    /// The names of the queues that may have more to hand out than the last time.
+    pub fn take_woken(&mut self) -> Vec<Name> {
+        let mut woken = self.woken.as_mut().map(std::mem::take).unwrap_or_default();
+        woken.sort_unstable();
+        woken.dedup();
+        woken.iter().filter_map(|id| self.queues.get(id)).map(|queue| queue.name.clone()).collect()
+    }
+
+    /// How many items of a queue can be handed out now. Those of groups are counted one group at a time, up to 1,000.
+    pub fn available(&self, name: &Name) -> u64 {
+        self.id_of(name).and_then(|id| self.queues.get(&id)).map_or(0, StoredQueue::available)
+    }
+}

@@ -1,0 +1,149 @@
+//! What the monitor reads. Nothing here changes the state, and each function takes a bounded time.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::find::BlockedGroup;
+use crate::core::jobs::queue::items::record::{ItemState, short};
+use crate::core::jobs::queue::{Pattern, Queues, StoredQueue};
+use crate::model::operation::work::{JobReply, QueueSummary};
+use crate::model::operation::{Name, QueueId};
+
+/// How many leases of a queue are looked at to find its workers.
+const HOLDERS: usize = 200;
+
+/// A queue at one moment.
+#[derive(Debug)]
+pub(crate) struct QueueFacts {
+    pub summary: QueueSummary,
+    /// See [`crate::core::jobs::queue::QueueLength::pushed_at`].
+    pub waits_since: Option<u64>,
+    pub hindrance: Option<Hindrance>,
+    pub blocked_group: Option<BlockedGroup>,
+}
+
+/// Why a queue would hand out none of its ready items.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Hindrance {
+    /// Also if no item is ready.
+    Paused,
+    MaxLeased,
+    Rate,
+    /// Each of them waits for another item of its group.
+    Groups,
+}
+
+/// An item that a worker holds.
+#[derive(Debug)]
+pub(crate) struct Holding {
+    pub queue: Name,
+    pub id: u64,
+    pub lease: u64,
+    /// Empty if it gave no name.
+    pub worker: Arc<str>,
+    /// For how long.
+    pub seconds: u32,
+    pub attempts: u32,
+}
+
+impl StoredQueue {
+    fn facts(&self, id: QueueId) -> QueueFacts {
+        let summary = self.report(id);
+        let hindrance = match summary.counts {
+            _ if summary.settings.paused => Some(Hindrance::Paused),
+            [0, ..] => None,
+            _ if self.free_leases() == 0 => Some(Hindrance::MaxLeased),
+            _ if self.allowance() == 0 => Some(Hindrance::Rate),
+            _ => self.first().is_none().then_some(Hindrance::Groups),
+        };
+        QueueFacts {
+            summary,
+            waits_since: self.next_pushed_at(),
+            hindrance,
+            blocked_group: self.blocked_group(),
+        }
+    }
+}
+
+impl Queues {
+    /// How many queues there are, and how many of all their items are ready, leased, delayed and dead.
+    pub(crate) fn totals(&self) -> (u64, [u64; 4]) {
+        (self.queues.len() as u64, self.by_state)
+    }
+
+    pub(crate) fn facts(&self, name: &Name) -> Option<QueueFacts> {
+        let id = self.id_of(name)?;
+        Some(self.queues.get(&id)?.facts(id))
+    }
+
+    /// Those of the oldest queues, up to `most`.
+    pub(crate) fn facts_of_first(&self, most: usize) -> Vec<QueueFacts> {
+        self.queues.iter().take(most).map(|(id, queue)| queue.facts(*id)).collect()
+    }
+
+    /// Those of a page as [`Self::list_among`] has it, and whether more follow.
+    pub(crate) fn facts_among(
+        &self,
+        patterns: Vec<Pattern<'_>>,
+        prefix: &str,
+        after: Option<&str>,
+        most: u32,
+    ) -> (Vec<QueueFacts>, bool) {
+        let JobReply::Queues(page, next) =
+            self.list_among(patterns.into_iter(), prefix, after, most)
+        else {
+            unreachable!("it lists queues");
+        };
+        let facts = page.iter().filter_map(|it| Some(self.queues.get(&it.id)?.facts(it.id)));
+        (facts.collect(), next.is_some())
+    }
+
+    /// The names of the workers that hold a queue's first leases.
+    pub(crate) fn holders(&self, name: &Name) -> BTreeSet<Arc<str>> {
+        let Some(work) = self.named(name).and_then(StoredQueue::records) else {
+            return BTreeSet::new();
+        };
+        let records =
+            work.lists.leased.iter().take(HOLDERS).filter_map(|(_, id)| work.records.leased(*id));
+        records.map(|record| record.worker().cloned().unwrap_or_default()).collect()
+    }
+
+    /// Up to `most` leased items after an item of a queue, and the last of those if more may follow.
+    pub(crate) fn holdings_after(
+        &self,
+        (first, after): (QueueId, u64),
+        most: usize,
+    ) -> (Vec<Holding>, Option<(QueueId, u64)>) {
+        let queues =
+            self.rankings.leasing_from(first).filter_map(|id| self.queues.get_key_value(&id));
+        let leased = queues.flat_map(|(id, queue)| {
+            let after = if *id == first { after } else { 0 };
+            let records =
+                queue.records().into_iter().flat_map(move |it| it.records.leased_after(after));
+            records.map(move |(item, record)| (*id, queue, item, record))
+        });
+        let (mut holdings, mut last) = (Vec::new(), None);
+        for (queue_id, queue, id, record) in leased.take(most) {
+            let ItemState::Leased { since, .. } = record.state else { continue };
+            last = Some((queue_id, id));
+            holdings.push(Holding {
+                queue: queue.name.clone(),
+                id,
+                lease: record.lease,
+                worker: record.worker().cloned().unwrap_or_default(),
+                seconds: short(self.clock).wrapping_sub(since),
+                attempts: record.attempts,
+            });
+        }
+        let next = last.filter(|_| holdings.len() == most);
+        (holdings, next)
+    }
+
+    /// The next dead items of a queue after an id, up to `most` and up to 1,000, with their last errors.
+    pub(crate) fn dead_after(&self, name: &Name, id: u64, most: usize) -> Vec<(u64, Arc<str>)> {
+        let Some(queue) = self.named(name) else { return Vec::new() };
+        let ids = queue.records().map(|work| work.lists.dead.ids_from(id + 1)).unwrap_or_default();
+        let error = |id| Some((id, queue.item(id, self.clock)?.last_error.unwrap_or_default()));
+        ids.into_iter().take(most).filter_map(error).collect()
+    }
+}

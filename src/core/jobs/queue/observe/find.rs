@@ -1,0 +1,88 @@
+//! What a replica can tell of items from its own state, outside the order of operations. Each function takes a bounded time.
+
+use std::sync::Arc;
+
+use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::Name;
+use crate::model::operation::work::Item;
+use crate::model::operation::work::filter::Filter;
+use crate::model::operation::work::limits::MAX_ANSWER;
+
+/// How many blocked groups of a queue are compared.
+const BLOCKED: usize = 16;
+
+/// A group whose ready items wait for the retry of one that has failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct BlockedGroup {
+    pub name: Arc<str>,
+    /// The id of the item that has failed.
+    pub blocker: u64,
+    /// Since when the first item behind it waits, in milliseconds since 1970.
+    pub waits_since: u64,
+}
+
+impl StoredQueue {
+    /// Among the first blocked groups, the one whose items have waited longest.
+    pub(in crate::core::jobs::queue) fn blocked_group(&self) -> Option<BlockedGroup> {
+        let limit = self.settings().max_leased_per_group;
+        let (groups, work) = (self.groups().filter(|_| limit == 1)?, self.records()?);
+        let since = |id| Some((work.records.value(id)?.content().waits_since(), id));
+        let (waits_since, id) = groups.behind_retries().take(BLOCKED).filter_map(since).min()?;
+        let name = work.records.group_of(id)?;
+        Some(BlockedGroup {
+            blocker: groups.blocker_of(&name, limit).unwrap_or(0),
+            name,
+            waits_since,
+        })
+    }
+}
+
+impl Queues {
+    /// Looks at up to 1,000 items after an id. Gives those that the filter allows, whatever their headers, and the id after
+    /// which the search goes on. `with_bodies` keeps them to what one answer can have. None if there is no such queue.
+    pub(crate) fn find_items(
+        &self,
+        name: &Name,
+        filter: &Filter,
+        after: u64,
+        with_bodies: bool,
+    ) -> Option<(Vec<Item>, Option<u64>)> {
+        let queue = self.named(name)?;
+        let (ids, looked_through) = queue.ids_after(after, filter.states.single());
+        let (mut found, mut bytes, mut last) = (Vec::new(), 0, None);
+        for item in ids.into_iter().filter_map(|id| queue.item(id, self.clock)) {
+            let (id, is_allowed) = (item.id, filter.allows_item(&item));
+            bytes += if with_bodies && is_allowed {
+                item.content.full_len()
+            } else {
+                item.content.len()
+            };
+            if let Some(last) = last.replace(id).filter(|_| bytes > MAX_ANSWER) {
+                return Some((found, Some(last)));
+            }
+            found.extend(is_allowed.then_some(item));
+        }
+        Some((found, looked_through))
+    }
+
+    /// The id of an item that takes a group's capacity, if the group has none left.
+    pub(crate) fn blocker_of(&self, name: &Name, group: &Arc<str>) -> Option<u64> {
+        let queue = self.named(name)?;
+        queue.groups()?.blocker_of(group, queue.settings().max_leased_per_group)
+    }
+
+    /// The queue of the item that had this lease last, if that item was cancelled since.
+    pub(crate) fn cancelled_in(&self, lease: u64) -> Option<&Name> {
+        let (queue, id) = self.leases.get(lease)?;
+        let queue = self.queues.get(&queue)?;
+        // The error stays through a retry, until the next attempt fails.
+        let record = queue.record(id).filter(|record| !record.is_claimed_by(lease))?;
+        (record.error == Error::Cancelled).then_some(&queue.name)
+    }
+
+    /// Every later hand-out has this lease or a higher one.
+    pub(crate) fn next_lease(&self) -> u64 {
+        self.last_lease + 1
+    }
+}

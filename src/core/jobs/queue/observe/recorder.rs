@@ -1,0 +1,264 @@
+//! Notes what happens to items, for the journal. No part of the state: it notes nothing until the runtime asks, and no answer
+//! depends on it.
+
+use std::sync::Arc;
+
+use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::items::details::Details;
+use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::items::fresh::Value;
+use crate::core::jobs::queue::items::record::Record;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::codec::Writer;
+use crate::model::operation::work::job_event::{EventKind, JobEvent, Position, QueueTag, Subject};
+use crate::model::operation::work::limits::MAX_HEADER_BYTES;
+use crate::model::operation::work::{Content, State};
+use crate::model::operation::{Name, QueueId};
+
+/// How much of a body is noted, in bytes.
+const BODY_START: usize = 200;
+
+/// What is noted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Recording {
+    /// Whether a push has its headers and the beginning of its body.
+    pub has_bodies: bool,
+    /// If more bytes wait than this, they are dropped.
+    pub most_bytes: usize,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::core::jobs::queue) struct Recorder {
+    recording: Option<Recording>,
+    /// All events from the position `from` on.
+    bytes: Vec<u8>,
+    from: Position,
+    /// The position of the next event, while an entry is executed that is recorded from its beginning.
+    next: Option<Position>,
+    /// The sequence and the queue of the next event, and whether `bytes` has said so.
+    subject: (u64, QueueId),
+    is_subject_written: bool,
+}
+
+impl Recorder {
+    /// The next events are of this call and this queue.
+    pub(in crate::core::jobs::queue) fn aim(&mut self, sequence: u64, queue: QueueId) {
+        self.is_subject_written &= self.subject == (sequence, queue);
+        self.subject = (sequence, queue);
+    }
+
+    /// An item with these options and this due time is about to get this id.
+    pub(in crate::core::jobs::queue) fn pushed(
+        &mut self,
+        queue: &Name,
+        id: u64,
+        pushed: &Content,
+        options: Option<&(Box<Details>, Option<u64>)>,
+    ) {
+        let is_delayed = options.is_some_and(|(_, due)| due.is_some());
+        let state = if is_delayed { State::Delayed } else { State::Ready };
+        let event = JobEvent::new(EventKind::Pushed, id, Some(state));
+        self.write_push(queue, named(event, options.map(|(details, _)| &**details)), pushed);
+    }
+
+    /// A push was skipped because of its key.
+    pub(in crate::core::jobs::queue) fn skipped(&mut self, queue: &StoredQueue, pushed: &Content) {
+        let Some((details, _)) = self.next.and_then(|_| Details::of(pushed)) else { return };
+        let holder = details.key.as_ref().and_then(|key| queue.key_status(key, 0).holder);
+        let event = JobEvent::new(EventKind::Skipped, holder.unwrap_or(0), None);
+        self.write_push(&queue.name, named(event, Some(&details)), pushed);
+    }
+
+    /// A lossy subscription has lost an item.
+    pub(in crate::core::jobs::queue) fn dropped(&mut self, queue: &Name, published: &Content) {
+        let Some((details, _)) = self.next.and_then(|_| Details::of(published)) else { return };
+        let event = JobEvent::new(EventKind::Dropped, 0, None);
+        self.write_push(queue, named(event, Some(&details)), published);
+    }
+
+    /// An item was acked, and had this record.
+    pub(in crate::core::jobs::queue) fn done(&mut self, queue: &Name, id: u64, record: &Record) {
+        let event = named(JobEvent::new(EventKind::Done, id, None), record.details.as_deref());
+        self.write(queue, &with_attempt(event, record));
+    }
+
+    /// An item is about to leave without an ack. Notes nothing if the queue does not have it.
+    pub(in crate::core::jobs::queue) fn leaving(
+        &mut self,
+        kind: EventKind,
+        queue: &StoredQueue,
+        id: u64,
+    ) {
+        self.write_named(queue, JobEvent::new(kind, id, None));
+    }
+
+    /// An item is about to get this id in the queue with this name.
+    pub(in crate::core::jobs::queue) fn moving(
+        &mut self,
+        queue: &StoredQueue,
+        id: u64,
+        to: (u64, &str),
+    ) {
+        let target = (to.0, to.1.as_bytes());
+        self.write_named(queue, JobEvent { target, ..JobEvent::new(EventKind::Moved, id, None) });
+    }
+
+    /// An item has just come from another queue.
+    pub(in crate::core::jobs::queue) fn arrived(&mut self, queue: &StoredQueue, id: u64) {
+        self.write_named(queue, JobEvent::new(EventKind::Pushed, id, Some(State::Ready)));
+    }
+
+    /// Notes an event with its item's group and key, if the queue has that item.
+    fn write_named(&mut self, queue: &StoredQueue, event: JobEvent<'_>) {
+        if self.next.is_none() {
+            return;
+        }
+        let record = queue.record(event.id);
+        if record.is_some() || queue.line().fresh().get(event.id).is_some() {
+            let details = record.as_ref().and_then(|record| record.details.as_deref());
+            self.write(&queue.name, &named(event, details));
+        }
+    }
+
+    /// Something has just happened to an item that is still there.
+    pub(in crate::core::jobs::queue) fn of_item(
+        &mut self,
+        kind: EventKind,
+        queue: &StoredQueue,
+        id: u64,
+    ) {
+        if let Some(record) = self.next.and_then(|_| queue.record(id)) {
+            self.of_record(kind, &queue.name, id, &record);
+        }
+    }
+
+    /// The same for an attempt that ended without an ack. If its item died of that, this is a second event.
+    pub(in crate::core::jobs::queue) fn end_of_attempt(
+        &mut self,
+        kind: EventKind,
+        queue: &StoredQueue,
+        id: u64,
+    ) {
+        let Some(record) = self.next.and_then(|_| queue.record(id)) else { return };
+        self.of_record(kind, &queue.name, id, &record);
+        if record.state() == State::Dead {
+            let kind = if record.has_expired() { EventKind::Expired } else { EventKind::Dead };
+            self.of_record(kind, &queue.name, id, &record);
+        }
+    }
+
+    fn of_record(&mut self, kind: EventKind, queue: &Name, id: u64, record: &Record) {
+        use EventKind::{Cancelled, Dead, Expired, Failed, HandedOut, Released};
+        let mut event =
+            named(JobEvent::new(kind, id, Some(record.state())), record.details.as_deref());
+        if matches!(kind, HandedOut | Failed | Released | Dead | Cancelled) {
+            event = with_attempt(event, record);
+            // An attempt that is released as untried has already been taken from the count.
+            event.attempt += u64::from(kind == Released);
+        }
+        if let (HandedOut, 1, Error::None, Value::Content(content)) =
+            (kind, record.attempts, &record.error, &record.value)
+        {
+            event.waits_since =
+                content.waits_since().max(record.past().map_or(0, |it| it.move_time));
+        }
+        let error =
+            matches!(kind, Failed | Dead | Expired | Cancelled).then(|| record.error.text());
+        let error = error.flatten();
+        self.write(queue, &JobEvent { error: bytes_of(error.as_ref()), ..event });
+    }
+
+    fn write_push(&mut self, queue: &Name, event: JobEvent<'_>, pushed: &Content) {
+        // One call can publish thousands of items. Their previews must not push out other events.
+        if !self.recording.is_some_and(|it| it.has_bodies && self.bytes.len() <= it.most_bytes / 2)
+        {
+            return self.write(queue, &event);
+        }
+        let (body, mut headers, mut room) = (pushed.body(), pushed.headers(), MAX_HEADER_BYTES);
+        // A header can be as long as a body.
+        headers.retain(|(key, value)| {
+            room.checked_sub(key.len() + value.len()).map(|left| room = left).is_some()
+        });
+        let preview = Content::new(0, headers, body.get(..BODY_START).unwrap_or(body));
+        self.write(queue, &JobEvent { preview: preview.bytes(), ..event });
+    }
+
+    fn write(&mut self, name: &Name, event: &JobEvent<'_>) {
+        let (Some(position), Some(recording)) = (self.next, self.recording) else { return };
+        if self.bytes.len() > recording.most_bytes {
+            self.begin_at(position);
+        }
+        let mut writer = Writer::new(&mut self.bytes);
+        if !std::mem::replace(&mut self.is_subject_written, true) {
+            let (sequence, id) = self.subject;
+            Subject { position, sequence, queue: tag_of(id, name) }.encode(&mut writer);
+        }
+        event.encode(&mut writer);
+        self.next = Some(position.next());
+    }
+
+    fn begin_at(&mut self, from: Position) {
+        self.bytes.clear();
+        (self.from, self.is_subject_written) = (from, false);
+    }
+}
+
+fn bytes_of(text: Option<&Arc<str>>) -> &[u8] {
+    text.map_or(&[], |text| text.as_bytes())
+}
+
+fn named<'a>(event: JobEvent<'a>, details: Option<&'a Details>) -> JobEvent<'a> {
+    let Some(Details { group, key, .. }) = details else { return event };
+    JobEvent { group: bytes_of(group.as_ref()), key: bytes_of(key.as_ref()), ..event }
+}
+
+fn with_attempt<'a>(event: JobEvent<'a>, record: &'a Record) -> JobEvent<'a> {
+    let (lease, attempt, worker) =
+        (record.lease, record.attempts.into(), bytes_of(record.worker()));
+    JobEvent { lease, attempt, worker, ..event }
+}
+
+fn tag_of(id: QueueId, name: &Name) -> QueueTag {
+    let mut digest = Digest::new();
+    match name {
+        Name::Label(label) => digest.add(label.cast_unsigned()),
+        Name::Text(text) => digest.add_bytes(text.as_bytes()),
+    }
+    let [a, b, c, d, ..] = digest.finish().to_le_bytes();
+    QueueTag { id, check: u32::from_le_bytes([a, b, c, d]) }
+}
+
+impl Queues {
+    /// The operations of this entry of the log follow.
+    pub(crate) fn begin_entry(&mut self, entry: u64) {
+        let recorder = &mut self.recorder;
+        recorder.next = recorder.recording.map(|_| Position { round: self.round, entry, index: 0 });
+        recorder.is_subject_written = false;
+    }
+
+    /// They are all executed.
+    pub(crate) fn end_entry(&mut self) {
+        self.recorder.next = None;
+    }
+
+    /// Gives `take` the events since the last call, and the positions that they cover. `begun` is the last entry whose execution
+    /// has begun. The first call only starts the recording, so a state from a snapshot leaves a gap.
+    pub(crate) fn drain_events(
+        &mut self,
+        recording: Recording,
+        begun: u64,
+        take: impl FnOnce(std::ops::Range<Position>, &[u8]),
+    ) {
+        let (recorder, round) = (&mut self.recorder, self.round);
+        let until = recorder.next.unwrap_or(Position { round, entry: begun + 1, index: 0 });
+        if recorder.recording.replace(recording).is_some() && recorder.from < until {
+            take(recorder.from..until, &recorder.bytes);
+        }
+        recorder.begin_at(until);
+    }
+
+    /// How events name the queue that now has this name.
+    pub(crate) fn tag_of(&self, name: &Name) -> Option<QueueTag> {
+        self.id_of(name).map(|id| tag_of(id, name))
+    }
+}

@@ -1,0 +1,77 @@
+//! The seven calls of `FTQueue`: queues by label and id, items that are integers.
+
+use super::store::Load;
+use crate::core::jobs::queue::items::fresh::Value;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::{Answer, IntegerOp, Name, QueueId, Rejection};
+
+impl Queues {
+    pub(in crate::core::jobs::queue) fn act(
+        &mut self,
+        action: IntegerOp,
+    ) -> Result<Answer, Rejection> {
+        match action {
+            IntegerOp::Create { label } => self.find_or_make(Name::Label(label)).map(Answer::Queue),
+            IntegerOp::Destroy { queue } if self.delete(queue) => Ok(Answer::Destroyed),
+            IntegerOp::Destroy { queue } => Err(Rejection::QueueNotFound { queue }),
+            IntegerOp::Id { label } => Ok(Answer::Label(self.labels.get(&label).copied())),
+            IntegerOp::Push { queue, item } => self.push_integer(queue, item),
+            IntegerOp::Pop { queue } => self.pop_integer(queue),
+            IntegerOp::Top { queue } => {
+                let first = self.queue(queue)?.first();
+                first.map(|(_, value)| integer(queue, &value)).transpose().map(Answer::Item)
+            }
+            IntegerOp::Size { queue } => self.queue(queue).map(|queue| {
+                let [ready, ..] = queue.counts();
+                Answer::Size(ready)
+            }),
+        }
+    }
+
+    fn push_integer(&mut self, id: QueueId, item: i64) -> Result<Answer, Rejection> {
+        let load = Load { items: 1, size: Size::INTEGER };
+        if let Err(refusal) = self.queue(id)?.admit(load, Load::default(), 0) {
+            self.note(id, |events| events.refused += 1);
+            return Err(refusal);
+        }
+        if self.items >= self.limits.items {
+            return Err(Rejection::ItemsFull { limit: self.limits.items });
+        }
+        self.admit(load.size, [id])?;
+        let least_id = self.least_id;
+        self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))
+            .ok_or(Rejection::QueueNotFound { queue: id })?;
+        self.note(id, |events| events.pushed += 1);
+        Ok(Answer::Pushed)
+    }
+
+    fn pop_integer(&mut self, id: QueueId) -> Result<Answer, Rejection> {
+        self.note_use(id);
+        let queue = self.queue(id)?;
+        let Some((first, value)) = queue.first().filter(|_| queue.allowance() > 0) else {
+            return Ok(Answer::Item(None));
+        };
+        let item = integer(id, &value)?;
+        let now = self.now();
+        self.serve(id, |queue, shared| {
+            // The seven calls leave events only for what `Push` made.
+            if let Value::Content(_) = value {
+                shared.recorder.leaving(EventKind::Done, queue, first);
+            }
+            queue.pop(first, now, shared.leases)
+        });
+        self.note(id, |events| events.done += 1);
+        Ok(Answer::Item(Some(item)))
+    }
+
+    fn queue(&self, id: QueueId) -> Result<&StoredQueue, Rejection> {
+        self.queues.get(&id).ok_or(Rejection::QueueNotFound { queue: id })
+    }
+}
+
+/// What the seven calls answer of an item: integers only.
+fn integer(queue: QueueId, value: &Value) -> Result<i64, Rejection> {
+    value.integer().ok_or(Rejection::NotInteger { queue })
+}

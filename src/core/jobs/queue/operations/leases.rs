@@ -1,0 +1,212 @@
+//! What happens to items after their push: they are handed out on leases, and done.
+
+use crate::core::jobs::queue::Queues;
+use crate::core::jobs::queue::items::Lease;
+use crate::core::jobs::queue::memory::size::{Measure, Size};
+use crate::core::jobs::queue::memory::totals::Shared;
+use crate::core::planted::planted;
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::limits::MAX_ANSWER;
+use crate::model::operation::work::{Item, JobReply, ReceiveExtras, Released, State};
+use crate::model::operation::{QueueId, Rejection};
+
+/// The answer to a receive, while it is filled.
+struct HandOut<'a> {
+    /// That of the last item.
+    lease: Lease<'a>,
+    most: usize,
+    runs: bool,
+    items: Vec<Item>,
+    bytes: usize,
+    /// Whether an item had no room for its record.
+    is_full: bool,
+}
+
+impl Queues {
+    /// Gives the leases that do not count, by bit. So do [`Self::renew`] and [`Self::release`].
+    pub(in crate::core::jobs::queue) fn ack(&mut self, leases: &[u64]) -> u128 {
+        let (mut lost, mut rest) = (0, leases.iter().copied().enumerate().peekable());
+        let (clock, needs_running) = (self.clock, planted!(in self.planted, EndedLeaseIsLost));
+        while let Some((first, lease)) = rest.next() {
+            let (Some((id, item)), steps) = (self.leases.get(lease), self.steps) else {
+                lost |= 1 << first;
+                continue;
+            };
+            // The leases of one queue that follow each other share one update of the totals.
+            let counts = self.change(id, |queue, shared| {
+                let (mut next, mut looked, mut done) = (Some((first, lease, item)), 0, 0);
+                while let Some((place, lease, item)) = next {
+                    let is_refused =
+                        needs_running && !matches!(queue.state_of(item), Some((State::Leased, _)));
+                    match (!is_refused).then(|| queue.ack((item, lease), clock, shared.leases)) {
+                        Some(Some(record)) => {
+                            shared.bodies.leave(&record.value);
+                            shared.recorder.done(&queue.name, item, &record);
+                            done += 1;
+                        }
+                        _ => lost |= 1 << place,
+                    }
+                    looked += 1;
+                    let its = rest.peek().and_then(|(_, lease)| shared.leases.get(*lease));
+                    next = its.filter(|(of, _)| *of == id).and_then(|(_, item)| {
+                        rest.next().map(|(place, lease)| (place, lease, item))
+                    });
+                }
+                (looked, done)
+            });
+            let Some((looked, done)) = counts else {
+                lost |= 1 << first;
+                continue;
+            };
+            self.steps = steps + looked;
+            if done > 0 {
+                self.note(id, |events| events.done += done);
+                self.note_use(id);
+            }
+        }
+        lost
+    }
+
+    pub(in crate::core::jobs::queue) fn renew(
+        &mut self,
+        leases: &[u64],
+        seconds: Option<u32>,
+    ) -> u128 {
+        self.each_lease(leases, |state, lease, (queue, id)| {
+            let (now, skips) = (state.now(), planted!(in state.planted, RenewKeepsTimer));
+            let has_memory = state.memory_for_records(queue).is_some();
+            state
+                .change(queue, |queue, _| {
+                    skips || queue.renew(id, lease, seconds, now, has_memory)
+                })?
+                .then_some(())
+        })
+    }
+
+    /// Acks what rides on a receive, and then hands out items.
+    pub(in crate::core::jobs::queue) fn receive(
+        &mut self,
+        names: &[Box<str>],
+        (most, seconds): (u32, Option<u32>),
+        ReceiveExtras { acks, worker, runs, time }: &ReceiveExtras,
+    ) -> Result<JobReply, Rejection> {
+        self.note_ask(names, worker.as_ref());
+        let lost = self.ack(acks);
+        let room = self.memory_for_notes();
+        let worker = worker
+            .as_ref()
+            .filter(|name| u64::from(most) * Size::of_notes(None, Some(name)).memory <= room);
+        let lease = Lease { number: self.last_lease, seconds, worker, time: *time };
+        let mut batch = HandOut {
+            lease,
+            most: most as usize,
+            runs: *runs,
+            items: Vec::new(),
+            bytes: 0,
+            is_full: false,
+        };
+        for id in names.iter().filter_map(|name| self.find(name)).collect::<Vec<_>>() {
+            self.note_use(id);
+            self.hand_out(id, &mut batch);
+        }
+        self.last_lease = batch.lease.number;
+        if !acks.is_empty() {
+            return Ok(JobReply::Exchanged(lost, batch.items));
+        }
+        // Not an empty answer: a caller that waits would be told at once that there are items.
+        if batch.is_full && batch.items.is_empty() {
+            return Err(self.full());
+        }
+        Ok(JobReply::Received(batch.items))
+    }
+
+    /// Adds items of one queue to an answer.
+    fn hand_out(&mut self, id: QueueId, batch: &mut HandOut<'_>) {
+        let (now, measure) = (self.now(), self.measure());
+        let Some(mut room) = self.memory_for_records(id) else {
+            batch.is_full |=
+                self.queues.get(&id).is_some_and(|it| it.allowance() > 0 && it.first().is_some());
+            return;
+        };
+        self.serve(id, |queue, Shared { leases, recorder, .. }| {
+            let (mut run, max_attempts) = (None, Some(queue.settings().max_attempts));
+            while batch.items.len() < batch.most
+                && queue.allowance() > 0
+                && let Some((mut first, mut value)) = queue.next_of(&mut run)
+            {
+                let left = room.checked_sub(measure.of_record(queue.needs(first, &value)));
+                if left.is_none() {
+                    batch.is_full = true;
+                    // Items with a record need no room, and finishing them makes some.
+                    let Some(other) =
+                        queue.first_with_record().filter(|_| measure != Measure::Prepaid)
+                    else {
+                        batch.bytes += value.content().full_len();
+                        break;
+                    };
+                    (first, value) = other;
+                }
+                batch.bytes += value.content().full_len();
+                if batch.bytes > MAX_ANSWER && !batch.items.is_empty() {
+                    break;
+                }
+                batch.lease.number += 1;
+                let Some(item) = queue.hand_out(first, &batch.lease, now, leases) else { break };
+                room = left.unwrap_or(room);
+                leases.insert(item.lease, (id, first));
+                recorder.of_item(EventKind::HandedOut, queue, first);
+                batch.items.push(Item { max_attempts, ..item });
+                if batch.runs && run.is_none() {
+                    run = queue.run_begun_by(first);
+                }
+            }
+        });
+    }
+
+    /// Does something with the item of each lease that counts; gives which do not, by bit.
+    fn each_lease(
+        &mut self,
+        leases: &[u64],
+        mut each: impl FnMut(&mut Self, u64, (QueueId, u64)) -> Option<()>,
+    ) -> u128 {
+        let mut lost = 0;
+        for (place, lease) in leases.iter().enumerate() {
+            let item = self.leases.get(*lease);
+            match item.filter(|item| each(self, *lease, *item).is_some()) {
+                Some((queue, _)) => self.note_use(queue),
+                None => lost |= 1 << place,
+            }
+        }
+        lost
+    }
+
+    pub(in crate::core::jobs::queue) fn release(
+        &mut self,
+        leases: &[u64],
+        as_what: Released,
+        error: &str,
+    ) -> u128 {
+        self.each_lease(leases, |state, lease, (id, item)| {
+            let (now, room) = (state.now(), state.memory_for_notes());
+            let has_failed = as_what.is_failure();
+            let released = state.change(id, |queue, shared| {
+                let released = queue.release((item, lease), as_what, (error, room), now);
+                if released {
+                    let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
+                    shared.recorder.end_of_attempt(kind, queue, item);
+                }
+                released
+            })?;
+            if released && has_failed {
+                state.note(id, |events| events.failed += 1);
+                state.pass_on_dead(id, item);
+            }
+            released.then_some(())
+        })
+    }
+
+    /// Items were handed out to callers that are gone.
+    pub(in crate::core::jobs::queue) fn give_back(&mut self, leases: &[u64]) {
+        self.release(leases, Released::Untried(0), "");
+    }
+}

@@ -1,0 +1,209 @@
+//! What an operator does to a queue: changes its settings, retries, cancels or removes items, and frees keys.
+
+use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::limits::{HOUR, MAX_TOUCHED};
+use crate::model::operation::work::{
+    ItemAction, JobReply, Selection, SettingChanges, State, TextChanges, Texts, Which,
+};
+use crate::model::operation::{Name, QueueId, Rejection};
+
+impl Queues {
+    pub(in crate::core::jobs::queue) fn set(
+        &mut self,
+        name: &str,
+        changes: &SettingChanges,
+        texts: &TextChanges,
+    ) -> Result<JobReply, Rejection> {
+        let found = self.named_queue(name).ok();
+        let (texts, more) = changed_texts(found.map(|(_, queue)| queue), texts)?;
+        let id = match found {
+            // Like the first settings, texts can use the last tenth.
+            Some((id, queue)) if queue.is_in_use() => self.admit(more, []).map(|()| id)?,
+            Some((id, _)) => self.admit_settings(more).map(|()| id)?,
+            None => {
+                self.admit_queues(1, Size::IN_USE + more).map(|()| self.make(Name::from(name)))?
+            }
+        };
+        let clock = self.clock;
+        let rate_period = changes.rate_period.or_else(|| changes.max_per_period.and(Some(HOUR)));
+        let changes = &SettingChanges { rate_period, ..*changes };
+        let report = self.change(id, |queue, _| {
+            queue.set(queue.settings().with(changes), texts, clock);
+            queue.report(id)
+        });
+        report.map(Box::new).map(JobReply::Settings).ok_or(Rejection::NameNotFound)
+    }
+
+    /// The first settings of a queue can use the last tenth, so that an operator can pause a large queue that is full.
+    fn admit_settings(&self, texts: Size) -> Result<(), Rejection> {
+        let limit = self.queues.len() as u64;
+        self.admit(Size::IN_USE + texts, []).map_err(|_| Rejection::QueuesFull { limit })
+    }
+
+    pub(in crate::core::jobs::queue) fn remove(
+        &mut self,
+        name: &str,
+        which: &Which,
+    ) -> Result<JobReply, Rejection> {
+        let (id, queue) = self.named_queue(name)?;
+        let ids = match which {
+            Which::Ids(ids) => return self.remove_by_id(id, ids),
+            Which::State(state) => queue.first_in(*state, self.level),
+            Which::Key(key) => queue.with_key(key),
+        };
+        Ok(changed(self.remove_items(id, &ids, EventKind::Removed)))
+    }
+
+    /// A removal from the middle of integers begins a run, which takes far more memory than an integer frees. It can use the
+    /// last tenth for that.
+    fn remove_by_id(&mut self, id: QueueId, items: &[u64]) -> Result<JobReply, Rejection> {
+        let fresh = self.queues.get(&id).ok_or(Rejection::NameNotFound)?.line().fresh();
+        let cuts = items.iter().filter(|item| fresh.is_between_integers(**item));
+        self.admit(cuts.map(|_| Size::CUT).sum(), [])?;
+        Ok(changed(self.remove_items(id, items, EventKind::Removed)))
+    }
+
+    /// Gives how many of them the queue had. `why` is for the journal.
+    pub(in crate::core::jobs::queue) fn remove_items(
+        &mut self,
+        id: QueueId,
+        items: &[u64],
+        why: EventKind,
+    ) -> usize {
+        let saves_runs = self.is_lean();
+        let removed = self.change(id, |queue, shared| {
+            let mut removed = 0;
+            for item in items {
+                shared.recorder.leaving(why, queue, *item);
+                if let Some(value) = queue.remove(*item, shared.leases) {
+                    shared.bodies.leave(&value);
+                    removed += 1;
+                }
+            }
+            items.iter().filter(|_| saves_runs).for_each(|item| queue.dissolve_runs_beside(*item));
+            removed
+        });
+        removed.unwrap_or(0)
+    }
+
+    pub(in crate::core::jobs::queue) fn retry(
+        &mut self,
+        name: &str,
+        ids: &[u64],
+    ) -> Result<JobReply, Rejection> {
+        let (id, queue) = self.named_queue(name)?;
+        let ids = if ids.is_empty() { &queue.first_in(State::Dead, self.level) } else { ids };
+        Ok(self.change_each(id, ids, EventKind::Retried, StoredQueue::retry))
+    }
+
+    pub(in crate::core::jobs::queue) fn change_items(
+        &mut self,
+        name: &str,
+        action: ItemAction,
+        Selection { ids, states, before_lease }: &Selection,
+    ) -> Result<JobReply, Rejection> {
+        let ((id, queue), clock) = (self.named_queue(name)?, self.clock);
+        let holds =
+            |(state, lease)| states.allows(state) && (*before_lease == 0 || lease < *before_lease);
+        let chosen: Vec<u64> =
+            ids.iter().copied().filter(|item| queue.state_of(*item).is_some_and(holds)).collect();
+        self.steps += (ids.len() - chosen.len()) as u64;
+        Ok(match action {
+            ItemAction::Retry => {
+                self.change_each(id, &chosen, EventKind::Retried, StoredQueue::retry)
+            }
+            ItemAction::RetryNow => {
+                self.change_each(id, &chosen, EventKind::Retried, |queue, item| {
+                    queue.retry(item) || queue.end_delay(item)
+                })
+            }
+            ItemAction::Cancel => {
+                self.change_each(id, &chosen, EventKind::Cancelled, |queue, item| {
+                    queue.cancel(item, clock)
+                })
+            }
+            ItemAction::Remove => self.remove_by_id(id, &chosen)?,
+        })
+    }
+
+    /// Counts the items for which `change` is true, and notes that event for each.
+    fn change_each(
+        &mut self,
+        id: QueueId,
+        items: &[u64],
+        event: EventKind,
+        change: impl Fn(&mut StoredQueue, u64) -> bool,
+    ) -> JobReply {
+        let count = self.change(id, |queue, shared| {
+            let mut count = 0;
+            for item in items {
+                if change(queue, *item) {
+                    shared.recorder.of_item(event, queue, *item);
+                    count += 1;
+                }
+            }
+            count
+        });
+        changed(count.unwrap_or(0))
+    }
+
+    pub(in crate::core::jobs::queue) fn get_key(
+        &self,
+        name: &str,
+        key: &str,
+    ) -> Result<JobReply, Rejection> {
+        let (_, queue) = self.named_queue(name)?;
+        Ok(JobReply::Key(queue.key_status(&key.into(), self.clock)))
+    }
+
+    pub(in crate::core::jobs::queue) fn free_key(
+        &mut self,
+        name: &str,
+        key: &str,
+    ) -> Result<JobReply, Rejection> {
+        let (id, _) = self.named_queue(name)?;
+        let freed = self
+            .change(id, |queue, _| queue.with_records(|work, _| work.lists.free_key(&key.into())));
+        Ok(changed(usize::from(freed.flatten() == Some(true))))
+    }
+
+    pub(in crate::core::jobs::queue) fn free_oldest_keys(
+        &mut self,
+        name: &str,
+    ) -> Result<JobReply, Rejection> {
+        let (id, _) = self.named_queue(name)?;
+        let freed = self.change(id, |queue, _| {
+            queue.with_records(|work, _| {
+                (0..MAX_TOUCHED).take_while(|_| work.lists.forget_key()).count()
+            })
+        });
+        let freed = freed.flatten().unwrap_or(0);
+        self.steps += freed as u64;
+        Ok(changed(freed))
+    }
+
+    pub(super) fn named_queue(&self, name: &str) -> Result<(QueueId, &StoredQueue), Rejection> {
+        let found = self.find(name).and_then(|id| Some((id, self.queues.get(&id)?)));
+        found.ok_or(Rejection::NameNotFound)
+    }
+}
+
+/// The texts that a queue has after changes, if there are any, and by how much they grow.
+fn changed_texts(
+    queue: Option<&StoredQueue>,
+    changes: &TextChanges,
+) -> Result<(Option<Texts>, Size), Rejection> {
+    if changes.is_empty() {
+        return Ok((None, Size::default()));
+    }
+    let before = queue.and_then(StoredQueue::texts).cloned().unwrap_or_default();
+    let after = before.with(changes).ok_or(Rejection::AnnotationsFull)?;
+    let more = Size::of_texts(&after).beyond(Size::of_texts(&before));
+    Ok((Some(after), more))
+}
+
+pub(super) fn changed(count: usize) -> JobReply {
+    JobReply::Changed(u32::try_from(count).unwrap_or(u32::MAX))
+}

@@ -1,0 +1,293 @@
+//! A push or a commit: all of it is planned and checked before anything changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::new_items::{NewBatch, Target};
+use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::limits::MAX_NAMES;
+use crate::model::operation::work::{Content, JobReply, NewIds};
+use crate::model::operation::{Name, QueueId, Rejection};
+
+/// A number of items, and what they count for.
+#[derive(Clone, Copy, Default)]
+pub(in crate::core::jobs::queue) struct Load {
+    pub(in crate::core::jobs::queue) items: u64,
+    pub(in crate::core::jobs::queue) size: Size,
+}
+
+impl Load {
+    fn add(&mut self, other: Self) {
+        self.items += other.items;
+        self.size += other.size;
+    }
+}
+
+/// What a batch will store.
+struct Planned<'a> {
+    new: NewBatch<'a>,
+    /// What the state keeps of each item that is not skipped.
+    kept: Vec<Content>,
+    load: Load,
+}
+
+/// What a call has stored.
+#[derive(Default)]
+pub(super) struct Outcome {
+    /// Of the items that were pushed.
+    pub(super) ids: NewIds,
+    /// How many items of each batch or publication the queues have.
+    pub(super) stored: [u32; MAX_NAMES],
+}
+
+impl Queues {
+    /// Acks the leases, then stores the items that are not skipped. Makes the queues.
+    pub(in crate::core::jobs::queue) fn store<'a>(
+        &mut self,
+        acks: &[u64],
+        batches: impl Iterator<Item = (&'a str, &'a [Content])> + Clone,
+    ) -> Result<JobReply, Rejection> {
+        let count = batches.clone().count();
+        let targets =
+            (0..).zip(batches).map(|(place, (name, items))| Target::of(place, name, items));
+        let Outcome { ids, .. } = self.store_all(acks, targets, self.bodies.last())?;
+        Ok(JobReply::of_ids(ids, count))
+    }
+
+    /// The same for items that can be published too. Those come last, and have the bodies up to the number `last_body`.
+    pub(super) fn store_all<'a>(
+        &mut self,
+        acks: &[u64],
+        targets: impl Iterator<Item = Target<'a>>,
+        last_body: u64,
+    ) -> Result<Outcome, Rejection> {
+        let mut leaving = self.plan_acks(acks)?;
+        let batches = self.judge_keys(targets);
+        let replaced: Vec<_> = batches.iter().flat_map(NewBatch::replaced).collect();
+        leaving.extend(replaced.iter().filter_map(|(id, item)| {
+            let queue = self.queues.get(id)?;
+            Some((*id, Load { items: 1, size: queue.freed_by_removal(&*queue.record(*item)?) }))
+        }));
+        let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
+        self.check_queues(&plan, &leaving)?;
+        self.check_cluster(&plan, &leaving)?;
+
+        self.ack(acks);
+        for (queue, item) in replaced {
+            self.remove_items(queue, &[item], EventKind::Replaced);
+        }
+        let (mut outcome, mut skipped) = (Outcome::default(), Vec::new());
+        let items =
+            plan.iter().flat_map(|it| it.new.items.iter().map(|item| (it.new.target, item)));
+        for (index, (target, item)) in items.enumerate().filter(|(_, (_, it))| it.is_skipped()) {
+            if target.shared.is_none() {
+                outcome.ids.skipped |= 1 << index;
+            }
+            skipped.push((target.name, item.pushed));
+        }
+        for batch in plan {
+            let place = usize::from(batch.new.target.place);
+            let stored = u32::try_from(batch.kept.len()).unwrap_or(u32::MAX);
+            let first = self.store_batch(batch);
+            if let Some(its) = outcome.ids.firsts.get_mut(place).zip(outcome.stored.get_mut(place))
+            {
+                (*its.0, *its.1) = (first, *its.1 + stored);
+            }
+        }
+        skipped.into_iter().for_each(|(name, pushed)| self.note_skipped(name, pushed));
+        Ok(outcome)
+    }
+
+    /// What the state keeps of a new item. A long one takes the number after `last_body`.
+    pub(super) fn reduce(&self, pushed: &Content, last_body: &mut u64) -> Content {
+        // Stubs begin with the first limit.
+        if self.memory.is_none() {
+            return pushed.clone();
+        }
+        let kept = Bodies::reduce(pushed, *last_body + 1);
+        *last_body += u64::from(kept.stub().is_some());
+        kept
+    }
+
+    fn note_skipped(&mut self, name: &str, pushed: &Content) {
+        // This call may have made the queue.
+        let Some((id, queue)) = self.find(name).and_then(|id| self.queues.get_key_value(&id))
+        else {
+            return;
+        };
+        self.recorder.aim(self.sequence, *id);
+        self.recorder.skipped(queue, pushed);
+        self.note(*id, |events| events.skipped += 1);
+    }
+
+    /// What leaves its queue with each ack.
+    fn plan_acks(&self, acks: &[u64]) -> Result<Vec<(QueueId, Load)>, Rejection> {
+        let mut seen = BTreeSet::new();
+        let plan = |(place, lease): (u8, &u64)| {
+            let item = self.leases.get(*lease).filter(|_| seen.insert(*lease));
+            let freed = item.and_then(|(queue, id)| {
+                let size = self.queues.get(&queue)?.freed_by_ack(id, *lease)?;
+                Some((queue, Load { items: 1, size }))
+            });
+            freed.ok_or(Rejection::LeaseLost { place })
+        };
+        (0..).zip(acks).map(plan).collect()
+    }
+
+    /// What each batch will store. `some_leave` says whether the call also acks or replaces items.
+    fn plan_batches<'a>(
+        &self,
+        batches: Vec<NewBatch<'a>>,
+        some_leave: bool,
+        mut last_body: u64,
+    ) -> Vec<Planned<'a>> {
+        let plan = |new: NewBatch<'a>| {
+            let (mut all, mut load) = (Vec::with_capacity(new.items.len()), Load::default());
+            let queue = new.queue.and_then(|id| self.queues.get(&id));
+            let has_window = queue.is_some_and(|queue| queue.settings().key_window > 0);
+            for (index, item) in new.items.iter().enumerate().filter(|(_, it)| !it.is_skipped()) {
+                let shared = new.target.shared.and_then(|all| all.get(index)).cloned();
+                let kept = shared.unwrap_or_else(|| self.reduce(item.pushed, &mut last_body));
+                let mut size = Size::of(&kept);
+                if let Some((details, _)) = &item.options {
+                    size += details.options_size();
+                    size += self.size_of_new_group(new.queue, details.group.as_ref(), some_leave);
+                    let key = details.key.as_ref().filter(|_| has_window);
+                    size += key.map(|key| Size::of_kept_key(key, true)).unwrap_or_default();
+                }
+                load.add(Load { items: 1, size });
+                all.push(kept);
+            }
+            // A push is forgiven these few bytes, but a publication can reach thousands of empty queues.
+            if let Some(queue) = new.target.shared.and(queue)
+                && load.items > 0
+            {
+                load.size += queue.size_of_first_options();
+            }
+            Planned { new, kept: all, load }
+        };
+        batches.into_iter().map(plan).collect()
+    }
+
+    /// What a group adds that no item of the queue names yet. If a group's only item leaves, that counts as freeing the group.
+    fn size_of_new_group(
+        &self,
+        queue: Option<QueueId>,
+        group: Option<&Arc<str>>,
+        some_leave: bool,
+    ) -> Size {
+        let queue = queue.and_then(|id| self.queues.get(&id));
+        let is_new = |name: &&Arc<str>| {
+            queue.is_none_or(|it| it.items_of_group(name) <= u32::from(some_leave))
+        };
+        group.filter(is_new).map(|name| Size::of_group(name)).unwrap_or_default()
+    }
+
+    fn check_queues(
+        &mut self,
+        plan: &[Planned<'_>],
+        leaving: &[(QueueId, Load)],
+    ) -> Result<(), Rejection> {
+        let limited = |batch: &Planned<'_>| {
+            let found = self.queues.get_key_value(&batch.new.queue?);
+            found.filter(|(_, it)| it.settings().max_items > 0 || it.settings().max_bytes > 0)
+        };
+        // What comes to each queue that has a limit, and what goes.
+        let mut loads = BTreeMap::<QueueId, [Load; 2]>::new();
+        for (batch, (id, _)) in plan.iter().filter_map(|it| Some((it, limited(it)?))) {
+            let [comes, _] = loads.entry(*id).or_default();
+            comes.add(batch.load);
+        }
+        for (id, load) in leaving {
+            loads.get_mut(id).into_iter().for_each(|[_, goes]| goes.add(*load));
+        }
+        let refused = plan.iter().filter(|_| !loads.is_empty()).find_map(|batch| {
+            let (id, queue) = limited(batch)?;
+            let [comes, goes] = *loads.get(id)?;
+            Some((*id, comes, queue.admit(comes, goes, batch.new.target.place).err()?))
+        });
+        let Some((id, comes, refusal)) = refused else { return Ok(()) };
+        if !plan.iter().any(|batch| batch.new.target.is_lossy) {
+            self.note(id, |events| events.refused += comes.items);
+        }
+        Err(refusal)
+    }
+
+    fn check_cluster(
+        &self,
+        plan: &[Planned<'_>],
+        leaving: &[(QueueId, Load)],
+    ) -> Result<(), Rejection> {
+        let comes = sum(plan.iter().map(|batch| batch.load));
+        let goes = sum(leaving.iter().map(|(_, load)| *load));
+        if grows_beyond(self.items, comes.items, goes.items, self.limits.items) {
+            return Err(Rejection::ItemsFull { limit: self.limits.items });
+        }
+        let targets = || plan.iter().filter_map(|batch| batch.new.queue);
+        // Otherwise commits could move the last tenth from small queues into a large one.
+        let fills_large = targets().any(|queue| self.is_large(queue));
+        let freed = leaving.iter().filter(|(queue, _)| !fills_large || self.is_large(*queue));
+        self.admit(comes.size.beyond(freed.map(|(_, load)| load.size).sum()), targets())?;
+        let new: BTreeSet<_> =
+            plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name).collect();
+        self.admit_queues(new.len() as u64, Size::default())
+    }
+
+    /// Gives the id of the first item; 0 if there is none.
+    fn store_batch(&mut self, Planned { new, kept, load }: Planned<'_>) -> u64 {
+        let id = new.queue.or_else(|| self.find(new.target.name));
+        let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
+        self.note(id, |events| events.pushed += load.items);
+        let (how, clock) = ((self.least_id, self.is_lean()), self.clock);
+        let first = self.change(id, |queue, shared| {
+            let items = new.items.into_iter().filter(|item| !item.is_skipped());
+            let ids = items.zip(kept).map(|(item, kept)| {
+                if let Some(stub) = kept.stub() {
+                    shared.bodies.add(stub, item.pushed.clone());
+                }
+                let id = queue.line().next_id().max(how.0);
+                shared.recorder.pushed(&queue.name, id, item.pushed, item.options.as_ref());
+                if let Some((key, _)) = item.key().filter(|_| queue.settings().key_window > 0) {
+                    queue.open_window(key, id, clock);
+                }
+                queue.push_content(kept, item.options, how)
+            });
+            ids.min()
+        });
+        first.flatten().unwrap_or(0)
+    }
+}
+
+impl StoredQueue {
+    /// Refuses a change that makes the queue grow beyond one of its limits. `batch` is for the refusal.
+    pub(in crate::core::jobs::queue) fn admit(
+        &self,
+        comes: Load,
+        goes: Load,
+        batch: u8,
+    ) -> Result<(), Rejection> {
+        let (items, bytes) = (self.settings().max_items, self.settings().max_bytes);
+        if items > 0 && grows_beyond(self.counts().iter().sum(), comes.items, goes.items, items) {
+            return Err(Rejection::QueueAtLimit { batch, of_bytes: false, limit: items });
+        }
+        if bytes > 0
+            && grows_beyond(self.size().payload, comes.size.payload, goes.size.payload, bytes)
+        {
+            return Err(Rejection::QueueAtLimit { batch, of_bytes: true, limit: bytes });
+        }
+        Ok(())
+    }
+}
+
+fn grows_beyond(total: u64, comes: u64, goes: u64, limit: u64) -> bool {
+    comes > goes && total + (comes - goes) > limit
+}
+
+fn sum(loads: impl Iterator<Item = Load>) -> Load {
+    let mut all = Load::default();
+    loads.for_each(|load| all.add(load));
+    all
+}

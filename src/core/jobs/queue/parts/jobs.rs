@@ -1,0 +1,100 @@
+//! The parts of a queue that are no items: its texts, its kept keys, its schedules and its subscriptions.
+
+use super::queues::counted;
+use super::{Each, KEPT_KEY, SCHEDULE, SUBSCRIPTION, TEXTS, text, unsigned};
+use crate::core::jobs::queue::operations::schedules::Stored;
+use crate::core::jobs::queue::{Queues, StoredQueue};
+use crate::model::codec::{Malformed, Reader, Writer};
+use crate::model::operation::QueueId;
+use crate::model::operation::work::limits::{MAX_NAME, MAX_SUBSCRIPTIONS};
+use crate::model::operation::work::{Schedule, Skips, TextChanges, Texts, TopicPattern};
+
+impl Queues {
+    pub(super) fn encode_besides_items<E>(
+        &self,
+        (id, queue): (QueueId, &StoredQueue),
+        part: &mut Vec<u8>,
+        each: Each<'_, E>,
+    ) -> Result<(), E> {
+        if let Some(texts) = queue.texts() {
+            part.clear();
+            part.push(TEXTS);
+            texts.changes().encode(&mut Writer::new(part));
+            each(part)?;
+        }
+        let keys = queue.records().and_then(|work| work.lists.keys());
+        for ((tick, key), item) in keys.into_iter().flat_map(|keys| keys.kept()) {
+            part.clear();
+            let mut writer = Writer::new(part);
+            unsigned(KEPT_KEY, tick, &mut writer);
+            writer.count(key.len());
+            writer.bytes(key.as_bytes());
+            if item > 0 {
+                writer.varint(item);
+            }
+            each(part)?;
+        }
+        for Stored { schedule, version, next_try } in self.schedules.of(id, "") {
+            part.clear();
+            let mut writer = Writer::new(part);
+            unsigned(SCHEDULE, *version, &mut writer);
+            writer.varint(*next_try);
+            schedule.encode(&mut writer);
+            schedule.skips.encode(&mut writer);
+            each(part)?;
+        }
+        for (pattern, lossy) in self.subscriptions.of(id) {
+            part.clear();
+            let mut writer = Writer::new(part);
+            writer.u8(SUBSCRIPTION);
+            pattern.encode(&mut writer);
+            writer.bool(lossy);
+            each(part)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn take_subscription(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let (pattern, lossy) = (TopicPattern::decode(reader)?, reader.bool()?);
+        let last =
+            self.queues.last_key_value().ok_or(Malformed("a subscription is of no queue"))?;
+        if !self.subscriptions.put(*last.0, &pattern, lossy)
+            || self.subscriptions.len() > MAX_SUBSCRIPTIONS
+        {
+            return Err(Malformed("a subscription is there twice, or there are too many"));
+        }
+        Ok(())
+    }
+
+    pub(super) fn take_texts(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let texts = Texts::default().with(&TextChanges::decode(reader)?);
+        let texts = texts.ok_or(Malformed("a queue has too many annotations"))?;
+        self.fill_last(|_, queue, _| {
+            let kept = queue.with_records(|work, _| work.set_texts(texts));
+            kept.ok_or(Malformed("a queue without settings has texts"))
+        })
+    }
+
+    pub(super) fn take_kept_key(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let (tick, key) = (counted(reader)?, text(reader, MAX_NAME)?);
+        let item = if reader.is_empty() { 0 } else { counted(reader)? };
+        self.fill_last(|_, queue, _| {
+            let kept = queue.with_records(|work, _| {
+                work.lists.indexes.get_or_insert_default().keys.keep(&key, tick, item);
+            });
+            kept.ok_or(Malformed("a queue without settings keeps a key"))
+        })
+    }
+
+    pub(super) fn take_schedule(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let (version, next_try) = (reader.varint()?, counted(reader)?);
+        let mut schedule = Schedule::decode(reader)?;
+        schedule.skips = Skips::decode(reader)?;
+        let stored = Stored { schedule, version, next_try };
+        let queue = self.queues.last_key_value().ok_or(Malformed("a schedule is of no queue"))?;
+        if version > self.schedules.last_version || !self.schedules.insert(*queue.0, stored) {
+            return Err(Malformed("a schedule contradicts the rest of the state"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,276 @@
+//! The parts of queues: their settings and items.
+
+use super::{
+    CONTENTS, Each, FULL, INTEGERS, INTEGERS_OF_PART, MOST, RECORD, RECORDS, signed, text, unsigned,
+};
+use crate::core::jobs::queue::StoredQueue;
+use crate::core::jobs::queue::items::details::Details;
+use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::items::fresh::{Run, Value, Values};
+use crate::core::jobs::queue::items::line::ReadyList;
+use crate::core::jobs::queue::items::record::{ItemState, Record, short};
+use crate::core::jobs::queue::items::records::Records;
+use crate::core::jobs::queue::items::slots::Slots;
+use crate::model::codec::{Malformed, Reader, Writer};
+use crate::model::operation::Name;
+use crate::model::operation::options::Options as _;
+use crate::model::operation::work::limits::MAX_NAME;
+use crate::model::operation::work::{Content, MAX_CONTENT, Past, SettingChanges, Settings};
+use crate::model::types::Level;
+
+/// How a queue's settings are written: not at all if no worker uses it, by position, or as changes to the defaults.
+const NO_SETTINGS: u8 = 0;
+const UNTAGGED: u8 = 1;
+const TAGGED: u8 = 2;
+
+fn encode_name(name: &Name, writer: &mut Writer<'_>) {
+    match name {
+        Name::Label(label) => {
+            writer.u8(0);
+            writer.zigzag(*label);
+        }
+        Name::Text(text) => {
+            writer.u8(1);
+            writer.count(text.len());
+            writer.bytes(text.as_bytes());
+        }
+    }
+}
+
+fn decode_name(reader: &mut Reader<'_>) -> Result<Name, Malformed> {
+    if !reader.bool()? {
+        return reader.zigzag().map(Name::Label);
+    }
+    match Name::from(&*text(reader, MAX_NAME)?) {
+        Name::Text(name) if !name.is_empty() => Ok(Name::Text(name)),
+        _ => Err(Malformed("a queue's name is none")),
+    }
+}
+
+pub(super) fn encode_queue(queue: &StoredQueue, writer: &mut Writer<'_>) {
+    encode_name(&queue.name, writer);
+    writer.varint(queue.line().next_id());
+    let Some(work) = queue.records() else {
+        return writer.u8(NO_SETTINGS);
+    };
+    let changes = work.settings.changes();
+    if changes.needs_tags() {
+        writer.u8(TAGGED);
+        changes.encode_tagged(writer);
+    } else {
+        writer.u8(UNTAGGED);
+        work.settings.untagged().into_iter().for_each(|number| writer.varint(number));
+    }
+    writer.varint(queue.line().joined());
+    if work.settings.max_idle > 0 {
+        writer.varint(work.used_at);
+    }
+    let slots = work.slots.numbers();
+    if work.counters() != [0; 5] || slots.is_some() {
+        work.counters().into_iter().for_each(|number| writer.varint(number));
+    }
+    slots.into_iter().flatten().flatten().for_each(|number| writer.varint(number));
+}
+
+pub(super) fn decode_queue(reader: &mut Reader<'_>) -> Result<StoredQueue, Malformed> {
+    let name = decode_name(reader)?;
+    let next_id = reader.varint()?;
+    if !(1..MOST).contains(&next_id) {
+        return Err(Malformed("an item's id is too great"));
+    }
+    let settings = match reader.u8()? {
+        NO_SETTINGS => return Ok(StoredQueue::new(name, next_id)),
+        UNTAGGED => Settings::decode_untagged(reader)?,
+        TAGGED => Settings::default().with(&SettingChanges::decode_tagged(reader)?),
+        _ => return Err(Malformed("the form of a queue's settings is unknown")),
+    };
+    let joined = reader.varint()?;
+    if joined >= MOST {
+        return Err(Malformed("too many items have joined the line again"));
+    }
+    let used_at = if settings.max_idle > 0 { counted(reader)? } else { 0 };
+    let (mut counters, mut slots) = ([0; 5], [[0; 2]; 3]);
+    for numbers in [&mut counters[..], slots.as_flattened_mut()] {
+        if !reader.is_empty() {
+            for number in numbers {
+                *number = counted(reader)?;
+            }
+        }
+    }
+    let mut work = Records::restored(settings, counters);
+    (work.slots, work.used_at) = (Slots::restored(slots), used_at);
+    Ok(StoredQueue::restored(name, ReadyList::new(next_id, joined), work))
+}
+
+/// Reads a number that can be counted on without overflow.
+pub(super) fn counted(reader: &mut Reader<'_>) -> Result<u64, Malformed> {
+    Some(reader.varint()?).filter(|number| *number < MOST).ok_or(Malformed("a number is too great"))
+}
+
+fn small(reader: &mut Reader<'_>) -> Result<u32, Malformed> {
+    u32::try_from(reader.varint()?).map_err(|_| Malformed("a number is too great"))
+}
+
+pub(super) fn encode_run<E>(run: &Run, part: &mut Vec<u8>, each: Each<'_, E>) -> Result<(), E> {
+    let begin = |part: &mut Vec<u8>, tag, id| {
+        part.clear();
+        part.push(tag);
+        Writer::new(part).varint(id);
+    };
+    let mut id = run.first;
+    let mut count = 0;
+    match &run.values {
+        Values::Integers(items) => {
+            for item in items.iter() {
+                if count == 0 {
+                    begin(part, INTEGERS, id);
+                }
+                Writer::new(part).zigzag(*item);
+                (id, count) = (id + 1, count + 1);
+                if count == INTEGERS_OF_PART {
+                    each(part)?;
+                    count = 0;
+                }
+            }
+        }
+        Values::Contents(items) => {
+            for item in items.iter() {
+                if count == 0 {
+                    begin(part, CONTENTS, id);
+                }
+                encode_content(item, &mut Writer::new(part));
+                (id, count) = (id + 1, count + 1);
+                if part.len() >= FULL {
+                    each(part)?;
+                    count = 0;
+                }
+            }
+        }
+    }
+    if count > 0 { each(part) } else { Ok(()) }
+}
+
+fn encode_content(content: &Content, writer: &mut Writer<'_>) {
+    writer.count(content.len());
+    writer.bytes(content.bytes());
+}
+
+pub(super) fn content(reader: &mut Reader<'_>) -> Result<Content, Malformed> {
+    let length = reader.count(MAX_CONTENT)?;
+    Content::read_kept(reader.take(length)?)
+}
+
+/// Release 0.3.0 reads only one record in a part. Each part costs a checksum and a system call.
+pub(super) fn encode_records<E>(
+    queue: &StoredQueue,
+    level: Level,
+    part: &mut Vec<u8>,
+    each: Each<'_, E>,
+) -> Result<(), E> {
+    let (are_joined, mut bytes) = (level >= Level::RATES, Vec::new());
+    part.clear();
+    for (id, record) in queue.records().into_iter().flat_map(|work| work.records.iter()) {
+        let turn =
+            record.group().zip(queue.groups()).map_or(0, |(name, groups)| groups.turn_of(name));
+        bytes.clear();
+        encode_record(id, &record, turn, &mut Writer::new(&mut bytes));
+        if part.is_empty() {
+            part.push(if are_joined { RECORDS } else { RECORD });
+        }
+        if are_joined {
+            Writer::new(part).count(bytes.len());
+        }
+        part.extend_from_slice(&bytes);
+        if !are_joined || part.len() >= FULL {
+            each(part)?;
+            part.clear();
+        }
+    }
+    if part.is_empty() { Ok(()) } else { each(part) }
+}
+
+/// `turn` is that of the item's group; 0 if it stands in none.
+fn encode_record(id: u64, record: &Record, turn: u64, writer: &mut Writer<'_>) {
+    let Record { value, lease, seconds, attempts, place, state, error, details } = record;
+    for number in [id, *lease, (*seconds).into(), (*attempts).into(), place.0, place.1] {
+        writer.varint(number);
+    }
+    match state {
+        ItemState::Ready { claimed } => writer.u8(u8::from(*claimed)),
+        ItemState::Leased { until, .. } => unsigned(2, *until, writer),
+        ItemState::Delayed { until } => unsigned(3, *until, writer),
+        ItemState::Dead { since: 0 } => writer.u8(4),
+        ItemState::Dead { since } => unsigned(5, *since, writer),
+        ItemState::NotDue { due } => unsigned(6, *due, writer),
+    }
+    error.encode(writer);
+    match value {
+        Value::Integer(item) => signed(0, *item, writer),
+        Value::Content(content) => {
+            writer.u8(1);
+            encode_content(content, writer);
+        }
+    }
+    if let Some(details) = details {
+        let worker = details.worker.as_deref().unwrap_or_default();
+        writer.count(worker.len());
+        writer.bytes(worker.as_bytes());
+        writer.bool(details.expires.is_some());
+        writer.bool(details.has_expired);
+        writer.varint(turn);
+        details.past.iter().for_each(|past| past.encode(writer));
+    }
+}
+
+/// Reads the end of a record's part, and gives the turn of its group.
+fn decode_details(record: &mut Record, reader: &mut Reader<'_>) -> Result<u64, Malformed> {
+    if let Value::Content(content) = &record.value {
+        record.details = Details::of(content).map(|(details, _)| Box::new(details));
+    }
+    if matches!(record.state, ItemState::NotDue { .. }) && !record.has_options() {
+        return Err(Malformed("an item without options waits for its due time"));
+    }
+    if reader.is_empty() && !record.has_options() {
+        return Ok(0);
+    }
+    record.set_worker(Some(text(reader, MAX_NAME)?).filter(|name| !name.is_empty()));
+    let (expires, has_expired) = (reader.bool()?, reader.bool()?);
+    if let Some(details) = &mut record.details {
+        details.expires = details.expires.filter(|_| expires);
+        details.has_expired = has_expired;
+    }
+    let turn = counted(reader)?;
+    if !reader.is_empty() {
+        record.set_past(Past::decode(reader)?);
+    }
+    Ok(turn)
+}
+
+/// Gives the item's id, its record, and the turn of its group.
+pub(super) fn decode_record(
+    reader: &mut Reader<'_>,
+    clock: u64,
+) -> Result<(u64, Record, u64), Malformed> {
+    let (id, lease) = (reader.varint()?, reader.varint()?);
+    let (seconds, attempts) = (small(reader)?, small(reader)?);
+    let place = (reader.varint()?, reader.varint()?);
+    let state = match reader.u8()? {
+        0 => ItemState::Ready { claimed: false },
+        1 => ItemState::Ready { claimed: true },
+        2 => ItemState::Leased { until: reader.varint()?, since: short(clock) },
+        3 => ItemState::Delayed { until: reader.varint()? },
+        4 => ItemState::Dead { since: 0 },
+        5 => ItemState::Dead { since: counted(reader)? },
+        6 => ItemState::NotDue { due: reader.varint()? },
+        _ => return Err(Malformed("an item's state is unknown")),
+    };
+    let error = Error::decode(reader)?;
+    let value = match reader.u8()? {
+        0 => Value::Integer(reader.zigzag()?),
+        1 => Value::Content(content(reader)?),
+        _ => return Err(Malformed("an item's kind is unknown")),
+    };
+    let mut record = Record { value, lease, seconds, attempts, place, state, error, details: None };
+    let turn = decode_details(&mut record, reader)?;
+    Ok((id, record, turn))
+}

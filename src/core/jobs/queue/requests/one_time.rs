@@ -1,0 +1,125 @@
+//! The answers of pushes that had one-time names. Only the latest are kept, so a push whose name is unknown is executed.
+//!
+//! Nothing is kept of a push that was rejected: its retry is judged anew.
+
+use crate::core::jobs::packed::Table;
+use crate::core::jobs::queue::digest::Digest;
+use crate::model::codec::{Malformed, Reader, Writer};
+use crate::model::operation::work::{JobReply, NewIds};
+use crate::model::operation::{Executed, Reply};
+
+/// What an answer counts for, in bytes. Like the limits, this decides what is executed.
+const ANSWER_BYTES: u64 = 84;
+
+/// A hash of a name, mixed with one of its push.
+pub(in crate::core::jobs::queue) type Key = (u64, u64);
+/// A key, the first id of its push, and the bits of the skipped items.
+type Answer = (Key, u64, (u64, u64));
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct OneTime {
+    sequences: Table<Key, u64>,
+    /// By sequence, so the oldest comes first.
+    answers: Table<u64, Answer>,
+}
+
+impl OneTime {
+    pub(super) fn len(&self) -> u64 {
+        self.answers.len()
+    }
+
+    /// About how much memory it takes, in bytes.
+    pub(super) fn memory(&self) -> u64 {
+        self.len() * ANSWER_BYTES
+    }
+
+    /// The answer for a retry.
+    pub(super) fn answer(&self, key: Key) -> Option<Executed> {
+        let sequence = self.sequences.get(&key)?;
+        let (_, first, (high, low)) = self.answers.get(&sequence)?;
+        let mut ids =
+            NewIds { skipped: u128::from(high) << 64 | u128::from(low), ..NewIds::default() };
+        ids.firsts[0] = first;
+        Some(Executed {
+            sequence,
+            duplicate: true,
+            result: Ok(Reply::Job(JobReply::of_ids(ids, 1))),
+        })
+    }
+
+    pub(super) fn keep(&mut self, key: Key, executed: &Executed) {
+        let (first, skipped) = match &executed.result {
+            Ok(Reply::Job(JobReply::Pushed { first })) => (*first, 0),
+            Ok(Reply::Job(JobReply::Stored(ids))) => (ids.firsts[0], ids.skipped),
+            _ => return,
+        };
+        let half = |bits: u128| u64::try_from(bits & u128::from(u64::MAX)).unwrap_or_default();
+        self.insert(executed.sequence, &(key, first, (half(skipped >> 64), half(skipped))));
+    }
+
+    /// False if the key or the sequence was there before.
+    fn insert(&mut self, sequence: u64, answer: &Answer) -> bool {
+        self.sequences.insert(&answer.0, &sequence) && self.answers.insert(&sequence, answer)
+    }
+
+    pub(super) fn forget_oldest(&mut self) {
+        if let Some((sequence, (key, ..))) = self.answers.first() {
+            self.answers.remove(&sequence);
+            self.sequences.remove(&key);
+        }
+    }
+
+    /// The numbers of each answer, the oldest first.
+    fn numbers(&self) -> impl Iterator<Item = [u64; 6]> {
+        let all = self.answers.iter();
+        all.map(|(sequence, (key, first, skipped))| {
+            [sequence, key.0, key.1, first, skipped.0, skipped.1]
+        })
+    }
+
+    /// 0 if it is empty. It reads every answer.
+    pub(super) fn digest(&self) -> u64 {
+        let mut digest = Digest::new();
+        self.numbers().flatten().for_each(|word| digest.add(word));
+        if self.len() == 0 { 0 } else { digest.finish() }
+    }
+
+    /// Gives all answers to `each`, in parts that begin with `tag` and end once they have `full` bytes.
+    pub(in crate::core::jobs::queue) fn encode<E>(
+        &self,
+        (tag, full): (u8, usize),
+        each: &mut dyn FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut part = vec![tag];
+        for numbers in self.numbers() {
+            let mut writer = Writer::new(&mut part);
+            numbers.into_iter().for_each(|number| writer.varint(number));
+            if part.len() >= full {
+                each(&part)?;
+                part.truncate(1);
+            }
+        }
+        if part.len() > 1 { each(&part) } else { Ok(()) }
+    }
+
+    /// Reads such a part after its tag, for a state that has executed through `last_sequence`.
+    pub(in crate::core::jobs::queue) fn take_part(
+        &mut self,
+        reader: &mut Reader<'_>,
+        last_sequence: u64,
+    ) -> Result<(), Malformed> {
+        loop {
+            let (sequence, key) = (reader.varint()?, (reader.varint()?, reader.varint()?));
+            let answer = (key, reader.varint()?, (reader.varint()?, reader.varint()?));
+            let is_possible = (1..=last_sequence).contains(&sequence) && answer.1 < 1 << 62;
+            if !is_possible || !self.insert(sequence, &answer) {
+                return Err(Malformed(
+                    "the answer of a one-time name is impossible, or there twice",
+                ));
+            }
+            if reader.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+}

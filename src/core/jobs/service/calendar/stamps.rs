@@ -1,0 +1,92 @@
+//! A delay, a time to live and a new schedule count from now. The replica that is called says when that is.
+//! `max_age` counts from the time of a push or a move, so a wrong clock must not give those.
+
+use std::sync::Arc;
+
+use crate::core::jobs::cron::{NEVER, Timetable};
+use crate::core::jobs::service::{Cluster, Service};
+use crate::core::messages::event::{Refusal, Unavailable};
+use crate::model::operation::work::{Content, JobOp};
+use crate::model::operation::{Command, Operation};
+use crate::model::types::Instant;
+
+/// A push time that differs from the calendar by more is replaced, in milliseconds. Replacing each would copy every body.
+const MOST_OFF: u64 = 1_000;
+
+impl Service {
+    /// Gives an operation the times that it needs.
+    ///
+    /// # Errors
+    /// If it needs any, and the clocks do not agree.
+    pub(in crate::core::jobs::service) fn stamp(
+        &self,
+        cluster: &impl Cluster,
+        now: Instant,
+        operation: &mut Operation,
+    ) -> Result<(), Refusal> {
+        let Command::Job(work) = &mut operation.command else { return Ok(()) };
+        self.correct_push_times(cluster, now, work);
+        if matches!(**work, JobOp::Move { .. })
+            && let Some(agreed) = cluster.time_of_call(now)
+            && let JobOp::Move { time, .. } = Arc::make_mut(work)
+        {
+            *time = agreed;
+        }
+        if !matches!(**work, JobOp::SetSchedule { .. }) && !work.items().any(counts_from_push) {
+            return Ok(());
+        }
+        let time = cluster.time_of_call(now).ok_or_else(|| Refusal::Unavailable {
+            reason: Unavailable::ClocksDiffer,
+            sent: false,
+            detail: "delays, times to live and schedules need a majority of replicas whose clocks agree within 5 s: \
+                     see 'ftqueue status'"
+                .to_owned(),
+        })?;
+        let work = Arc::make_mut(work);
+        if let JobOp::SetSchedule { schedule, .. } = work {
+            // The API has checked both.
+            let table = Timetable::new(&schedule.cron, &schedule.zone);
+            schedule.next = table.map_or(NEVER, |table| table.first_after(time));
+        }
+        set_push_times(work, time, counts_from_push);
+        Ok(())
+    }
+
+    /// Gives the calendar's time to items that `max_age` can remove, if this replica's own clock is off.
+    fn correct_push_times(&self, cluster: &impl Cluster, now: Instant, work: &mut Arc<JobOp>) {
+        let queues = &self.state.queues;
+        let can_age = !work.publications().is_empty()
+            || work.batches().any(|(name, _)| queues.has_max_age(name));
+        let Some(time) = can_age.then(|| cluster.time_of_call(now)).flatten() else { return };
+        let is_off = |item: &Content| item.push_time().abs_diff(time) > MOST_OFF;
+        if work.items().any(is_off) {
+            set_push_times(Arc::make_mut(work), time, is_off);
+        }
+    }
+}
+
+fn set_push_times(work: &mut JobOp, time: u64, is_meant: impl Fn(&Content) -> bool) {
+    let set = |items: &mut [Content]| {
+        items
+            .iter_mut()
+            .filter(|item| is_meant(item))
+            .for_each(|item| *item = item.pushed_at(time));
+    };
+    match work {
+        JobOp::Push { items, .. } => set(items),
+        JobOp::Commit { pushes, .. } => pushes.iter_mut().for_each(|it| set(&mut it.items)),
+        JobOp::Publish { pushes, publications, .. } => {
+            pushes.iter_mut().for_each(|it| set(&mut it.items));
+            publications.iter_mut().for_each(|it| set(&mut it.items));
+        }
+        _ => {}
+    }
+}
+
+fn counts_from_push(item: &Content) -> bool {
+    if item.is_plain() {
+        return false;
+    }
+    let options = item.options();
+    options.due_time.is_none() && (options.delay.is_some() || options.ttl.is_some())
+}

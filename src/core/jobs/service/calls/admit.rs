@@ -1,0 +1,166 @@
+//! Which calls are refused on arrival, and what the others get before they are sent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::core::jobs::service::{Cluster, Service};
+use crate::core::messages::event::{CallId, Reason, Refusal};
+use crate::model::operation::work::{JobOp, Released, Report};
+use crate::model::operation::{Command, IntegerOp, Operation};
+use crate::model::types::Instant;
+
+/// Annotations of up to so many bytes can be set like any other setting, also while pushes are refused.
+const SHORT_TEXTS: usize = 1 << 10;
+
+/// The fields of `Event::Call`.
+pub(crate) struct Call {
+    pub(crate) id: CallId,
+    pub(crate) operation: Operation,
+    pub(crate) deadline: Instant,
+    pub(crate) wait_until: Option<Instant>,
+}
+
+impl Service {
+    /// Makes a call fit to be sent, or says why it is refused at once.
+    pub(in crate::core::jobs::service) fn admit(
+        &mut self,
+        cluster: &impl Cluster,
+        now: Instant,
+        mut call: Call,
+    ) -> Result<Call, Refusal> {
+        self.strip_unknown_extras(cluster, &mut call);
+        self.strip_unknown_defaults(cluster, &mut call.operation);
+        self.strip_unknown_snooze(cluster, &mut call.operation);
+        if let Some(refusal) = self.refusal_of(cluster, now, &call) {
+            return Err(refusal);
+        }
+        self.stamp(cluster, now, &mut call.operation)?;
+        Ok(call)
+    }
+
+    /// Until all replicas know the extras of a receive, a receive goes without them, so that workers go on during an upgrade. Its answer shows
+    /// that the acks are still to do, and comes at once: their leases run meanwhile.
+    pub(in crate::core::jobs::service) fn strip_unknown_extras(
+        &self,
+        cluster: &impl Cluster,
+        call: &mut Call,
+    ) {
+        if self.awaits_upgrade(cluster, &call.operation).is_some()
+            && let Command::Job(work) = &mut call.operation.command
+            && let JobOp::Receive { extras, .. } = Arc::make_mut(work)
+            && !std::mem::take(extras).acks.is_empty()
+        {
+            call.wait_until = None;
+        }
+    }
+
+    /// A policy that was read can be sent back during an upgrade. No queue has the new settings yet, so turning them off is needless.
+    fn strip_unknown_defaults(&self, cluster: &impl Cluster, operation: &mut Operation) {
+        if self.awaits_upgrade(cluster, operation).is_some()
+            && let Command::Job(work) = &mut operation.command
+            && let JobOp::Set { changes, texts, .. } = Arc::make_mut(work)
+        {
+            changes.max_age.take_if(|seconds| *seconds == 0);
+            changes.max_idle.take_if(|seconds| *seconds == 0);
+            changes.key_window.take_if(|seconds| *seconds == 0);
+            texts.dead_queue.take_if(|name| name.is_empty());
+        }
+    }
+
+    /// Until all replicas know a snooze, its items go back as untried. A refusal would cost them an attempt.
+    fn strip_unknown_snooze(&self, cluster: &impl Cluster, operation: &mut Operation) {
+        if self.awaits_upgrade(cluster, operation).is_some()
+            && let Command::Job(work) = &mut operation.command
+            && let JobOp::Release { as_what, .. }
+            | JobOp::ById { report: Report::Release(as_what, _), .. } = Arc::make_mut(work)
+            && let Released::Snoozed(delay) = *as_what
+        {
+            *as_what = Released::Untried(delay);
+        }
+    }
+
+    fn refusal_of(&mut self, cluster: &impl Cluster, now: Instant, call: &Call) -> Option<Refusal> {
+        let operation = &call.operation;
+        let adds_items = may_be_long(operation)
+            || matches!(operation.command, Command::Integer(IntegerOp::Push { .. }));
+        Some(if cluster.disk_is_full() || self.headroom().lack == Some(Reason::StorageFull) {
+            Refusal::StorageFull
+        } else if let Some((reason, detail)) = cluster.cannot_answer(now) {
+            Refusal::Unavailable { reason, sent: false, detail }
+        } else if let Some((reason, detail)) = self.awaits_upgrade(cluster, operation) {
+            Refusal::Unavailable { reason, sent: false, detail }
+        } else if adds_items && let Some(refusal) = self.refusal_of_push(cluster, now, operation) {
+            refusal
+        } else if call.deadline <= now {
+            let waiting_for = "nothing: the deadline had passed when the call arrived".to_owned();
+            Refusal::DeadlineExceeded { sent: false, waited: Duration::ZERO, waiting_for }
+        } else if may_be_long(operation) && self.calls.unsent.bytes() >= self.config.unsent_bytes {
+            self.refused.overloaded += 1;
+            Refusal::Backlogged { limit: self.config.unsent_bytes }
+        } else if let Some(limit) = self.exceeded_space(cluster, operation) {
+            self.refused.overloaded += 1;
+            Refusal::Backlogged { limit }
+        } else if self.calls.waiting() + self.calls.unsent.uploads() >= self.config.max_waiting {
+            self.refused.overloaded += 1;
+            Refusal::Overloaded { limit: self.config.max_waiting }
+        } else {
+            return None;
+        })
+    }
+
+    /// The refusal of an operation that adds items, if the disks are too full for it.
+    fn refusal_of_push(
+        &self,
+        cluster: &impl Cluster,
+        now: Instant,
+        operation: &Operation,
+    ) -> Option<Refusal> {
+        let refusal = self.refusal_for_disks(cluster, now, false)?;
+        match self.can_use_reserve(operation) {
+            true => self.refusal_for_disks(cluster, now, true),
+            false => Some(refusal),
+        }
+    }
+
+    /// A push that also acks can use some of the reserve: otherwise, the first stage of a pipeline could never drain its
+    /// backlog. So can a push that goes only to small queues: otherwise, one queue's backlog would stop all others.
+    fn can_use_reserve(&self, operation: &Operation) -> bool {
+        match &operation.command {
+            Command::Integer(IntegerOp::Push { queue, item }) => {
+                self.is_small_on_disk(Some(*queue), size_of_val(item) as u64)
+            }
+            Command::Job(work) if !work.leases().is_empty() => true,
+            Command::Job(work) if work.items().next().is_some() => {
+                let more = work.items().map(|item| item.payload_len() as u64).sum();
+                let queues = &self.state.queues;
+                let subscribers =
+                    work.publications().iter().flat_map(|it| queues.subscribers(&it.topic));
+                let mut all =
+                    work.batches().map(|(name, _)| queues.find(name)).chain(subscribers.map(Some));
+                all.all(|queue| self.is_small_on_disk(queue, more))
+            }
+            _ => false,
+        }
+    }
+
+    /// The disk's space for pushes in progress, if this one would exceed it. One push alone always fits.
+    fn exceeded_space(&self, cluster: &impl Cluster, operation: &Operation) -> Option<usize> {
+        let (more, open) = (push_bytes(operation)?, self.calls.push_bytes());
+        Some(self.space_for_pushes(cluster)).filter(|space| open > 0 && open + more > *space)
+    }
+}
+
+/// Whether an operation may take more than a message and much memory: others are not refused because of those that do.
+fn may_be_long(operation: &Operation) -> bool {
+    let Command::Job(work) = &operation.command else { return false };
+    match &**work {
+        JobOp::SetSchedule { .. } => true,
+        JobOp::Set { texts, .. } => texts.bytes() > SHORT_TEXTS,
+        _ => work.items().next().is_some(),
+    }
+}
+
+/// The length of a push. None for other operations.
+pub(super) fn push_bytes(operation: &Operation) -> Option<usize> {
+    may_be_long(operation).then(|| operation.known_len().unwrap_or(0))
+}

@@ -1,0 +1,213 @@
+//! What the service does for workers, each rule by itself.
+
+use std::time::Duration;
+
+use super::admit::Call;
+use crate::core::config::{Config, UNSENT_BYTES};
+use crate::core::jobs::service::{Cluster, Service};
+use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
+use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS};
+use crate::model::operation::work::{Content, JobOp, ReceiveExtras, Released, Report};
+use crate::model::operation::{Command, IntegerOp, InternalOp, Operation, decode_operations};
+use crate::model::types::{
+    Incarnation, Instant, Level, LocalSeq, Member, Quorum, ReplicaId, ReplicaSet,
+};
+
+const START: Instant = Instant(1);
+const ME: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
+
+/// One member that knows this level, in a view that works.
+struct Alone(Level);
+
+const ALONE: &Alone = &Alone(Level::HIGHEST);
+
+impl Cluster for Alone {
+    fn rank(&self) -> Option<usize> {
+        Some(0)
+    }
+    fn is_leaving(&self) -> bool {
+        false
+    }
+    fn quorum(&self) -> Quorum {
+        Quorum::of(ReplicaSet::of(ME.id))
+    }
+    fn connected(&self, _: Instant) -> ReplicaSet {
+        ReplicaSet::of(ME.id)
+    }
+    fn able(&self, _: Instant) -> ReplicaSet {
+        ReplicaSet::of(ME.id)
+    }
+    fn sources(&self, _: Instant) -> ReplicaSet {
+        ReplicaSet::EMPTY
+    }
+    fn all_take_part(&self) -> bool {
+        true
+    }
+    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
+        [(ME.id, self.0)].into_iter()
+    }
+    fn cannot_answer(&self, _: Instant) -> Option<(Unavailable, String)> {
+        None
+    }
+    fn lacks_majority(&self, _: Instant) -> Option<(Unavailable, String)> {
+        None
+    }
+    fn removed_for_good(&self, _: Instant) -> Option<String> {
+        None
+    }
+    fn describe_unsent(&self, _: Instant) -> String {
+        "its turn".to_owned()
+    }
+    fn describe_undelivered(&self, _: Instant) -> String {
+        "acks".to_owned()
+    }
+    fn next_message(&self) -> LocalSeq {
+        LocalSeq(1)
+    }
+    fn message_limit(&self, _: Level) -> usize {
+        1_000
+    }
+    fn waits_for_slice(&self, _: LocalSeq) -> bool {
+        false
+    }
+    fn calendar(&self, _: Instant) -> Option<u64> {
+        None
+    }
+    fn time_of_call(&self, _: Instant) -> Option<u64> {
+        None
+    }
+    fn disk_is_full(&self) -> bool {
+        false
+    }
+    fn cannot_spill(&self) -> bool {
+        false
+    }
+}
+
+fn service() -> Service {
+    Service::new(&Config::new(ME.id, 1).unwrap(), ME)
+}
+
+fn push() -> Operation {
+    let items = vec![Content::new(1, Vec::new(), b"a")];
+    Operation::new(JobOp::Push { queue: "mail".into(), items }, None)
+}
+
+/// The internal operations that wait to be multicast, as the others will read them.
+fn internal(service: &mut Service) -> Vec<InternalOp> {
+    let mut payload = Vec::new();
+    if service.calls.unsent.has_internal() {
+        payload = service.calls.pack(START, LocalSeq(1), usize::MAX, Level::WIDE, false);
+    }
+    let operations = decode_operations(&payload).expect("replicas read what replicas write");
+    let internal = |operation: Operation| match operation.command {
+        Command::Internal(internal) => InternalOp::clone(&internal),
+        other => panic!("{other:?}"),
+    };
+    operations.into_iter().map(internal).collect()
+}
+
+/// An operation with more leases would be unreadable.
+#[test]
+fn however_much_was_handed_to_one_that_is_gone_is_given_back() {
+    let mut service = service();
+    let handed: Vec<u64> = (1..=2 * MAX_IDS as u64 + 5).collect();
+    service.give_back(handed.clone());
+    let given_back = internal(&mut service).into_iter().flat_map(|internal| match internal {
+        InternalOp::GiveBack { leases } => leases,
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(given_back.collect::<Vec<_>>(), handed);
+}
+
+/// Without a majority nothing can be multicast, perhaps for days.
+#[test]
+fn ticks_that_cannot_leave_do_not_pile_up() {
+    let mut service = service();
+    let receive = JobOp::Receive {
+        queues: vec!["mail".into()],
+        most: 1,
+        lease: None,
+        extras: Default::default(),
+    };
+    for operation in [push(), Operation::new(receive, None)] {
+        service.state.replay(ME, &operation);
+    }
+    for second in 1..=100 {
+        service.tick(ALONE, START + Duration::from_secs(second));
+    }
+    assert_eq!(internal(&mut service), [InternalOp::Tick { from: 0 }]);
+}
+
+/// Otherwise, a producer that uploads much would keep workers from acking.
+#[test]
+fn long_pushes_that_wait_refuse_only_pushes() {
+    let mut service = service();
+    let mut is_refused = |id, operation| {
+        let mut effects = Vec::new();
+        let deadline = START + Duration::from_secs(9);
+        let call = Call { id: CallId(id), operation, deadline, wait_until: None };
+        service.call(ALONE, START, call, &mut effects);
+        if id == 1 {
+            let bytes = vec![0; UNSENT_BYTES].into();
+            service.calls.unsent.add_internal(InternalOp::Piece { upload: 1, bytes });
+        }
+        match effects.as_slice() {
+            [] => false,
+            [Effect::Answer { result: Err(Refusal::Backlogged { .. }), .. }] => true,
+            other => panic!("{other:?}"),
+        }
+    };
+    assert!(!is_refused(1, push()));
+    assert!(is_refused(2, push()));
+    assert!(!is_refused(3, Operation::new(JobOp::Ack { leases: vec![1] }, None)));
+    assert!(!is_refused(4, Operation::new(IntegerOp::Create { label: 7 }, None)));
+}
+
+#[test]
+fn during_an_upgrade_a_receive_goes_without_extras() {
+    for (acks, waits) in [(&[][..], true), (&[1], false)] {
+        let extras =
+            ReceiveExtras { acks: acks.to_vec(), worker: Some("w".into()), ..Default::default() };
+        let receive = JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras };
+        let (id, operation) = (CallId(1), Operation::new(receive, None));
+        let mut call = Call { id, operation, deadline: Instant(9), wait_until: Some(Instant(8)) };
+        service().strip_unknown_extras(&Alone(Level::WORK), &mut call);
+        assert_eq!(call.operation.level(), Level::WORK);
+        assert_eq!(call.wait_until.is_some(), waits);
+    }
+}
+
+#[test]
+fn during_an_upgrade_a_snooze_goes_as_untried_and_a_long_delay_is_refused() {
+    use Released::{Failed, Snoozed, Untried};
+    let forms: [fn(Released) -> JobOp; 2] = [
+        |as_what| JobOp::Release { leases: vec![1], as_what, error: "".into() },
+        |as_what| JobOp::ById {
+            queue: "mail".into(),
+            ids: vec![1],
+            report: Report::Release(as_what, "".into()),
+        },
+    ];
+    let admitted = |level, operation| {
+        let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
+        match service().admit(&Alone(level), START, call) {
+            Ok(call) => Some(call.operation),
+            Err(Refusal::Unavailable { reason: Unavailable::UpgradeUnderWay { .. }, .. }) => None,
+            Err(other) => panic!("{other:?}"),
+        }
+    };
+    for form in forms {
+        let operation = |as_what| Operation::new(form(as_what), None);
+        for (asked, meanwhile) in [
+            (Snoozed(MAX_DELAY), Some(Untried(MAX_DELAY))),
+            (Failed(Some(MAX_DELAY)), Some(Failed(Some(MAX_DELAY)))),
+            (Snoozed(MAX_DELAY + 1), None),
+            (Untried(MAX_DELAY + 1), None),
+            (Failed(Some(MAX_DELAY + 1)), None),
+        ] {
+            assert_eq!(admitted(Level::RATES, operation(asked)), meanwhile.map(operation));
+            assert_eq!(admitted(Level::SNOOZE, operation(asked)), Some(operation(asked)));
+        }
+    }
+}

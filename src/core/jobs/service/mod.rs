@@ -1,0 +1,113 @@
+//! The service: all code that knows about jobs. It turns calls into messages, and delivered messages into answers. The
+//! protocol in `replica` orders those messages. Of their operations, it executes only those that change the list of replicas.
+//!
+//! It is as pure as the protocol: no I/O, clock or randomness. Three short files say how the two meet:
+//!
+//! ```text
+//! interface  what the protocol asks of the service
+//! state      what it can do with a replicated state, in a running replica or in a snapshot
+//! cluster    what the service can read of the protocol
+//! ```
+//!
+//! The rest is private to the service:
+//!
+//! ```text
+//! calls     calls, from their arrival to their answer
+//! execute   a delivered message, while it is executed
+//! calendar  due times, expiries and schedules
+//! space     memory and disk, before they run out
+//! upgrade   the level of the state
+//! freeing   the memory of deleted queues
+//! report    what the runtime and people can ask
+//! bugs      planted bugs, for tests
+//! ```
+
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+mod cluster;
+mod interface;
+mod state;
+
+mod bugs;
+mod calendar;
+mod calls;
+mod execute;
+mod freeing;
+mod report;
+mod space;
+mod upgrade;
+
+pub(crate) use self::calls::admit::Call;
+pub(crate) use self::cluster::Cluster;
+pub(crate) use self::execute::Message;
+pub use self::report::ServiceReport;
+pub use self::space::usage::Usage;
+pub use self::state::ServiceState;
+pub(crate) use crate::core::jobs::queue::{Limits, MAX_STATE_PART, Stored};
+pub(crate) use crate::model::operation::work::limits::LATEST;
+
+use self::calendar::Calendar;
+use self::calls::open::Calls;
+use self::calls::parked::Parked;
+use self::calls::refills::Refills;
+use self::calls::ticks::Ticks;
+use self::freeing::Freeing;
+use self::space::SpaceUsage;
+use crate::core::config::Config;
+use crate::core::jobs::queue::ItemEvents;
+use crate::model::types::{Level, Member};
+
+/// The queues of one replica, and the calls that wait there.
+pub struct Service {
+    config: Config,
+    me: Member,
+    state: ServiceState,
+
+    calls: Calls,
+    parked: Parked,
+    /// Whether answers leave with stubs only.
+    answers_wait: bool,
+
+    ticks: Ticks,
+    refills: Refills,
+    calendar: Calendar,
+    space_usage: SpaceUsage,
+    freeing: Freeing,
+    /// The level to which this replica has asked to raise the state.
+    asked_level: Option<Level>,
+
+    refused: Refused,
+    /// What this replica's messages did to items.
+    item_events: ItemEvents,
+}
+
+/// How many calls were refused since the start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Refused {
+    /// Because too many wait.
+    pub(crate) overloaded: u64,
+    /// Because their deadline came.
+    pub(crate) overdue: u64,
+}
+
+impl Service {
+    /// A service without queues or calls.
+    pub(crate) fn new(config: &Config, me: Member) -> Self {
+        Self {
+            config: config.clone(),
+            me,
+            state: ServiceState::new(config.limits, config.planted),
+            calls: Calls::default(),
+            parked: Parked::default(),
+            answers_wait: false,
+            ticks: Ticks::default(),
+            refills: Refills::default(),
+            calendar: Calendar::default(),
+            space_usage: SpaceUsage::default(),
+            freeing: Freeing::default(),
+            asked_level: None,
+            refused: Refused::default(),
+            item_events: ItemEvents::default(),
+        }
+    }
+}

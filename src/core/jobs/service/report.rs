@@ -1,0 +1,86 @@
+//! What the runtime asks of the service directly, bypassing the protocol.
+
+use std::ops::Range;
+
+use super::Service;
+use super::cluster::Cluster;
+use super::space::usage::Usage;
+use crate::core::jobs::queue::{Activity, Holder, ItemEvents, Queues, Recording};
+use crate::model::operation::work::job_event::Position;
+use crate::model::types::{Instant, Seq};
+
+/// What the service says of itself.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ServiceReport {
+    /// The sequence of the last executed operation; 0 before the first.
+    pub sequence: u64,
+    /// How many calls are not answered yet.
+    pub open_calls: usize,
+    /// How full the replica is.
+    pub usage: Usage,
+    /// Whether pushes to large queues are refused because no majority has enough disk space.
+    pub disks_refuse_pushes: bool,
+    /// The queue that takes the most memory.
+    pub memory_holder: Option<Holder>,
+    /// The queue with the most payload.
+    pub disk_holder: Option<Holder>,
+    /// The length of all bodies and headers, in bytes.
+    pub payload_bytes: u64,
+    /// Whether small queues take pushes, even if the memory is full for large ones.
+    pub small_queues_fit_memory: bool,
+    /// The same for the disks.
+    pub small_queues_fit_disks: bool,
+    /// What this replica's calls and ticks did to items since the start.
+    pub item_events: ItemEvents,
+}
+
+impl ServiceReport {
+    pub(crate) fn of(service: &Service, cluster: &impl Cluster, now: Instant) -> Self {
+        let queues = service.queues();
+        Self {
+            sequence: service.state.sequence(),
+            open_calls: service.calls.open(),
+            usage: service.usage(cluster),
+            disks_refuse_pushes: service.refusal_for_disks(cluster, now, false).is_some(),
+            memory_holder: queues.holder_of_memory(),
+            disk_holder: queues.holder_of_disk(),
+            payload_bytes: queues.payloads(None).1,
+            small_queues_fit_memory: queues.small_queues_fit_memory(),
+            small_queues_fit_disks: service.small_queues_fit_disks(cluster, now),
+            item_events: service.item_events,
+        }
+    }
+}
+
+impl Service {
+    /// The queues as of the last executed operation.
+    pub fn queues(&self) -> &Queues {
+        &self.state.queues
+    }
+
+    /// What happened in the queues since this was asked last.
+    pub(crate) fn take_activity(&mut self) -> Activity {
+        self.state.queues.take_activity()
+    }
+
+    /// See [`Queues::drain_events`].
+    pub(crate) fn drain_events(
+        &mut self,
+        recording: Recording,
+        delivered_through: Seq,
+        take: impl FnOnce(Range<Position>, &[u8]),
+    ) {
+        self.state.queues.drain_events(recording, delivered_through.0, take);
+    }
+
+    /// How much of the disk must stay free, in bytes.
+    pub(crate) fn disk_reserve(&self) -> u64 {
+        self.reserve()
+    }
+
+    /// Sets whether earlier answers still wait for their callers. Further answers then carry only stubs, since no bound
+    /// would count their bodies.
+    pub fn set_answers_wait(&mut self, answers_wait: bool) {
+        self.answers_wait = answers_wait;
+    }
+}

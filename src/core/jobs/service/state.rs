@@ -1,0 +1,131 @@
+//! The replicated state, as the protocol sees it: something that executes operations, has long bodies, and is written and read
+//! in parts.
+
+use super::space::judge::slack;
+use crate::core::jobs::queue::{Bodies, Limits, Queues, Stored};
+use crate::core::planted::PlantedBug;
+use crate::model::codec::{Malformed, Reader};
+use crate::model::operation::Operation;
+use crate::model::types::{Level, Member, ViewNumber};
+
+/// The result of the delivered entries, in a running replica or in a snapshot.
+#[derive(Debug)]
+pub struct ServiceState {
+    pub(super) queues: Queues,
+}
+
+impl From<Queues> for ServiceState {
+    fn from(queues: Queues) -> Self {
+        Self { queues }
+    }
+}
+
+impl ServiceState {
+    /// The state before the first entry. `planted` takes effect if it is a bug of the state machine.
+    pub(crate) fn new(limits: Limits, planted: Option<PlantedBug>) -> Self {
+        let mut queues = Queues::new(limits);
+        queues.plant(planted);
+        Self { queues }
+    }
+
+    /// The queues. The protocol never asks for them.
+    pub fn queues(&self) -> &Queues {
+        &self.queues
+    }
+
+    /// The highest level that was executed.
+    pub(crate) fn level(&self) -> Level {
+        self.queues.level()
+    }
+
+    /// The sequence of the last executed call; 0 before the first.
+    pub(crate) fn sequence(&self) -> u64 {
+        self.queues.sequence()
+    }
+
+    /// The first entry of a view is delivered.
+    pub(crate) fn begin_view(&mut self, view: ViewNumber, members: &[Member]) {
+        self.queues.begin_view(view, members);
+    }
+
+    /// Executes an operation for which nobody waits.
+    pub(crate) fn replay(&mut self, origin: Member, operation: &Operation) {
+        self.queues.deliver(origin, operation);
+    }
+
+    /// Why an operation that came in pieces cannot be read, if there was one.
+    pub(crate) fn unreadable(&self) -> Option<Malformed> {
+        self.queues.unreadable()
+    }
+
+    /// Frees at once what a running replica frees in slices.
+    pub(crate) fn free_garbage(&mut self) {
+        self.queues.free_deleted(u64::MAX);
+    }
+
+    /// About how much memory it takes, in bytes. Long bodies are no part of it.
+    pub(crate) fn memory(&self) -> u64 {
+        self.queues.state_memory()
+    }
+
+    /// A second state that goes on from here, and shares most of its memory with this one.
+    pub(crate) fn fork(&self) -> Self {
+        self.queues.fork().into()
+    }
+
+    /// The largest state that a replica with this memory can hold, in bytes.
+    pub(crate) fn largest_in(memory: u64) -> u64 {
+        Queues::largest_state(memory) + slack(memory)
+    }
+
+    /// What is known about the long bodies.
+    pub(crate) fn bodies(&self) -> &Bodies {
+        self.queues.bodies()
+    }
+
+    /// The same, to say where they are. That never decides what an operation does.
+    pub(crate) fn bodies_mut(&mut self) -> &mut Bodies {
+        self.queues.bodies_mut()
+    }
+
+    /// Notes which bodies are neither in memory nor in a file. It reads the whole state.
+    pub(crate) fn find_missing(&mut self, stored: &Stored) {
+        self.queues.find_missing(stored);
+    }
+
+    /// Gives the state to `each` in parts, without long bodies.
+    ///
+    /// # Errors
+    /// Those of `each`.
+    pub(crate) fn encode<E>(&self, each: &mut dyn FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
+        self.queues.encode(each)
+    }
+
+    /// The same for the bodies that are in memory.
+    ///
+    /// # Errors
+    /// Those of `each`.
+    pub(crate) fn encode_loose<E>(
+        &self,
+        each: &mut dyn FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.queues.encode_loose(each)
+    }
+
+    /// Reads the next part.
+    ///
+    /// # Errors
+    /// If it is no part, or does not follow the one before.
+    pub(crate) fn read_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        self.queues.take_part(reader)
+    }
+
+    /// All parts were read, and the last entry that they stand for is of this view.
+    ///
+    /// # Errors
+    /// If some are missing.
+    pub(crate) fn parts_end(&mut self, view: ViewNumber) -> Result<(), Malformed> {
+        self.queues.go_on_in(view);
+        self.queues.parts_end()
+    }
+}

@@ -1,0 +1,43 @@
+//! The source of a copy: it reads what is asked for, and remembers nothing.
+
+use super::copying::PIECES;
+use crate::core::messages::event::Effect;
+use crate::core::messages::event::ReadRequest;
+use crate::core::messages::wire::{Chunk, CopyPosition, max_payload};
+use crate::core::replica::Replica;
+use crate::model::types::{Instant, Level, ReplicaId};
+
+impl Replica {
+    /// Another replica copies this one's storage. Any replica answers, since an entry that was delivered anywhere is
+    /// committed. One piece tells the other replica the file's length, and it asks for the rest in fragments.
+    pub(in crate::core::replica) fn on_copy_request(
+        &mut self,
+        to: ReplicaId,
+        at: CopyPosition,
+        effects: &mut Vec<Effect>,
+    ) {
+        if !self.shrink_for_copy(to, effects) {
+            return;
+        }
+        let count = if self.transfers_with(to) { 1 } else { PIECES };
+        let length = max_payload(self.config.max_datagram);
+        effects.push(Effect::ServeCopy { to, request: ReadRequest::Pieces { at, count, length } });
+    }
+
+    /// Whether both replicas know fragments. With the previous release, a whole copy travels in pieces.
+    pub(super) fn transfers_with(&self, other: ReplicaId) -> bool {
+        self.level_of(other).min(self.config.level) >= Level::WIDE
+    }
+
+    /// Sends what storage has read.
+    pub(in crate::core::replica) fn on_copy_read(
+        &mut self,
+        now: Instant,
+        to: ReplicaId,
+        pieces: Vec<Chunk>,
+    ) {
+        self.note_served(now);
+        self.counters.copy_pieces_sent += pieces.len() as u64;
+        self.outbox.bulk_for_one(to, pieces.into_iter());
+    }
+}

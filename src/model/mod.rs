@@ -1,0 +1,6 @@
+//! The vocabulary of all layers: operations, identifiers, and their bytes.
+
+pub(crate) mod codec;
+pub(crate) mod operation;
+pub(crate) mod text;
+pub(crate) mod types;

@@ -1,0 +1,77 @@
+//! What a call of `Queues` can require besides its own work. Each term is a tag of its own, before the operation's.
+
+use super::work::JobOp;
+use crate::model::codec::{Malformed, Reader, Writer};
+
+const EXISTS: u8 = 72;
+const IS_NEW: u8 = 73;
+const ONE_TIME_NAME: u8 = 74;
+
+/// The terms of a call. The default has none, and takes no bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Terms {
+    /// What must hold of each queue in [`JobOp::queues`]. Otherwise the call is rejected.
+    pub condition: Option<Condition>,
+    /// The hash of a one-time name. Only a push without a request name can have one.
+    pub one_time_name: Option<[u64; 2]>,
+}
+
+/// What a call requires of a queue.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Condition {
+    /// There is one with its name.
+    Exists,
+    /// There is none.
+    IsNew,
+}
+
+impl Terms {
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether this call can have them, with a request name or without.
+    pub(super) fn suit(&self, work: &JobOp, is_named: bool) -> bool {
+        let suits_condition = match self.condition {
+            None => true,
+            Some(Condition::Exists) => work.queues().next().is_some(),
+            Some(Condition::IsNew) => matches!(work, JobOp::Set { .. }),
+        };
+        suits_condition
+            && (self.one_time_name.is_none() || matches!(work, JobOp::Push { .. }) && !is_named)
+    }
+
+    /// How many bytes [`Self::encode`] appends.
+    pub(super) fn encoded_len(&self) -> usize {
+        usize::from(self.condition.is_some())
+            + self.one_time_name.map_or(0, |it| 1 + size_of_val(&it))
+    }
+
+    pub(super) fn encode(&self, writer: &mut Writer<'_>) {
+        match self.condition {
+            Some(Condition::Exists) => writer.u8(EXISTS),
+            Some(Condition::IsNew) => writer.u8(IS_NEW),
+            None => {}
+        }
+        if let Some(words) = self.one_time_name {
+            writer.u8(ONE_TIME_NAME);
+            words.into_iter().for_each(|word| writer.u64(word));
+        }
+    }
+
+    /// Reads the terms, and the tag of the operation that follows them.
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<(Self, u8), Malformed> {
+        let (mut terms, mut tag) = (Self::default(), reader.u8()?);
+        if let EXISTS | IS_NEW = tag {
+            terms.condition =
+                Some(if tag == EXISTS { Condition::Exists } else { Condition::IsNew });
+            tag = reader.u8()?;
+        }
+        if tag == ONE_TIME_NAME {
+            terms.one_time_name = Some([reader.u64()?, reader.u64()?]);
+            tag = reader.u8()?;
+        }
+        Ok((terms, tag))
+    }
+}

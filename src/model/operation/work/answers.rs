@@ -1,0 +1,167 @@
+//! The replies to the calls of `Queues`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::limits::MAX_NAMES;
+use super::{Content, Copies, Past, Schedule, Settings, State, Subscription, Texts};
+use crate::model::operation::{Name, QueueId};
+
+/// The reply to a call of `Queues` that succeeded.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum JobReply {
+    /// Push, or commit of at most one batch: the id of the first item; each of the others has the next one.
+    Pushed {
+        /// From 1; 0 if there are no items.
+        first: u64,
+    },
+    /// The same if an item was skipped, or there are several batches.
+    Stored(Box<NewIds>),
+    /// Receive: what was handed out.
+    Received(Vec<Item>),
+    /// Receive with acks: which of them were lost, as in [`Self::Lost`], and what was handed out.
+    Exchanged(u128, Vec<Item>),
+    /// Ack, renew, release: one bit for each lease or id that no longer counts. The lowest bit is the first one's.
+    Lost(u128),
+    /// Set, and get queue.
+    Settings(Box<QueueSummary>),
+    /// Delete, of a queue or a schedule.
+    Deleted,
+    /// List queues: a page, and whether more may follow its last one.
+    Queues(Vec<QueueSummary>, Option<Name>),
+    /// List items: a page, and after which id the next one begins, if more may follow. Get item: that item.
+    Items(Vec<Item>, Option<u64>),
+    /// Remove, retry, change, move, free keys and unsubscribe: how many. Subscribe: 1 if it is new.
+    Changed(u32),
+    /// Get key.
+    Key(KeyStatus),
+    /// List schedules: a page, and whether more follow. Set schedule: that schedule.
+    Schedules(Vec<Schedule>, bool),
+    /// List subscriptions: a page, and whether more follow.
+    Subscriptions(Vec<Subscription>, bool),
+}
+
+/// Why a key is taken. It is free if both are none.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct KeyStatus {
+    /// The id of the item that holds it.
+    pub holder: Option<u64>,
+    /// For how much longer it is kept, at least.
+    pub kept_for: Option<Duration>,
+}
+
+/// The ids that the items of a push or a commit got.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct NewIds {
+    /// For each batch, the id of its first item that was stored; 0 if there is none. The others have the next ids.
+    /// After them, for each publication, its [`Copies::packed`].
+    pub firsts: [u64; MAX_NAMES],
+    /// One bit for each item that was skipped because of its key, across all batches. The lowest bit is the first item's.
+    pub skipped: u128,
+}
+
+impl JobReply {
+    /// The shortest reply with the ids of so many batches and publications.
+    pub fn of_ids(ids: NewIds, batches: usize) -> Self {
+        let [first, ..] = ids.firsts;
+        let is_simple = batches <= 1 && ids.skipped == 0;
+        if is_simple { Self::Pushed { first } } else { Self::Stored(Box::new(ids)) }
+    }
+
+    /// What became of the items that a call with so many batches for queues has published.
+    pub fn copies(&self, batches: usize) -> Copies {
+        let firsts = match self {
+            Self::Pushed { first } => std::slice::from_ref(first),
+            Self::Stored(ids) => &ids.firsts,
+            _ => &[],
+        };
+        Copies::of_packed(firsts.iter().copied().skip(batches))
+    }
+
+    /// The ids that it gives to batches of these lengths, 0 for a skipped item. None unless it answers a push or a commit.
+    pub fn ids(&self, lengths: &[usize]) -> Option<Vec<u64>> {
+        let NewIds { firsts, mut skipped } = match self {
+            Self::Pushed { first } => NewIds { firsts: [*first; MAX_NAMES], skipped: 0 },
+            Self::Stored(ids) => **ids,
+            _ => return None,
+        };
+        let mut ids = Vec::with_capacity(lengths.iter().sum());
+        for (mut next, length) in firsts.into_iter().zip(lengths) {
+            for _ in 0..*length {
+                let is_stored = skipped & 1 == 0;
+                ids.push(if is_stored { next } else { 0 });
+                (next, skipped) = (next + u64::from(is_stored), skipped >> 1);
+            }
+        }
+        Some(ids)
+    }
+
+    /// The items that it hands out.
+    pub fn handed_out(&self) -> &[Item] {
+        match self {
+            Self::Received(items) | Self::Exchanged(_, items) => items,
+            _ => &[],
+        }
+    }
+}
+
+/// An item as callers see it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Item {
+    /// Its queue.
+    pub queue: Name,
+    /// Its id: unique in its queue, and higher than those of all items before it.
+    pub id: u64,
+    /// The number of its last hand-out, among those of all queues; 0 if it was never handed out.
+    pub lease: u64,
+    /// What was pushed.
+    pub content: Content,
+    /// How many hand-outs count.
+    pub attempts: u32,
+    /// Why the last attempt failed, if one did.
+    pub last_error: Option<Arc<str>>,
+    /// Whether its last two attempts both ended with their leases.
+    pub suspect: bool,
+    /// Its queue's limit on attempts, or 0 for none. Only a receive tells it.
+    pub max_attempts: Option<u32>,
+    /// Its state.
+    pub state: State,
+    /// How long its lease or the delay of its retry lasts at least.
+    pub time_left: Duration,
+    /// When it expires, in milliseconds since 1970.
+    pub expires: Option<u64>,
+    /// The name of the worker that got it last.
+    pub worker: Option<Arc<str>>,
+    /// What it remembers, if anything.
+    pub past: Option<Box<Past>>,
+}
+
+/// A queue as callers see it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct QueueSummary {
+    /// Its name.
+    pub name: Name,
+    /// Its id.
+    pub id: QueueId,
+    /// Its settings.
+    pub settings: Settings,
+    /// Those that are texts, if it has any.
+    pub texts: Option<Arc<Texts>>,
+    /// How many items are ready, leased, delayed and dead.
+    pub counts: [u64; 4],
+    /// The bytes of their bodies and headers.
+    pub bytes: u64,
+}
+
+impl QueueSummary {
+    /// How many items are in this state.
+    pub fn count(&self, state: State) -> u64 {
+        let [ready, leased, delayed, dead] = self.counts;
+        match state {
+            State::Ready => ready,
+            State::Leased => leased,
+            State::Delayed => delayed,
+            State::Dead => dead,
+        }
+    }
+}

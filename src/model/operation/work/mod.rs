@@ -1,0 +1,468 @@
+//! The operations and replies of the calls of `Queues`: queues by name, items with bodies, leases. Leases and retry delays
+//! are seconds of the replicated clock. Due times are milliseconds of the calendar.
+
+mod answers;
+mod content;
+mod encoding;
+pub(crate) mod filter;
+pub(crate) mod job_event;
+pub mod limits;
+mod past;
+mod schedule;
+mod state;
+mod tables;
+mod texts;
+mod topics;
+mod untagged;
+
+use std::sync::Arc;
+
+pub use self::answers::{Item, JobReply, KeyStatus, NewIds, QueueSummary};
+pub use self::content::Content;
+pub(crate) use self::content::MAX_CONTENT;
+pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
+pub use self::past::{Past, Source};
+pub(super) use self::schedule::time;
+pub use self::schedule::{Occurrence, Schedule, Skips};
+pub use self::state::{State, StateSet};
+pub use self::tables::{ItemOptions, SettingChanges, Settings};
+pub use self::texts::{TextChanges, Texts};
+pub(crate) use self::topics::is_topic;
+pub use self::topics::{Copies, Publication, Subscription, TopicPattern};
+use super::QueueId;
+use super::options::Options as _;
+use crate::model::types::Level;
+
+/// One of the calls of `Queues`.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum JobOp {
+    /// Append items to the queue, all or none. Creates the queue if needed.
+    Push {
+        /// The queue's name.
+        queue: Box<str>,
+        /// 1 to [`limits::MAX_ITEMS`].
+        items: Vec<Content>,
+    },
+    /// Ack, then push, all or nothing. Creates the queues if needed. It has at least one lease or item.
+    Commit {
+        /// At most [`limits::MAX_IDS`].
+        acks: Vec<u64>,
+        /// At most [`limits::MAX_NAMES`], with at most [`limits::MAX_ITEMS`] items in all.
+        pushes: Vec<Batch>,
+    },
+    /// A commit that also publishes. The limits of a commit hold for its pushes and publications together.
+    Publish {
+        /// At most [`limits::MAX_IDS`].
+        acks: Vec<u64>,
+        /// They are stored first.
+        pushes: Vec<Batch>,
+        /// At least one.
+        publications: Vec<Publication>,
+    },
+    /// Lease the first ready items of the first queues that have any.
+    Receive {
+        /// 1 to [`limits::MAX_NAMES`] names; earlier ones first. A queue that does not exist counts as empty.
+        queues: Vec<Box<str>>,
+        /// The most items: 1 to [`limits::MAX_ITEMS`].
+        most: u32,
+        /// The lease; none for the queue's.
+        lease: Option<u32>,
+        /// What it asks besides.
+        extras: ReceiveExtras,
+    },
+    /// The items are done: remove them.
+    Ack {
+        /// 1 to [`limits::MAX_IDS`].
+        leases: Vec<u64>,
+    },
+    /// Start the leases again.
+    Renew {
+        /// 1 to [`limits::MAX_IDS`].
+        leases: Vec<u64>,
+        /// Their new duration; none for the duration that each was handed out with.
+        lease: Option<u32>,
+    },
+    /// Give leased items back.
+    Release {
+        /// 1 to [`limits::MAX_IDS`].
+        leases: Vec<u64>,
+        /// What becomes of them.
+        as_what: Released,
+        /// What went wrong; at most [`limits::MAX_ERROR`] bytes.
+        error: Box<str>,
+    },
+    /// Ack, renew or release the latest hand-outs of items.
+    ById {
+        /// The queue's name.
+        queue: Box<str>,
+        /// 1 to [`limits::MAX_IDS`].
+        ids: Vec<u64>,
+        /// Which of the three.
+        report: Report,
+    },
+    /// Change the settings that are given. Creates the queue if needed.
+    Set {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The new values.
+        changes: SettingChanges,
+        /// Those that are texts.
+        texts: TextChanges,
+    },
+    /// Look at one queue.
+    GetQueue {
+        /// The queue's name.
+        queue: Box<str>,
+    },
+    /// Delete a queue and all its items.
+    Delete {
+        /// The queue's name.
+        queue: Box<str>,
+    },
+    /// List queues, in the order of [`super::Name`]s.
+    ListQueues {
+        /// What their names begin with.
+        prefix: Box<str>,
+        /// The last one that is known; none for the first page.
+        after: Option<Box<str>>,
+        /// 1 to [`limits::MAX_TOUCHED`].
+        most: u32,
+    },
+    /// List a queue's items, in the order of their ids.
+    ListItems {
+        /// The queue's name.
+        queue: Box<str>,
+        /// Only those in this state.
+        state: Option<State>,
+        /// The last id that is known; 0 for the first page.
+        after: u64,
+        /// 1 to [`limits::MAX_TOUCHED`].
+        most: u32,
+    },
+    /// Find one item.
+    GetItem {
+        /// The queue's name.
+        queue: Box<str>,
+        /// Which one.
+        by: By,
+    },
+    /// Remove items, leased ones too.
+    Remove {
+        /// The queue's name.
+        queue: Box<str>,
+        /// Which of them.
+        which: Which,
+    },
+    /// Make dead items ready; their attempts count from 0 again.
+    Retry {
+        /// The queue's name.
+        queue: Box<str>,
+        /// At most [`limits::MAX_IDS`]; none for the first [`limits::MAX_TOUCHED`] dead ones.
+        ids: Vec<u64>,
+    },
+    /// Retry, cancel or remove items.
+    Change {
+        /// The queue's name.
+        queue: Box<str>,
+        /// What is done.
+        action: ItemAction,
+        /// To which items.
+        selection: Selection,
+    },
+    /// Move ready items to another queue, as new items: all that can move, or none.
+    Move {
+        /// The name of the queue that has them.
+        queue: Box<str>,
+        /// The name of the one that gets them. Without it nothing moves.
+        to: Option<Box<str>>,
+        /// At most [`limits::MAX_TOUCHED`], rising.
+        ids: Vec<u64>,
+        /// The time of the call, in milliseconds since 1970.
+        time: u64,
+    },
+    /// Tell what holds a key.
+    GetKey {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The key.
+        key: Box<str>,
+    },
+    /// Forget the [`limits::MAX_TOUCHED`] keys that were kept longest.
+    FreeOldestKeys {
+        /// The queue's name.
+        queue: Box<str>,
+    },
+    /// Forget a key that is kept.
+    FreeKey {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The key.
+        key: Box<str>,
+    },
+    /// Create or replace a schedule. Creates the queue if needed.
+    SetSchedule {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The schedule.
+        schedule: Schedule,
+    },
+    /// Delete a schedule, if there is one.
+    DeleteSchedule {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The schedule's name.
+        name: Box<str>,
+    },
+    /// List a queue's schedules, in the order of their names.
+    ListSchedules {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The last name that is known; empty for the first page.
+        after: Box<str>,
+        /// 1 to [`limits::MAX_TOUCHED`].
+        most: u32,
+    },
+    /// Create or change a subscription. Creates the queue if needed.
+    Subscribe {
+        /// The queue's name.
+        queue: Box<str>,
+        /// Which topics.
+        pattern: TopicPattern,
+        /// See [`Subscription::lossy`].
+        lossy: bool,
+    },
+    /// Delete a subscription, if there is one.
+    Unsubscribe {
+        /// The queue's name.
+        queue: Box<str>,
+        /// The subscription's pattern.
+        pattern: TopicPattern,
+    },
+    /// List subscriptions, in the order of their queues' ids and their patterns.
+    ListSubscriptions {
+        /// Only those of this queue.
+        queue: Option<Box<str>>,
+        /// Only those that match this topic.
+        topic: Option<Box<str>>,
+        /// The last one that is known; none for the first page.
+        after: Option<(QueueId, TopicPattern)>,
+        /// 1 to [`limits::MAX_TOUCHED`].
+        most: u32,
+    },
+}
+
+/// Items for one queue.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Batch {
+    /// The queue's name.
+    pub queue: Box<str>,
+    /// At least one.
+    pub items: Vec<Content>,
+}
+
+/// The optional extras of a receive. Release 0.2.0 knows only the default.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct ReceiveExtras {
+    /// At most [`limits::MAX_IDS`] leases, which are acked first.
+    pub acks: Vec<u64>,
+    /// The name of the worker.
+    pub worker: Option<Arc<str>>,
+    /// Whether a group without a lease gives as many of its first items as fit.
+    pub runs: bool,
+    /// The time of the call, in milliseconds since 1970, which a first hand-out keeps; 0 for none.
+    pub time: u64,
+}
+
+impl ReceiveExtras {
+    /// Whether it has any that release 0.3.0 does not know.
+    fn has_later_ones(&self) -> bool {
+        self.runs || self.time > 0
+    }
+}
+
+/// What a worker says of items that it names by their ids.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum Report {
+    /// As [`JobOp::Ack`].
+    Ack,
+    /// As [`JobOp::Renew`], with its `lease`.
+    Renew(Option<u32>),
+    /// As [`JobOp::Release`], with its `as_what` and its `error`.
+    Release(Released, Box<str>),
+}
+
+/// How an item is found.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum By {
+    /// It has this id.
+    Id(u64),
+    /// It is the newest one with this key.
+    Key(Box<str>),
+}
+
+impl JobOp {
+    /// The level that a replica must know to execute it.
+    pub fn level(&self) -> Level {
+        let of_items = self.items().map(Content::level);
+        match self {
+            Self::Push { .. } => of_items.fold(Level::WORK, Level::max),
+            Self::Commit { .. } => of_items.fold(Level::WIDE, Level::max),
+            Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
+            Self::Release { as_what, .. } => as_what.level(),
+            Self::ById { report: Report::Release(as_what, _), .. } => {
+                as_what.level().max(Level::RATES)
+            }
+            Self::Change { .. }
+            | Self::GetKey { .. }
+            | Self::FreeKey { .. }
+            | Self::FreeOldestKeys { .. }
+            | Self::ById { .. }
+            | Self::GetQueue { .. }
+            | Self::Move { .. }
+            | Self::Publish { .. }
+            | Self::Subscribe { .. }
+            | Self::Unsubscribe { .. }
+            | Self::ListSubscriptions { .. } => Level::RATES,
+            Self::Set { texts, .. } if !texts.is_empty() => Level::RATES,
+            Self::Set { changes, .. } => changes.level(),
+            Self::Receive { extras, .. } if extras.has_later_ones() => Level::RATES,
+            Self::Receive { extras, .. } if *extras != ReceiveExtras::default() => Level::WIDE,
+            Self::GetItem { .. }
+            | Self::Remove { which: Which::Key(_), .. }
+            | Self::DeleteSchedule { .. }
+            | Self::ListSchedules { .. } => Level::WIDE,
+            Self::Receive { .. }
+            | Self::Ack { .. }
+            | Self::Renew { .. }
+            | Self::Delete { .. }
+            | Self::ListQueues { .. }
+            | Self::ListItems { .. }
+            | Self::Remove { .. }
+            | Self::Retry { .. } => Level::WORK,
+        }
+    }
+
+    /// The items that it pushes, and their queues.
+    pub fn batches(&self) -> impl Iterator<Item = (&str, &[Content])> + Clone {
+        let (one, several) = match self {
+            Self::Push { queue, items } => (Some((&**queue, &**items)), &[][..]),
+            Self::Commit { pushes, .. } | Self::Publish { pushes, .. } => (None, &**pushes),
+            _ => (None, &[][..]),
+        };
+        one.into_iter().chain(several.iter().map(|batch| (&*batch.queue, &*batch.items)))
+    }
+
+    /// The queues that it would create or wait for if they did not exist. Only a push, a commit, a receive and a change of
+    /// settings give any.
+    pub fn queues(&self) -> impl Iterator<Item = &str> {
+        let named = match self {
+            Self::Receive { queues, .. } => &**queues,
+            Self::Set { queue, .. } => std::slice::from_ref(queue),
+            _ => &[],
+        };
+        self.batches().map(|(queue, _)| queue).chain(named.iter().map(|queue| &**queue))
+    }
+
+    /// The items that it publishes, and their topics.
+    pub fn publications(&self) -> &[Publication] {
+        if let Self::Publish { publications, .. } = self { publications } else { &[] }
+    }
+
+    /// All items that it pushes or publishes.
+    pub fn items(&self) -> impl Iterator<Item = &Content> {
+        let published = self.publications().iter().flat_map(|publication| &publication.items);
+        self.batches().flat_map(|(_, items)| items).chain(published)
+    }
+
+    /// The leases that it is about.
+    pub fn leases(&self) -> &[u64] {
+        match self {
+            Self::Ack { leases } | Self::Renew { leases, .. } | Self::Release { leases, .. } => {
+                leases
+            }
+            Self::Commit { acks, .. }
+            | Self::Publish { acks, .. }
+            | Self::Receive { extras: ReceiveExtras { acks, .. }, .. } => acks,
+            _ => &[],
+        }
+    }
+}
+
+/// What becomes of items that are given back.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Released {
+    /// The attempt failed. The next one comes after this many seconds or, if none are given, after a delay that grows with
+    /// the attempts.
+    Failed(Option<u32>),
+    /// They were not begun: the attempt does not count, and they return to their old positions after this many seconds.
+    Untried(u32),
+    /// They ask to run later: the attempt does not count, and they join the end of the line after this many seconds. In a
+    /// group they keep their positions.
+    Snoozed(u32),
+    /// They get no further attempt.
+    Dead,
+}
+
+impl Released {
+    /// Whether the attempt counts, as a failed one.
+    pub(crate) fn is_failure(self) -> bool {
+        matches!(self, Self::Failed(_) | Self::Dead)
+    }
+
+    fn level(self) -> Level {
+        match self {
+            Self::Snoozed(_) => Level::SNOOZE,
+            Self::Failed(Some(delay)) | Self::Untried(delay) if delay > limits::MAX_DELAY => {
+                Level::SNOOZE
+            }
+            Self::Failed(_) | Self::Untried(_) | Self::Dead => Level::WORK,
+        }
+    }
+}
+
+/// Which items are removed.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum Which {
+    /// These: 1 to [`limits::MAX_IDS`].
+    Ids(Vec<u64>),
+    /// The first [`limits::MAX_TOUCHED`] in this state.
+    State(State),
+    /// The first [`limits::MAX_TOUCHED`] with this key.
+    Key(Box<str>),
+}
+
+/// What [`JobOp::Change`] does to items.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum ItemAction {
+    /// Dead ones become ready.
+    Retry,
+    /// So do delayed ones.
+    RetryNow,
+    /// They become dead.
+    Cancel,
+    /// They are removed.
+    Remove,
+}
+
+impl ItemAction {
+    /// Its word in logs.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Retry => "retry",
+            Self::RetryNow => "retry_now",
+            Self::Cancel => "cancel",
+            Self::Remove => "remove",
+        }
+    }
+}
+
+/// Items by their ids, and what must still hold of each when the operation is executed.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Selection {
+    /// 1 to [`limits::MAX_TOUCHED`].
+    pub ids: Vec<u64>,
+    /// It is in one of these states.
+    pub states: StateSet,
+    /// Its last lease is below this one; 0 for any.
+    pub before_lease: u64,
+}

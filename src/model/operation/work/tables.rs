@@ -1,0 +1,105 @@
+//! The settings of a queue and the options of an item, one row each: name, type, tag, level, range, refusal.
+//!
+//! A released row keeps its tag, its range and its default: logs and snapshots depend on them. A new row needs a level that
+//! no release has.
+
+use std::sync::Arc;
+
+use super::limits::{
+    DEFAULT_ATTEMPTS, DEFAULT_LEASE, HOUR, LATEST, LEASE, LONGEST_DEFAULT_DELAY, MAX_AHEAD,
+    MAX_DELAY, MAX_KEEP, MAX_LIMIT, MAX_NAME,
+};
+use crate::model::operation::options::options;
+
+options! {
+    /// A queue's settings.
+    struct Settings;
+    /// Changes to [`Settings`]. A setting that is `None` stays as it is.
+    struct SettingChanges {
+        /// Whether it hands out nothing.
+        paused: bool = false, 1, WORK, 0..=1, "paused" "is neither true nor false";
+        /// The lease of a receive that names none, in seconds.
+        lease: u32 = DEFAULT_LEASE, 2, WORK, LEASE, "lease_duration" "is out of its range: 1 s to 12 h";
+        /// After how many failed attempts an item is dead; 0 for never.
+        max_attempts: u32 = DEFAULT_ATTEMPTS, 3, WORK, 0..=1_000_000,
+            "max_attempts" "is more than 1000000; 0 stands for no limit";
+        /// The most items, in all states; 0 for no limit.
+        max_items: u64 = 0, 4, WIDE, 0..=MAX_LIMIT, "policy.max_items" "is 2^48 or more; 0 stands for no limit";
+        /// The most bytes of bodies and headers, in all states; 0 for no limit.
+        max_bytes: u64 = 0, 5, WIDE, 0..=MAX_LIMIT, "policy.max_bytes" "is 256 TiB or more; 0 stands for no limit";
+        /// The most items that are leased at once; 0 for no limit.
+        max_leased: u32 = 0, 6, WIDE, 0..=u32::MAX, "policy.max_leased" "is too great";
+        /// The most hand-outs in `rate_period`; 0 for no limit. A change that gives no period sets it to an hour.
+        max_per_period: u32 = 0, 7, WIDE, 0..=u32::MAX, "policy.max_per_hour" "is too great";
+        /// The most items of one group that are leased at once; 0 for no limit.
+        max_leased_per_group: u32 = 1, 8, WIDE, 0..=u32::MAX, "policy.max_leased_per_group" "is too great";
+        /// The delay after the first failed attempt, in seconds. It doubles with each further one.
+        retry_delay: u32 = 1, 9, WIDE, 1..=MAX_DELAY, "policy.retry_delay" "is out of its range: 1 s to 12 h";
+        /// Where the doubling stops, in seconds.
+        max_retry_delay: u32 = LONGEST_DEFAULT_DELAY, 10, WIDE, 1..=MAX_DELAY,
+            "policy.max_retry_delay" "is out of its range: 1 s to 12 h";
+        /// Whether a retry delay grows by up to half.
+        retry_jitter: bool = false, 11, WIDE, 0..=1, "policy.retry_jitter" "is neither true nor false";
+        /// How long a key stays taken after its ack, in seconds. With 0 it is taken only while its item waits.
+        keep_keys: u32 = 0, 12, WIDE, 0..=MAX_KEEP, "policy.keep_keys" "is out of its range: 0 s to 366 days";
+        /// How long a dead item stays, in seconds; 0 for ever.
+        keep_dead: u32 = 0, 13, WIDE, 0..=MAX_KEEP, "policy.keep_dead" "is out of its range: 0 s to 366 days";
+        /// The period of `max_per_period`, in seconds.
+        rate_period: u32 = HOUR, 14, RATES, 1..=MAX_KEEP,
+            "policy.rate.period" "must be whole seconds, from 1 s to 366 days";
+        /// How long after its push an item is removed, in seconds; 0 for never.
+        max_age: u32 = 0, 15, RATES, 0..=MAX_KEEP, "policy.max_age" "is out of its range: 0 s to 366 days";
+        /// After how many seconds without a receive the queue is deleted; 0 for never.
+        max_idle: u32 = 0, 16, RATES, 0..=MAX_KEEP, "policy.max_idle" "is out of its range: 0 s to 366 days";
+        /// How long a key is taken after its push, in seconds. Unless it is 0, nothing else takes a key.
+        key_window: u32 = 0, 17, RATES, 0..=MAX_KEEP, "policy.key_window" "is out of its range: 0 s to 366 days";
+    }
+}
+
+options! {
+    /// What a push says of an item besides its headers and body.
+    ///
+    /// `delay` and `ttl` stay as the caller gave them, and count from the item's push time. So a retry has the same hash.
+    struct ItemOptions {
+        /// Groups take turns, and each has a limit on its leases.
+        group: Arc<str>, 1, WIDE, 1..=MAX_NAME, "group" "is longer than 100 bytes";
+        /// How long after its push it is due, in milliseconds.
+        delay: u64, 2, WIDE, 1..=MAX_AHEAD, "delay" "is out of its range: 0 s to 366 days";
+        /// When it is due, in milliseconds since 1970. It wins over `delay`.
+        due_time: u64, 3, WIDE, 0..=LATEST, "due_time" "is before 1970, or more than 366 days ahead";
+        /// Higher ones are handed out first. The default is 0.
+        priority: i32, 4, WIDE, -9..=9, "priority" "is out of its range: -9 to 9";
+        /// It is skipped while this key is taken.
+        key: Arc<str>, 5, WIDE, 1..=MAX_NAME, "key" "is longer than 100 bytes";
+        /// How long after its due time, or else its push, it expires, in milliseconds.
+        ttl: u64, 6, WIDE, 1..=MAX_AHEAD, "ttl" "is out of its range: 1 ms to 366 days";
+        /// Whether it replaces a waiting item that has its key and this option too. It is true or absent.
+        replace: bool, 7, RATES, 1..=1, "replace" "is not true";
+        /// The topic to which it was published.
+        topic: Arc<str>, 8, RATES, 1..=MAX_NAME, "topic" "is longer than 100 bytes";
+    }
+}
+
+impl Settings {
+    /// How long a key is kept, in seconds: after its push with a window, or else after its ack.
+    pub(crate) fn key_time(&self) -> u32 {
+        if self.key_window > 0 { self.key_window } else { self.keep_keys }
+    }
+
+    /// Whether an ack keeps its item's key.
+    pub(crate) fn keeps_acked_keys(&self) -> bool {
+        self.keep_keys > 0 && self.key_window == 0
+    }
+}
+
+impl ItemOptions {
+    /// When an item with this push time is due, if it waits for a time. All are milliseconds since 1970.
+    pub fn due(&self, push_time: u64) -> Option<u64> {
+        self.due_time.or_else(|| Some(push_time.saturating_add(self.delay?)))
+    }
+
+    /// When an item with this push time expires, if it does.
+    pub fn expiry(&self, push_time: u64) -> Option<u64> {
+        Some(self.due(push_time).unwrap_or(push_time).saturating_add(self.ttl?))
+    }
+}

@@ -1,0 +1,5 @@
+//! What the client and the server share on the network: the generated API, and TLS with its files.
+
+pub(crate) mod proto;
+pub(crate) mod tls;
+pub(crate) mod watched;

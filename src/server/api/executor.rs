@@ -1,0 +1,273 @@
+//! The only path from both services to the replica. It checks the caller's rights for each operation.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use ring::digest::{Context, SHA256};
+use tokio::time::Instant;
+use tonic::Request;
+
+use super::access::audit;
+use super::access::denial::Denial;
+use super::access::gate::{Gate, Pass, viewer};
+use super::deadline::{no_time, timeout_of};
+use super::errors::Failure;
+use super::no_space::Explainer;
+use crate::model::operation::{
+    Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName, Terms,
+};
+use crate::server::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Right, needs};
+use crate::server::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
+
+/// How long a call of `Queues` waits for all replicas to announce that they support it. That takes a moment after a start.
+const KNOWN_WITHIN: Duration = Duration::from_secs(1);
+/// How often it is tried meanwhile.
+const TRIED_EVERY: Duration = Duration::from_millis(50);
+
+/// How a call is made.
+#[derive(Clone)]
+pub(super) struct Call {
+    /// How long its caller waits for an answer.
+    pub timeout: Duration,
+    /// How a receive waits for items.
+    pub wait: Option<Wait>,
+    pub request: Option<RequestName>,
+    pub terms: Terms,
+    /// The method that a denial names, if that is not the operation's own.
+    pub method: Option<&'static str>,
+    pass: Option<Pass>,
+}
+
+impl Call {
+    /// What the headers of a request say.
+    pub(super) fn of<T>(request: &Request<T>) -> Self {
+        let pass = request.extensions().get().cloned();
+        let (timeout, terms) = (timeout_of(request), Terms::default());
+        Self { timeout, wait: None, request: None, terms, method: None, pass }
+    }
+
+    /// Requires that the call's queues exist, if that is asked for.
+    pub(super) fn must_exist(&mut self, is_asked: bool) {
+        self.terms.condition = is_asked.then_some(Condition::Exists);
+    }
+
+    /// Gives the call a one-time name. The hash covers its caller, so nobody can suppress the push of another.
+    pub(super) fn name_once(&mut self, name: &str) {
+        let caller = self.pass.as_ref().and_then(|pass| pass.caller.as_deref());
+        let (caller, mut hash) = (caller.map_or("", Caller::name), Context::new(&SHA256));
+        for part in [&(caller.len() as u64).to_le_bytes(), caller.as_bytes(), name.as_bytes()] {
+            hash.update(part);
+        }
+        let hash = hash.finish();
+        let (words, _) = hash.as_ref().as_chunks();
+        self.terms.one_time_name = Some([words[0], words[1]].map(u64::from_le_bytes));
+    }
+}
+
+/// Submits operations to the replica, if their callers have the rights.
+pub(super) struct Executor {
+    replica: Handle,
+    gate: Arc<Gate>,
+    /// Whether a call of `Queues` was executed: from then on all replicas know these calls.
+    work_is_known: AtomicBool,
+    explainer: Explainer,
+}
+
+impl Executor {
+    pub(super) fn new(replica: Handle, gate: Arc<Gate>) -> Self {
+        Self {
+            replica,
+            gate,
+            work_is_known: AtomicBool::new(false),
+            explainer: Explainer::default(),
+        }
+    }
+
+    /// Executes the command of a valid request.
+    ///
+    /// # Errors
+    /// If the caller lacks a right, the replica refuses, or the queues have no memory for it.
+    pub(super) async fn execute(&self, call: Call, command: Command) -> Result<Executed, Failure> {
+        let Call { timeout, wait, request, terms, method, pass } = call;
+        if timeout.is_zero() {
+            return Err(Failure::Refused(no_time()));
+        }
+        let mut operation = Operation::new(command, request).with_terms(terms);
+        let access_check = self.authorize(pass.as_ref(), method, &mut operation)?;
+        let audited = pass.as_ref().filter(|_| audit::tells_result(&operation.command));
+        let audited = audited.map(|pass| (pass, operation.command.clone()));
+        let deadline = access_check.as_ref().map(|_| Instant::now() + timeout);
+        let answer = match (
+            self.submit(operation, timeout, wait.clone(), access_check).await,
+            pass.as_ref().zip(deadline),
+        ) {
+            (Ok(executed), _) => Ok(executed),
+            // Boxed, so that the future of every other call stays small.
+            (Err(Stopped::Blocked(held)), Some((pass, deadline))) => {
+                Box::pin(self.go_on(*held, pass, deadline, wait)).await
+            }
+            (Err(stopped), _) => Err(Failure::Refused(stopped.unchecked())),
+        };
+        if let (Some((pass, command)), Ok(executed)) = (audited, &answer) {
+            audit::executed(
+                pass.caller.as_deref().map(Caller::name),
+                pass.address,
+                &command,
+                executed,
+            );
+        }
+        let failure = match answer {
+            Ok(Executed {
+                sequence,
+                duplicate,
+                result: Err(rejection @ Rejection::BytesFull { .. }),
+            }) => Failure::Rejected { rejection, sequence, duplicate },
+            Err(failure @ Failure::Refused(Refusal::DisksShort { .. })) => failure,
+            answer => return answer,
+        };
+        let viewer = viewer(pass.as_ref());
+        Err(Box::pin(self.explainer.explain(failure, &self.replica, viewer, timeout)).await)
+    }
+
+    /// The replica, for what needs no rights.
+    pub(super) fn replica(&self) -> &Handle {
+        &self.replica
+    }
+
+    /// See [`Handle::give_back`].
+    pub(super) fn give_back(&self, leases: Vec<u64>) {
+        self.replica.give_back(leases);
+    }
+
+    /// Decides what the operation alone can decide. Gives the check that is left for the replica, if any.
+    fn authorize(
+        &self,
+        pass: Option<&Pass>,
+        method: Option<&str>,
+        operation: &mut Operation,
+    ) -> Result<Option<AccessCheck>, Failure> {
+        if !self.gate.asks_who() {
+            return Ok(None);
+        }
+        let pass = pass.expect("the call has passed the gate");
+        let needs = needs(&operation.command);
+        let mut access_check = None;
+        if let Some(caller) = &pass.caller {
+            match needs.decide(caller) {
+                Decision::Allowed => {}
+                Decision::Denied(missing) => {
+                    return Err(self.deny(pass, method.unwrap_or(needs.call), missing));
+                }
+                Decision::LookUp => {
+                    access_check =
+                        Some(AccessCheck { caller: Arc::clone(caller), caught_up: false });
+                }
+            }
+            operation.request.iter_mut().for_each(|request| caller.own(request));
+        }
+        let caller = pass.caller.as_deref();
+        // A caller that manages nothing must not be able to flood the log by QDestroy.
+        if needs.right == Right::Manage && caller.is_none_or(|it| it.has_on_some(Right::Manage)) {
+            let queue = (needs.queue(), needs.queue_id());
+            audit::requested(caller.map(Caller::name), pass.address, needs.call, queue);
+        }
+        Ok(access_check)
+    }
+
+    /// Goes on with an operation that the replica did not order as it was.
+    async fn go_on(
+        &self,
+        (mut operation, mut held): (Operation, Blocked),
+        pass: &Pass,
+        deadline: Instant,
+        wait: Option<Wait>,
+    ) -> Result<Executed, Failure> {
+        let left = || deadline.saturating_duration_since(Instant::now());
+        let needs = needs(&operation.command);
+        let (call, asked_id) = (needs.call, needs.queue_id());
+        let mut sequence = 0;
+        let mut executed = loop {
+            let access_check = match held {
+                Blocked::Denied(missing) => return Err(self.deny(pass, call, missing)),
+                Blocked::Listed(page) => {
+                    break Executed { sequence, duplicate: false, result: Ok(Reply::Job(page)) };
+                }
+                Blocked::Behind => {
+                    sequence = self.catch_up(left()).await?;
+                    let caller = pass.caller.clone().expect("only callers have access checks");
+                    Some(AccessCheck { caller, caught_up: true })
+                }
+                Blocked::Replaced(command, foreign) => {
+                    if let Some(missing) = foreign {
+                        // Only the log is told.
+                        self.deny(pass, call, missing);
+                    }
+                    operation.command = command;
+                    None
+                }
+            };
+            let wait = wait.clone().map(|it| Wait { most: it.most.min(left() * 9 / 10), ..it });
+            match self.submit(operation, left(), wait, access_check).await {
+                Ok(executed) => break executed,
+                Err(Stopped::Refused(refusal)) => return Err(Failure::Refused(refusal)),
+                Err(Stopped::Blocked(again)) => (operation, held) = *again,
+            }
+        };
+        if let Err(Rejection::QueueNotFound { queue }) = &mut executed.result {
+            *queue = asked_id.unwrap_or(*queue);
+        }
+        Ok(executed)
+    }
+
+    /// Orders a read, and gives its sequence. After it the replica has executed every operation that any replica answered
+    /// earlier.
+    async fn catch_up(&self, timeout: Duration) -> Result<u64, Failure> {
+        let read = self.replica.submit(Operation::new(IntegerOp::Id { label: 0 }, None), timeout);
+        read.await.map(|read| read.sequence).map_err(|mut refusal| {
+            // At most the read was sent, not the caller's operation.
+            if let Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. } =
+                &mut refusal
+            {
+                *sent = false;
+            }
+            Failure::Refused(refusal)
+        })
+    }
+
+    fn deny(&self, pass: &Pass, call: &str, missing: Missing) -> Failure {
+        let caller = pass.caller.as_deref().map(Caller::name).unwrap_or_default().to_owned();
+        let denial = Denial::RightMissing { caller, missing };
+        self.gate.audit.refused(pass.address, call, &denial);
+        Failure::Denied(denial)
+    }
+
+    async fn submit(
+        &self,
+        operation: Operation,
+        timeout: Duration,
+        wait: Option<Wait>,
+        access_check: Option<AccessCheck>,
+    ) -> Result<Executed, Stopped> {
+        if matches!(operation.command, Command::Integer(_)) || self.work_is_known.load(Relaxed) {
+            return self.replica.submit_with(operation, timeout, wait, access_check).await;
+        }
+        // The refusal must reach the caller well before its deadline.
+        let (begun, longest) = (Instant::now(), KNOWN_WITHIN.min(timeout / 2));
+        loop {
+            let left = timeout.saturating_sub(begun.elapsed());
+            let (wait, access_check) = (wait.clone(), access_check.clone());
+            match self.replica.submit_with(operation.clone(), left, wait, access_check).await {
+                Err(Stopped::Refused(Refusal::Unavailable {
+                    reason: Unavailable::UpgradeUnderWay { .. } | Unavailable::ClocksDiffer,
+                    ..
+                })) if begun.elapsed() + TRIED_EVERY < longest => {}
+                answer => {
+                    self.work_is_known.fetch_or(answer.is_ok(), Relaxed);
+                    return answer;
+                }
+            }
+            tokio::time::sleep(TRIED_EVERY).await;
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! HTTP/1.1 on the connections of the HTTP port and the SQS port. A connection has one request at a time, which keeps its bounds simple.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::io::AsyncWriteExt as _;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_stream::StreamExt as _;
+use tonic::transport::server::Connected as _;
+use tower::ServiceExt as _;
+use tracing::debug;
+
+use crate::server::api::MAX_HEADERS;
+use crate::server::api::bounds::long_answers::owning;
+use crate::server::api::transport::connections::{self, Connection};
+use crate::server::api::transport::origin::Origin;
+
+/// How long the HTTP port keeps an idle connection. A request that crosses the close is lost,
+/// so a proxy should close first. Most keep an idle connection for 60 to 90 s, and some load balancers for 600 s.
+pub(in crate::server::api) const IDLE: Duration = Duration::from_secs(620);
+/// How long the rest of a refused request is read and discarded.
+const LINGER: Duration = Duration::from_secs(2);
+
+/// Serves connections until `stopping` is true, and then until their requests are answered. A connection is closed if the
+/// headers of its next request have not arrived within `idle`.
+pub(in crate::server::api) async fn serve(
+    mut incoming: connections::Incoming,
+    router: Router,
+    idle: Duration,
+    stopping: watch::Receiver<bool>,
+) {
+    let mut open = JoinSet::new();
+    let mut stop = pin!(stopped(stopping.clone()));
+    loop {
+        tokio::select! {
+            Some(Ok(connection)) = incoming.next() => {
+                open.spawn(talk(connection, router.clone(), idle, stopping.clone()));
+            }
+            Some(_) = open.join_next() => {}
+            () = &mut stop => break,
+        }
+    }
+    drop(incoming);
+    while open.join_next().await.is_some() {}
+}
+
+async fn stopped(mut stopping: watch::Receiver<bool>) {
+    // An error means that the sender is gone, which also counts as a stop.
+    stopping.wait_for(|stop| *stop).await.map(|_| ()).unwrap_or_default();
+}
+
+async fn talk(
+    mut connection: Connection,
+    router: Router,
+    idle: Duration,
+    stopping: watch::Receiver<bool>,
+) {
+    let origin = connection.connect_info();
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        let origin = Arc::clone(&origin);
+        request.extensions_mut().insert(Arc::clone(&origin));
+        let response = router.clone().oneshot(request);
+        async move { response.await.map(|response| unread_until_sent(response, origin)) }
+    });
+    {
+        let mut served = pin!(
+            http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(idle)
+                .max_buf_size(MAX_HEADERS as usize)
+                .writev(true)
+                .serve_connection(TokioIo::new(&mut connection), service)
+        );
+        tokio::select! {
+            ended = &mut served => if let Err(error) = ended {
+                debug!(%error, "an HTTP connection failed");
+            },
+            () = stopped(stopping) => {
+                served.as_mut().graceful_shutdown();
+                return drop(served.await);
+            }
+        }
+    }
+    // Until the writing side is closed, the caller believes that the connection is open, and its next request would be
+    // discarded below.
+    drop(connection.shutdown().await);
+    // To close a socket with unread bytes resets it, and a caller that is still sending would not see why it was refused.
+    drop(timeout(LINGER, tokio::io::copy(&mut connection, &mut tokio::io::sink())).await);
+}
+
+/// Counts a response as unread until the socket has taken it. A connection that leaves one unread for long is closed.
+fn unread_until_sent(response: Response<Body>, origin: Arc<Origin>) -> Response<Body> {
+    let counted = move |bytes: Bytes| owning(bytes, origin.unread.add());
+    response.map(|body| Body::new(body.map_frame(move |frame| frame.map_data(&counted))))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, Read as _, Write as _};
+    use std::net::TcpStream;
+
+    use axum::routing::get;
+    use tokio::net::TcpListener;
+    use tokio::task::{spawn_blocking, yield_now};
+    use tokio::time::advance;
+
+    use super::*;
+    use crate::net::tls::Protocol;
+    use crate::server::api::transport::connections::Permits;
+
+    /// A connection that has had a request, and has then been idle for so long. Time stands still afterwards.
+    async fn idle_for(time: Duration) -> (TcpStream, impl Sized) {
+        // Tokio's paused clock skips ahead by itself, unless a blocking task runs.
+        let (hold, held) = std::sync::mpsc::channel::<()>();
+        spawn_blocking(move || held.recv());
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut caller = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        caller.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        let incoming =
+            connections::accept(listener, Protocol::Http, Arc::default(), Permits::up_to(1));
+        let (stop, stopping) = watch::channel(false);
+        tokio::spawn(serve(
+            incoming,
+            Router::new().route("/", get(async || "fine")),
+            IDLE,
+            stopping,
+        ));
+        assert!(request(&mut caller).await.unwrap().ends_with("fine"));
+        for _ in 0..time.as_secs() {
+            advance(Duration::from_secs(1)).await;
+            yield_now().await;
+        }
+        (caller, (hold, stop))
+    }
+
+    async fn request(caller: &mut TcpStream) -> io::Result<String> {
+        caller.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")?;
+        read(caller).await
+    }
+
+    /// What arrives next; nothing if the server has closed its side.
+    async fn read(caller: &TcpStream) -> io::Result<String> {
+        let (mut caller, mut bytes) = (caller.try_clone()?, [0; 1_024]);
+        let read = move || caller.read(&mut bytes).map(|length| bytes[..length].to_vec());
+        Ok(String::from_utf8(spawn_blocking(read).await??).unwrap())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_connection_outlasts_that_of_a_proxy() {
+        for seconds in [31, 601] {
+            let (mut caller, _server) = idle_for(Duration::from_secs(seconds)).await;
+            assert!(request(&mut caller).await.unwrap().ends_with("fine"), "after {seconds} s");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_caller_sees_the_end_as_soon_as_requests_are_no_longer_served() {
+        let (caller, _server) = idle_for(IDLE + LINGER / 2).await;
+        assert_eq!(read(&caller).await.unwrap(), "");
+    }
+}

@@ -1,0 +1,154 @@
+//! Long bodies that have left the memory are read before an answer goes out (docs/internals/backlog.md, B7).
+
+use std::time::Duration;
+
+use crate::model::operation::Operation;
+use crate::model::operation::work::{Item, JobOp, Released};
+use crate::server::api::errors::Failure;
+use crate::server::runtime::{BodyStatus, Handle};
+
+/// How long an answer waits for its bodies at most.
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// For how many seconds an item without its body is not handed out again, so that the others go on.
+const DELAY: u32 = 10;
+/// The last error of an item whose body no replica has.
+const BODY_LOST: &str = "body lost";
+/// How long its release may take. Otherwise its lease ends by itself.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Replaces stubs with the bodies that arrive within the time `left`. Returns the status of each remaining stub, in order.
+pub(super) async fn complete(
+    replica: &Handle,
+    items: &mut [Item],
+    left: Duration,
+) -> Vec<BodyStatus> {
+    let stubs: Vec<_> = items.iter().filter_map(|item| item.content.stub()).collect();
+    let mut remaining = Vec::new();
+    if stubs.is_empty() {
+        return remaining;
+    }
+    let found = replica.find_bodies(&stubs, left.min(TIMEOUT)).await;
+    for (item, found) in items.iter_mut().filter(|item| item.content.stub().is_some()).zip(found) {
+        match found {
+            BodyStatus::Here(content) => item.content = content,
+            other => remaining.push(other),
+        }
+    }
+    remaining
+}
+
+/// Completes a page of items. Only an item whose body is lost keeps its stub.
+///
+/// # Errors
+/// If a body did not arrive. Programs that do not know `body_lost` would take an empty body for the real one.
+pub(super) async fn complete_page(
+    replica: &Handle,
+    items: &mut Vec<Item>,
+    left: Duration,
+) -> Result<(), Failure> {
+    let remaining = complete(replica, items, left).await;
+    if remaining.contains(&BodyStatus::Coming) {
+        return Err(Failure::BodyUnavailable { is_late: true });
+    }
+    let mut remaining = remaining.into_iter();
+    items
+        .retain(|item| item.content.stub().is_none() || remaining.next() == Some(BodyStatus::Lost));
+    Ok(())
+}
+
+/// Takes the items that still lack their bodies out of a hand-out, and releases them. `remaining` is what [`complete`] said
+/// of them. Those whose bodies are lost become dead. In runs, the items behind a late one are released with it, so that their
+/// group stays in order.
+///
+/// # Errors
+/// If that leaves nothing of the hand-out.
+pub(super) fn release_incomplete(
+    replica: &Handle,
+    items: &mut Vec<Item>,
+    remaining: Vec<BodyStatus>,
+    are_runs: bool,
+) -> Result<(), Failure> {
+    if remaining.is_empty() {
+        return Ok(());
+    }
+    let (leases, lost) = take_incomplete(items, remaining, are_runs);
+    let is_late = !leases.is_empty();
+    for (leases, as_what, error) in
+        [(leases, Released::Untried(DELAY), ""), (lost, Released::Dead, BODY_LOST)]
+    {
+        if !leases.is_empty() {
+            let release =
+                Operation::new(JobOp::Release { leases, as_what, error: error.into() }, None);
+            let replica = replica.clone();
+            tokio::spawn(async move { replica.submit(release, RELEASE_TIMEOUT).await.ok() });
+        }
+    }
+    if items.is_empty() { Err(Failure::BodyUnavailable { is_late }) } else { Ok(()) }
+}
+
+/// Gives the leases of the items that are late, and of those whose bodies are lost.
+fn take_incomplete(
+    items: &mut Vec<Item>,
+    remaining: Vec<BodyStatus>,
+    are_runs: bool,
+) -> (Vec<u64>, Vec<u64>) {
+    let (mut late, mut lost, mut late_groups) = (Vec::new(), Vec::new(), Vec::new());
+    let mut remaining = remaining.into_iter();
+    items.retain(|item| {
+        let group =
+            item.content.options().group.filter(|_| are_runs).map(|it| (item.queue.clone(), it));
+        match item.content.stub().and_then(|_| remaining.next()) {
+            Some(BodyStatus::Lost) => lost.push(item.lease),
+            None if group.as_ref().is_none_or(|group| !late_groups.contains(group)) => return true,
+            _ => {
+                late.push(item.lease);
+                late_groups.extend(group);
+            }
+        }
+        false
+    });
+    (late, lost)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::operation::work::{Content, ItemOptions, State};
+    use crate::model::types::Stub;
+
+    #[test]
+    fn a_run_ends_before_a_late_body() {
+        let item = |(lease, (group, has_body)): (u64, (&str, bool))| {
+            let options = ItemOptions { group: Some(group.into()), ..ItemOptions::default() };
+            let whole = Content::with_options(0, &options, Vec::new(), b"body");
+            Item {
+                queue: "q".into(),
+                id: lease,
+                lease,
+                content: if has_body {
+                    whole
+                } else {
+                    whole.reduced_to(Stub::of(1, whole.bytes()))
+                },
+                attempts: 1,
+                last_error: None,
+                suspect: false,
+                max_attempts: None,
+                state: State::Leased,
+                time_left: Duration::ZERO,
+                expires: None,
+                worker: None,
+                past: None,
+            }
+        };
+        let handed_out = [("a", true), ("a", false), ("a", true), ("b", false), ("b", true)];
+        for (are_runs, kept, late) in
+            [(true, vec![1, 5], vec![2, 3]), (false, vec![1, 3, 5], vec![2])]
+        {
+            let mut items: Vec<_> = (1..).zip(handed_out).map(item).collect();
+            let remaining = vec![BodyStatus::Coming, BodyStatus::Lost];
+            assert_eq!(take_incomplete(&mut items, remaining, are_runs), (late, vec![4]));
+            assert_eq!(Vec::from_iter(items.iter().map(|item| item.lease)), kept);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! The checks of filters, and of the requests that act on what they found.
+
+use std::collections::HashMap;
+
+use super::request::Check;
+use super::times;
+use crate::model::operation::work::filter::Filter;
+use crate::model::operation::work::limits::{MAX_ERROR, MAX_HEADERS, MAX_TOUCHED};
+use crate::model::operation::work::{ItemAction, JobOp, Selection, StateSet};
+use crate::net::proto::change_items_request::Action;
+use crate::net::proto::{ChangeItemsRequest, ItemFilter};
+
+/// An item's last error can be a worker's with some words before it.
+const LONGEST_ERROR: usize = MAX_ERROR + 100;
+
+impl Check {
+    pub(super) fn filter(&mut self, filter: ItemFilter) -> Filter {
+        let ItemFilter {
+            states,
+            group,
+            key,
+            error,
+            error_pattern,
+            headers,
+            since_time,
+            before_time,
+        } = filter;
+        Filter {
+            states: self.states("filter.states", states),
+            group: self.optional_name("filter.group", group),
+            key: self.optional_name("filter.key", key),
+            error: self.error("filter.error", error),
+            error_pattern: error_pattern
+                .map(|it| self.error("filter.error_pattern", it).unwrap_or_default()),
+            headers: self.headers("filter.headers", headers),
+            since: self.time("filter.since_time", since_time),
+            before: self.time("filter.before_time", before_time),
+        }
+    }
+
+    pub(super) fn change(&mut self, request: ChangeItemsRequest) -> JobOp {
+        let action = match request.action() {
+            Action::Retry => ItemAction::Retry,
+            Action::RetryNow => ItemAction::RetryNow,
+            Action::Cancel => ItemAction::Cancel,
+            Action::Remove => ItemAction::Remove,
+            Action::Unspecified => {
+                self.wrong("action", "must be an action, such as ACTION_RETRY");
+                ItemAction::Retry
+            }
+        };
+        let ChangeItemsRequest { queue, action: _, ids, states, before_lease } = request;
+        if !(1..=MAX_TOUCHED).contains(&ids.len()) {
+            self.wrong(
+                "ids",
+                format!("has {} numbers, but may have 1 to {MAX_TOUCHED}", ids.len()),
+            );
+        }
+        let selection = Selection { ids, states: self.states("states", states), before_lease };
+        JobOp::Change { queue: self.name("queue", queue), action, selection }
+    }
+
+    /// A state that this release does not know must not widen a filter to all items.
+    fn states(&mut self, field: &str, numbers: Vec<i32>) -> StateSet {
+        let states: Option<StateSet> =
+            numbers.into_iter().map(|it| Self::default().state(it)).collect();
+        states.unwrap_or_else(|| {
+            self.wrong(field, "must have only states, such as STATE_DEAD");
+            StateSet::default()
+        })
+    }
+
+    /// None if it is empty.
+    pub(in crate::server::api) fn optional_name(
+        &mut self,
+        field: &str,
+        name: String,
+    ) -> Option<Box<str>> {
+        (!name.is_empty()).then(|| self.name(field, name))
+    }
+
+    /// A part of an error, or its pattern. None if it is empty.
+    pub(in crate::server::api) fn error(&mut self, field: &str, text: String) -> Option<Box<str>> {
+        if text.len() > LONGEST_ERROR {
+            self.wrong(
+                field,
+                format!("has {} bytes, but may have up to {LONGEST_ERROR}", text.len()),
+            );
+        }
+        (!text.is_empty()).then(|| text.into())
+    }
+
+    pub(in crate::server::api) fn headers(
+        &mut self,
+        field: &str,
+        headers: HashMap<String, String>,
+    ) -> Vec<(String, String)> {
+        if headers.len() > MAX_HEADERS {
+            self.wrong(
+                field,
+                format!("has {} headers, but may have up to {MAX_HEADERS}", headers.len()),
+            );
+        }
+        headers.into_iter().collect()
+    }
+
+    fn time(&mut self, field: &str, time: Option<prost_types::Timestamp>) -> Option<u64> {
+        let read = times::time(time?);
+        if read.is_none() {
+            self.wrong(field, "is before 1970, or far too late");
+        }
+        read
+    }
+}

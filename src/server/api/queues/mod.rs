@@ -1,0 +1,550 @@
+//! The gRPC service `Queues`: turns requests into operations, and their results into responses.
+
+mod answered;
+mod bodies;
+mod filter;
+mod find;
+mod memory;
+mod moves;
+mod new_items;
+mod request;
+mod response;
+mod settings;
+pub(super) mod times;
+mod topics;
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+use tonic::{Request, Response, Status};
+
+use self::answered::{Answered, subject, unanswerable};
+use self::find::{Found, MOST_IDS, Search};
+use self::memory::Reservation;
+pub(super) use self::memory::bounded;
+pub(super) use self::request::Check;
+use self::request::wait_of;
+use super::access::gate::viewer;
+use super::bounds::capacity::Capacity;
+use super::bounds::long_answers::LongAnswers;
+use super::errors::Failure;
+use super::executor::{Call, Executor};
+use crate::model::operation::work::{Copies, JobOp, JobReply, ReceiveExtras, Report};
+use crate::model::operation::{Command, Executed, Name, Rejection, Reply};
+use crate::net::proto::queues_server::Queues;
+use crate::net::proto::{
+    AckRequest, AckResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
+    CheckLeasesResponse, CommitRequest, CommitResponse, DeleteQueueRequest, DeleteQueueResponse,
+    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
+    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
+    GetKeyResponse, GetQueueRequest, GetQueueResponse, ListItemsRequest, ListItemsResponse,
+    ListQueuesRequest, ListQueuesResponse, ListSchedulesRequest, ListSchedulesResponse,
+    ListSubscriptionsRequest, ListSubscriptionsResponse, MoveItemsRequest, MoveItemsResponse,
+    PublishRequest, PublishResponse, PushRequest, PushResponse, Queue, ReceiveRequest,
+    ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse,
+    RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse, SetQueueRequest,
+    SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
+    UnsubscribeRequest, UnsubscribeResponse,
+};
+use crate::server::runtime::{Refusal, Wait, WaitsSince};
+
+/// The service of one replica.
+pub(super) struct QueuesService {
+    executor: Executor,
+    /// Permits for receives. However many workers wait for items, `Push` and `Ack` are still admitted.
+    receives: Semaphore,
+    max_receives: usize,
+    answers: LongAnswers,
+}
+
+impl QueuesService {
+    /// A service that has its operations executed by `executor`.
+    pub(super) fn new(executor: Executor, capacity: &Capacity) -> Self {
+        let (max_receives, answers) = (capacity.receives(), LongAnswers::new(capacity));
+        Self { executor, receives: Semaphore::new(max_receives), max_receives, answers }
+    }
+
+    async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {
+        check.finish().map_err(Failure::Invalid)?;
+        let work = Arc::new(work);
+        let executed = self.executor.execute(call, Command::Job(Arc::clone(&work))).await?;
+        let Executed { sequence, duplicate, result } = executed;
+        match result {
+            Ok(Reply::Job(done)) => Ok(Answered { work, done, sequence, duplicate }),
+            Ok(reply) => panic!("a call of Queues was answered {reply:?}"),
+            Err(rejection) => {
+                let subject = subject(&work, rejection);
+                Err(Failure::Rejected { rejection, sequence, duplicate }.about(subject))
+            }
+        }
+    }
+
+    /// Executes a call that is answered with one queue. Gives that, and the call's sequence.
+    async fn one_queue(
+        &self,
+        (call, check, work): (Call, Check, JobOp),
+        reservation: &mut Reservation<'_>,
+    ) -> Result<(Option<Queue>, u64), Status> {
+        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let JobReply::Settings(queue) = done else { unanswerable(&done) };
+        reservation.for_annotations(&queue).await?;
+        Ok((Some(settings::whole_queue(&queue)), sequence))
+    }
+}
+
+#[tonic::async_trait]
+impl Queues for QueuesService {
+    async fn push(&self, request: Request<PushRequest>) -> Result<Response<PushResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut check = Check::default();
+        let PushRequest { queue, items, request, must_exist, one_time_name } = request.into_inner();
+        call.request = check.request(request);
+        call.must_exist(must_exist);
+        if let Some(name) = check.one_time_name(one_time_name, call.request.is_some()) {
+            call.name_once(&name);
+        }
+        let queue = check.name("queue", queue);
+        let contents = check.items("items", &items, None);
+        drop(items);
+        let answered = self.execute(call, check, JobOp::Push { queue, items: contents }).await?;
+        let Answered { sequence, duplicate, .. } = answered;
+        Ok(Response::new(PushResponse { ids: answered.ids(), sequence, duplicate }))
+    }
+
+    async fn publish(
+        &self,
+        request: Request<PublishRequest>,
+    ) -> Result<Response<PublishResponse>, Status> {
+        let (mut call, mut check) = (Call::of(&request), Check::default());
+        let PublishRequest { topic, items, request } = request.into_inner();
+        (call.request, call.method) = (check.request(request), Some("Publish"));
+        let work = check.publish(topic, &items);
+        drop(items);
+        let answered = self.execute(call, check, work).await?;
+        let (Copies { stored, dropped }, Answered { sequence, duplicate, .. }) =
+            (answered.copies(), answered);
+        Ok(Response::new(PublishResponse { stored, sequence, duplicate, dropped }))
+    }
+
+    async fn commit(
+        &self,
+        request: Request<CommitRequest>,
+    ) -> Result<Response<CommitResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut check = Check::default();
+        let CommitRequest { acks, pushes, request, must_exist } = request.into_inner();
+        call.request = check.request(request);
+        let work = check.commit(acks, pushes);
+        call.must_exist(must_exist && work.queues().next().is_some());
+        let answered = self.execute(call, check, work).await?;
+        let Copies { stored, dropped } = answered.copies();
+        let (ids, Answered { sequence, duplicate, .. }) = (answered.ids(), answered);
+        let skipped = ids.iter().map(|id| u32::from(*id == 0)).sum();
+        Ok(Response::new(CommitResponse { skipped, duplicate, sequence, ids, stored, dropped }))
+    }
+
+    async fn receive(
+        &self,
+        request: Request<ReceiveRequest>,
+    ) -> Result<Response<ReceiveResponse>, Status> {
+        let Ok(_permit) = self.receives.try_acquire() else {
+            return Err(Failure::Refused(Refusal::Overloaded { limit: self.max_receives }).into());
+        };
+        let mut check = Check::default();
+        let wait = check.wait(request.get_ref().wait.as_ref());
+        let (timeout, most) = wait_of(&request, wait);
+        let since = request.extensions().get::<WaitsSince>().cloned().unwrap_or_default();
+        let mut call = Call::of(&request);
+        (call.timeout, call.wait) = (timeout, Some(Wait { most, since }));
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let ReceiveRequest {
+            queues,
+            max_items,
+            lease_duration,
+            wait: _,
+            acks,
+            worker,
+            as_text,
+            must_exist,
+            runs,
+            keep_first_time,
+        } = request.into_inner();
+        call.must_exist(must_exist);
+        let queues = check.queues(queues);
+        let most = check.most_items(max_items);
+        let lease = check.lease(lease_duration);
+        let time = if keep_first_time { times::now() } else { 0 };
+        let extras = ReceiveExtras { runs, time, ..check.extras(acks, worker) };
+        let answered =
+            self.execute(call, check, JobOp::Receive { queues, most, lease, extras }).await?;
+        let (lost, acks_done) = (answered.lost(), matches!(answered.done, JobReply::Exchanged(..)));
+        let Answered {
+            done: JobReply::Received(mut items) | JobReply::Exchanged(_, mut items),
+            sequence,
+            ..
+        } = answered
+        else {
+            unanswerable(&answered.done)
+        };
+        reservation.for_received(&mut items, runs, &self.executor).await?;
+        let items = items.into_iter().map(|item| response::item(item, as_text)).collect();
+        Ok(reservation.respond(ReceiveResponse { items, sequence, lost, acks_done }))
+    }
+
+    async fn ack(&self, request: Request<AckRequest>) -> Result<Response<AckResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut check = Check::default();
+        let AckRequest { leases, request, queue, ids } = request.into_inner();
+        call.request = check.request(request);
+        let work = check.report(leases, (queue, ids), Report::Ack);
+        let answered = self.execute(call, check, work).await?;
+        let lost = answered.lost();
+        let Answered { sequence, duplicate, .. } = answered;
+        Ok(Response::new(AckResponse { lost, sequence, duplicate }))
+    }
+
+    async fn renew(
+        &self,
+        request: Request<RenewRequest>,
+    ) -> Result<Response<RenewResponse>, Status> {
+        let call = Call::of(&request);
+        let mut check = Check::default();
+        let RenewRequest { leases, lease_duration, queue, ids } = request.into_inner();
+        let report = Report::Renew(check.lease(lease_duration));
+        let work = check.report(leases, (queue, ids), report);
+        let answered = self.execute(call, check, work).await?;
+        let lost = answered.lost();
+        Ok(Response::new(RenewResponse { lost, sequence: answered.sequence }))
+    }
+
+    async fn check_leases(
+        &self,
+        request: Request<CheckLeasesRequest>,
+    ) -> Result<Response<CheckLeasesResponse>, Status> {
+        let (viewer, mut check) = (viewer(request.extensions().get()), Check::default());
+        let CheckLeasesRequest { leases } = request.into_inner();
+        check.ids("leases", &leases);
+        check.finish().map_err(Failure::Invalid)?;
+        let cancelled = find::cancelled(self.executor.replica(), viewer, leases).await;
+        Ok(Response::new(CheckLeasesResponse { cancelled: cancelled.map_err(Failure::Refused)? }))
+    }
+
+    async fn release(
+        &self,
+        request: Request<ReleaseRequest>,
+    ) -> Result<Response<ReleaseResponse>, Status> {
+        let call = Call::of(&request);
+        let mut check = Check::default();
+        let ReleaseRequest { leases, error, delay, untried, dead, queue, ids, snooze } =
+            request.into_inner();
+        let as_what = check.released(delay, untried, dead, snooze);
+        let report = Report::Release(as_what, request::cut(error));
+        let work = check.report(leases, (queue, ids), report);
+        let answered = self.execute(call, check, work).await?;
+        let lost = answered.lost();
+        Ok(Response::new(ReleaseResponse { lost, sequence: answered.sequence }))
+    }
+
+    async fn set_queue(
+        &self,
+        request: Request<SetQueueRequest>,
+    ) -> Result<Response<SetQueueResponse>, Status> {
+        let (mut call, mut check) = (Call::of(&request), Check::default());
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let work;
+        (work, call.terms.condition) = check.set(request.into_inner());
+        let (queue, sequence) = self.one_queue((call, check, work), &mut reservation).await?;
+        Ok(reservation.respond(SetQueueResponse { queue, sequence }))
+    }
+
+    async fn get_queue(
+        &self,
+        request: Request<GetQueueRequest>,
+    ) -> Result<Response<GetQueueResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let work = JobOp::GetQueue { queue: check.name("queue", request.into_inner().queue) };
+        let (queue, sequence) = self.one_queue((call, check, work), &mut reservation).await?;
+        Ok(reservation.respond(GetQueueResponse { queue, sequence }))
+    }
+
+    async fn delete_queue(
+        &self,
+        request: Request<DeleteQueueRequest>,
+    ) -> Result<Response<DeleteQueueResponse>, Status> {
+        let call = Call::of(&request);
+        let mut check = Check::default();
+        let queue = check.name("queue", request.into_inner().queue);
+        let answered = self.execute(call, check, JobOp::Delete { queue }).await?;
+        Ok(Response::new(DeleteQueueResponse { sequence: answered.sequence }))
+    }
+
+    async fn list_queues(
+        &self,
+        request: Request<ListQueuesRequest>,
+    ) -> Result<Response<ListQueuesResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let mut check = Check::default();
+        let ListQueuesRequest { prefix, page_size, page_token } = request.into_inner();
+        let prefix = check.prefix(prefix);
+        let most = check.page_size(page_size);
+        let after = check.name_token(page_token);
+        call.timeout = reservation.for_queues(most).await?;
+        let work = JobOp::ListQueues { prefix, after, most };
+        let answered = self.execute(call, check, work).await?;
+        let Answered { done: JobReply::Queues(queues, next), sequence, .. } = answered else {
+            unanswerable(&answered.done)
+        };
+        let queues = queues.iter().map(settings::queue).collect();
+        let next_page_token = next.map(|name| name.to_string()).unwrap_or_default();
+        Ok(reservation.respond(ListQueuesResponse { queues, next_page_token, sequence }))
+    }
+
+    async fn list_items(
+        &self,
+        request: Request<ListItemsRequest>,
+    ) -> Result<Response<ListItemsResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let mut check = Check::default();
+        let ListItemsRequest { queue, state, page_size, page_token, as_text } =
+            request.into_inner();
+        let queue = check.name("queue", queue);
+        let state = check.state(state);
+        let most = check.page_size(page_size);
+        let after = check.id_token(&page_token);
+        call.timeout = reservation.for_items(most).await?;
+        let work = JobOp::ListItems { queue, state, after, most };
+        let answered = self.execute(call, check, work).await?;
+        let Answered { done: JobReply::Items(mut items, next), sequence, .. } = answered else {
+            unanswerable(&answered.done)
+        };
+        bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
+        let mut page = response::page(items, next, sequence, as_text);
+        find::add_blockers(self.executor.replica(), &mut page.items).await;
+        Ok(reservation.respond(page))
+    }
+
+    async fn find_items(
+        &self,
+        request: Request<FindItemsRequest>,
+    ) -> Result<Response<FindItemsResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let mut check = Check::default();
+        let FindItemsRequest { queue, filter, page_size, page_token, as_text, ids_only } =
+            request.into_inner();
+        let (queue, most) = (check.name("queue", queue), check.page_size(page_size));
+        let search = Search {
+            queue: Name::from(&*queue),
+            filter: Arc::new(check.filter(filter.unwrap_or_default())),
+            after: check.id_token(&page_token),
+            most_items: (!ids_only).then_some(most as usize),
+        };
+        call.timeout = match ids_only && search.filter.headers.is_empty() {
+            true => reservation.for_ids(MOST_IDS).await?,
+            false => reservation.for_items(most).await?,
+        };
+        // An empty page goes through the order first. That checks the right, and brings this replica up to date.
+        call.method = Some("FindItems");
+        let nothing = JobOp::ListItems { queue, state: None, after: u64::MAX, most: 1 };
+        let Answered { sequence, .. } = self.execute(call, check, nothing).await?;
+        let replica = self.executor.replica();
+        let Found { items, ids, next, next_lease } =
+            search.run(replica, reservation.left()).await?;
+        let ListItemsResponse { mut items, next_page_token, .. } =
+            response::page(items, next, sequence, as_text);
+        find::add_blockers(replica, &mut items).await;
+        let ids = if ids_only { ids } else { Vec::new() };
+        Ok(reservation.respond(FindItemsResponse {
+            items,
+            next_page_token,
+            sequence,
+            ids,
+            next_lease,
+        }))
+    }
+
+    async fn change_items(
+        &self,
+        request: Request<ChangeItemsRequest>,
+    ) -> Result<Response<ChangeItemsResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let work = check.change(request.into_inner());
+        let (changed, sequence) = self.execute(call, check, work).await?.changed();
+        Ok(Response::new(ChangeItemsResponse { changed, sequence }))
+    }
+
+    async fn get_key(
+        &self,
+        request: Request<GetKeyRequest>,
+    ) -> Result<Response<GetKeyResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let GetKeyRequest { queue, key } = request.into_inner();
+        let work = JobOp::GetKey { queue: check.name("queue", queue), key: check.name("key", key) };
+        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let JobReply::Key(status) = done else { unanswerable(&done) };
+        Ok(Response::new(response::key(status, sequence)))
+    }
+
+    async fn free_key(
+        &self,
+        request: Request<FreeKeyRequest>,
+    ) -> Result<Response<FreeKeyResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let work = check.free_key(request.into_inner());
+        let (count, sequence) = self.execute(call, check, work).await?.changed();
+        Ok(Response::new(FreeKeyResponse { freed: count > 0, sequence, count }))
+    }
+
+    async fn get_item(
+        &self,
+        request: Request<GetItemRequest>,
+    ) -> Result<Response<GetItemResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let mut check = Check::default();
+        let GetItemRequest { queue, by, as_text } = request.into_inner();
+        let work = JobOp::GetItem { queue: check.name("queue", queue), by: check.by(by) };
+        call.timeout = reservation.for_items(1).await?;
+        let answered = self.execute(call, check, work).await?;
+        let Answered { done: JobReply::Items(mut items, _), sequence, duplicate, .. } = answered
+        else {
+            unanswerable(&answered.done)
+        };
+        bodies::complete_page(self.executor.replica(), &mut items, reservation.left()).await?;
+        // The item can have been removed while its body was read.
+        let gone = Failure::Rejected { rejection: Rejection::ItemNotFound, sequence, duplicate };
+        let mut item = Some(response::item(items.pop().ok_or(gone)?, as_text));
+        find::add_blockers(self.executor.replica(), item.as_mut_slice()).await;
+        Ok(reservation.respond(GetItemResponse { item, sequence }))
+    }
+
+    async fn remove_items(
+        &self,
+        request: Request<RemoveItemsRequest>,
+    ) -> Result<Response<RemoveItemsResponse>, Status> {
+        let call = Call::of(&request);
+        let mut check = Check::default();
+        let RemoveItemsRequest { queue, ids, state, key } = request.into_inner();
+        let queue = check.name("queue", queue);
+        let which = check.which(ids, state, key);
+        let (removed, sequence) =
+            self.execute(call, check, JobOp::Remove { queue, which }).await?.changed();
+        Ok(Response::new(RemoveItemsResponse { removed, sequence }))
+    }
+
+    async fn retry_items(
+        &self,
+        request: Request<RetryItemsRequest>,
+    ) -> Result<Response<RetryItemsResponse>, Status> {
+        let call = Call::of(&request);
+        let mut check = Check::default();
+        let RetryItemsRequest { queue, ids } = request.into_inner();
+        let queue = check.name("queue", queue);
+        check.any_ids("ids", &ids);
+        let (retried, sequence) =
+            self.execute(call, check, JobOp::Retry { queue, ids }).await?.changed();
+        Ok(Response::new(RetryItemsResponse { retried, sequence }))
+    }
+
+    async fn move_items(
+        &self,
+        request: Request<MoveItemsRequest>,
+    ) -> Result<Response<MoveItemsResponse>, Status> {
+        self.move_page(Call::of(&request), request.into_inner()).await.map(Response::new)
+    }
+
+    async fn set_schedule(
+        &self,
+        request: Request<SetScheduleRequest>,
+    ) -> Result<Response<SetScheduleResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let mut check = Check::default();
+        let schedule = request.into_inner().schedule.unwrap_or_default();
+        let queue = schedule.queue.clone();
+        let as_text = schedule.item.as_ref().is_some_and(|item| !item.text.is_empty());
+        let work = check.schedule(schedule);
+        call.timeout = reservation.for_schedules(1).await?;
+        let answered = self.execute(call, check, work).await?;
+        let JobReply::Schedules(set, _) = &answered.done else { unanswerable(&answered.done) };
+        let schedule = set.first().map(|schedule| response::schedule(&queue, schedule, as_text));
+        Ok(reservation.respond(SetScheduleResponse { schedule, sequence: answered.sequence }))
+    }
+
+    async fn delete_schedule(
+        &self,
+        request: Request<DeleteScheduleRequest>,
+    ) -> Result<Response<DeleteScheduleResponse>, Status> {
+        let call = Call::of(&request);
+        let mut check = Check::default();
+        let DeleteScheduleRequest { queue, name } = request.into_inner();
+        let work = JobOp::DeleteSchedule {
+            queue: check.name("queue", queue),
+            name: check.name("name", name),
+        };
+        let answered = self.execute(call, check, work).await?;
+        Ok(Response::new(DeleteScheduleResponse { sequence: answered.sequence }))
+    }
+
+    async fn list_schedules(
+        &self,
+        request: Request<ListSchedulesRequest>,
+    ) -> Result<Response<ListSchedulesResponse>, Status> {
+        let mut call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let mut check = Check::default();
+        let ListSchedulesRequest { queue: name, page_size, page_token, as_text } =
+            request.into_inner();
+        let queue = check.name("queue", name.clone());
+        let most = check.page_size(page_size);
+        let after = check.name_token(page_token).unwrap_or_default();
+        call.timeout = reservation.for_schedules(most).await?;
+        let answered =
+            self.execute(call, check, JobOp::ListSchedules { queue, after, most }).await?;
+        let Answered { done: JobReply::Schedules(page, is_more), sequence, .. } = answered else {
+            unanswerable(&answered.done)
+        };
+        let last = page.last().filter(|_| is_more);
+        let next_page_token = last.map(|last| last.name.to_string()).unwrap_or_default();
+        let schedules =
+            page.iter().map(|schedule| response::schedule(&name, schedule, as_text)).collect();
+        Ok(reservation.respond(ListSchedulesResponse { schedules, next_page_token, sequence }))
+    }
+
+    async fn subscribe(
+        &self,
+        request: Request<SubscribeRequest>,
+    ) -> Result<Response<SubscribeResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let work = check.subscribe(request.into_inner());
+        let (created, sequence) = self.execute(call, check, work).await?.changed();
+        Ok(Response::new(SubscribeResponse { created: created > 0, sequence }))
+    }
+
+    async fn unsubscribe(
+        &self,
+        request: Request<UnsubscribeRequest>,
+    ) -> Result<Response<UnsubscribeResponse>, Status> {
+        let (call, mut check) = (Call::of(&request), Check::default());
+        let work = check.unsubscribe(request.into_inner());
+        let (removed, sequence) = self.execute(call, check, work).await?.changed();
+        Ok(Response::new(UnsubscribeResponse { removed: removed > 0, sequence }))
+    }
+
+    async fn list_subscriptions(
+        &self,
+        request: Request<ListSubscriptionsRequest>,
+    ) -> Result<Response<ListSubscriptionsResponse>, Status> {
+        let (mut call, mut check) = (Call::of(&request), Check::default());
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let most = check.page_size(request.get_ref().page_size);
+        let work = check.list_subscriptions(request.into_inner(), most);
+        call.timeout = reservation.for_queues(most).await?;
+        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let JobReply::Subscriptions(page, is_more) = done else { unanswerable(&done) };
+        Ok(reservation.respond(topics::page(&page, is_more, sequence)))
+    }
+}

@@ -1,0 +1,234 @@
+//! The checks of requests that bring items: a push, a publication, a commit and a schedule.
+
+use std::sync::Arc;
+
+use super::request::Check;
+use super::times::{self, now};
+use crate::model::operation::work::limits::{
+    MAX_AHEAD, MAX_BODY, MAX_HEADERS, MAX_ITEMS, MAX_NAMES, MAX_PAYLOAD, MAX_PUSH, MAX_SCHEDULED,
+};
+use crate::model::operation::work::{
+    Batch, Content, ItemOptions, JobOp, Occurrence, Publication, Schedule,
+};
+use crate::net::proto;
+
+impl Check {
+    /// The items of a push or a batch, which begin to exist now. `field` is where they are in the request.
+    pub(super) fn items(
+        &mut self,
+        field: &str,
+        items: &[proto::NewItem],
+        topic: Option<&Arc<str>>,
+    ) -> Vec<Content> {
+        if !(1..=MAX_ITEMS).contains(&items.len()) {
+            self.wrong(field, format!("has {} items, but may have 1 to {MAX_ITEMS}", items.len()));
+        }
+        let (now, items) = (now(), items.iter().enumerate().take(MAX_ITEMS));
+        items
+            .filter_map(|(place, item)| {
+                self.item(item, now, topic, |it| format!("{field}[{place}].{it}"))
+            })
+            .collect()
+    }
+
+    pub(super) fn commit(&mut self, acks: Vec<u64>, pushes: Vec<proto::Batch>) -> JobOp {
+        self.any_ids("acks", &acks);
+        let items: usize = pushes.iter().map(|batch| batch.items.len()).sum();
+        if acks.is_empty() && pushes.is_empty() {
+            self.wrong("pushes", "is empty, and so is acks: a commit needs one of them");
+        } else if pushes.len() > MAX_NAMES {
+            self.wrong(
+                "pushes",
+                format!("has {} batches, but may have up to {MAX_NAMES}", pushes.len()),
+            );
+        } else if items > MAX_ITEMS {
+            self.wrong(
+                "pushes",
+                format!("has {items} items in all, but may have up to {MAX_ITEMS}"),
+            );
+        }
+        let (mut batches, mut publications) = (Vec::new(), Vec::new());
+        for (place, batch) in pushes.into_iter().enumerate().take(MAX_NAMES) {
+            let field = |name: &str| format!("pushes[{place}].{name}");
+            if batch.topic.is_empty() {
+                let queue = self.name(&field("queue"), batch.queue);
+                batches
+                    .push(Batch { queue, items: self.items(&field("items"), &batch.items, None) });
+            } else if batch.queue.is_empty() {
+                publications.push(self.publication(batch.topic, &batch.items, field));
+            } else {
+                self.wrong(field("topic"), "is set as well as queue: give one of them");
+            }
+        }
+        match publications.is_empty() {
+            true => JobOp::Commit { acks, pushes: batches },
+            false => {
+                self.within_size("pushes", JobOp::Publish { acks, pushes: batches, publications })
+            }
+        }
+    }
+
+    pub(super) fn publish(&mut self, topic: String, items: &[proto::NewItem]) -> JobOp {
+        let publications = vec![self.publication(topic, items, str::to_owned)];
+        self.within_size(
+            "items",
+            JobOp::Publish { acks: Vec::new(), pushes: Vec::new(), publications },
+        )
+    }
+
+    /// `field` says where a field is in the request.
+    fn publication(
+        &mut self,
+        topic: String,
+        items: &[proto::NewItem],
+        field: impl Fn(&str) -> String,
+    ) -> Publication {
+        let valid = self.topic(&field("topic"), topic);
+        let items = self.items(&field("items"), items, valid.as_deref().map(Arc::from).as_ref());
+        Publication { topic: valid.unwrap_or_default(), items }
+    }
+
+    /// Each published item has its topic, so the operation can be longer than any that the replicas take.
+    fn within_size(&mut self, field: &str, work: JobOp) -> JobOp {
+        if let Some(bytes) = work.known_len().filter(|bytes| *bytes > MAX_PUSH) {
+            let allowed = format!(
+                "has {bytes} bytes with the topic of each item, but may have up to {MAX_PUSH}"
+            );
+            self.wrong(field, allowed);
+        }
+        work
+    }
+
+    pub(super) fn schedule(&mut self, schedule: proto::Schedule) -> JobOp {
+        let proto::Schedule { queue, name, cron, time_zone, item, .. } = schedule;
+        let (queue, name) = (self.name("schedule.queue", queue), self.name("schedule.name", name));
+        let (cron, zone) =
+            crate::core::jobs::cron::normalize(&cron, &time_zone).unwrap_or_else(|invalid| {
+                self.wrong(format!("schedule.{}", invalid.field), invalid.why);
+                (cron, time_zone)
+            });
+        let (item, field) = (item.unwrap_or_default(), |it| format!("schedule.item.{it}"));
+        let (body_field, body) = body(&item);
+        let bytes = body.len() + header_bytes(&item);
+        if bytes > MAX_SCHEDULED {
+            let allowed =
+                format!("has {bytes} bytes with its headers, but may have up to {MAX_SCHEDULED}");
+            self.wrong(field(body_field), allowed);
+        }
+        for (name, is_set) in
+            [("delay", item.delay.is_some()), ("due_time", item.due_time.is_some())]
+        {
+            if is_set {
+                self.wrong(field(name), "is set, but the schedule gives the time");
+            }
+        }
+        let item =
+            self.item(&item, 0, None, field).unwrap_or_else(|| Content::new(0, Vec::new(), &[]));
+        let (name, cron, zone, next) =
+            (name.into(), cron.into(), zone.into(), Occurrence::default());
+        let schedule =
+            Schedule { name, cron, zone, item, next, last: 0, skips: Default::default() };
+        JobOp::SetSchedule { queue, schedule }
+    }
+
+    fn item(
+        &mut self,
+        item: &proto::NewItem,
+        now: u64,
+        topic: Option<&Arc<str>>,
+        field: impl Fn(&'static str) -> String,
+    ) -> Option<Content> {
+        let ((body_field, body), headers) = (body(item), &item.headers);
+        let (options, bytes) = (options(item, now, topic), header_bytes(item));
+        if !item.body.is_empty() && !item.text.is_empty() {
+            self.wrong(field("text"), "is set as well as body: give one of them");
+        } else if body.len() > MAX_BODY {
+            let allowed = format!("has {} bytes, but may have up to {MAX_BODY}", body.len());
+            self.wrong(field(body_field), allowed);
+        } else if headers.len() > MAX_HEADERS {
+            let allowed =
+                format!("has {} headers, but may have up to {MAX_HEADERS}", headers.len());
+            self.wrong(field("headers"), allowed);
+        } else if bytes + body.len() > MAX_PAYLOAD {
+            let most = MAX_PAYLOAD - body.len();
+            let allowed = format!("has {bytes} bytes, but may have up to {most} beside this body");
+            self.wrong(field("headers"), allowed);
+        } else if item.delay.is_some() && item.due_time.is_some() {
+            self.wrong(field("due_time"), "is set as well as delay: give one of them");
+        } else if item.replace && item.key.is_empty() {
+            self.wrong(
+                field("replace"),
+                "is set, but key is not: only an item with the same key is replaced",
+            );
+        } else if self.in_range(&options, field) {
+            let headers = headers.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+            return Some(Content::with_options(now, &options, headers.collect(), body));
+        }
+        None
+    }
+}
+
+/// An option at its default is left out, so that the item stays plain. A time that cannot be read stays out of range.
+fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOptions {
+    let proto::NewItem {
+        group,
+        delay,
+        due_time,
+        priority,
+        key,
+        ttl,
+        replace,
+        body: _,
+        text: _,
+        headers: _,
+    } = item;
+    let text = |text: &str| (!text.is_empty()).then(|| Arc::from(text));
+    let length = |length| times::length(length).unwrap_or(u64::MAX);
+    let time = |time| times::time(time).filter(|time| *time <= now + MAX_AHEAD).unwrap_or(u64::MAX);
+    ItemOptions {
+        group: text(group),
+        delay: delay.map(length).filter(|delay| *delay > 0),
+        due_time: due_time.map(time),
+        priority: Some(*priority).filter(|priority| *priority != 0),
+        key: text(key),
+        ttl: ttl.map(length),
+        replace: replace.then_some(true),
+        topic: topic.cloned(),
+    }
+}
+
+/// The field that has an item's body, and the body.
+fn body(item: &proto::NewItem) -> (&'static str, &[u8]) {
+    if item.text.is_empty() { ("body", &item.body) } else { ("text", item.text.as_bytes()) }
+}
+
+fn header_bytes(item: &proto::NewItem) -> usize {
+    item.headers.iter().map(|(key, value)| key.len() + value.len()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::operation::{Operation, decode_operations};
+
+    /// An operation that the API accepts and the decoder refuses would end the replica.
+    #[test]
+    fn the_longest_scheduled_item_can_be_decoded() {
+        let value = |key| "v".repeat(if key == 0 { 16 << 10 } else { 128 });
+        let headers = (0..MAX_HEADERS).map(|key| (format!("{key:0128}"), value(key))).collect();
+        let mut item = proto::NewItem { headers, ..Default::default() };
+        item.body = vec![0; MAX_SCHEDULED - header_bytes(&item)].into();
+        let (queue, name, cron) = ("q".into(), "s".into(), "* * * * *".into());
+        let (mut check, mut bytes) = (Check::default(), Vec::new());
+        let work = check.schedule(proto::Schedule {
+            queue,
+            name,
+            cron,
+            item: Some(item),
+            ..Default::default()
+        });
+        assert_eq!(check.finish(), Ok(()));
+        Operation::new(work, None).encode(&mut bytes);
+        assert_eq!(decode_operations(&bytes).map(drop), Ok(()));
+    }
+}

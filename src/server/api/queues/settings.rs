@@ -1,0 +1,181 @@
+//! A queue's settings, from a request and into an answer.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use super::request::{Check, seconds};
+use super::times::duration;
+use crate::model::operation::Condition;
+use crate::model::operation::work::limits::{
+    HOUR, MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS,
+};
+use crate::model::operation::work::{JobOp, QueueSummary, SettingChanges, State, TextChanges};
+use crate::net::proto;
+
+impl Check {
+    /// Changes to a queue's settings, and their condition.
+    pub(super) fn set(&mut self, request: proto::SetQueueRequest) -> (JobOp, Option<Condition>) {
+        let proto::SetQueueRequest {
+            queue,
+            paused,
+            lease_duration,
+            max_attempts,
+            policy,
+            must_exist,
+            must_be_new,
+            annotations,
+            remove_annotations,
+        } = request;
+        let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
+        let (max_per_period, rate_period) = self.rate(&policy);
+        // A duration that is negative or far too long stays out of range.
+        let seconds = |duration: Option<_>| duration.map(|it| seconds(it).unwrap_or(u32::MAX));
+        let changes = SettingChanges {
+            paused,
+            lease: seconds(lease_duration),
+            max_attempts,
+            max_items: policy.max_items,
+            max_bytes: policy.max_bytes,
+            max_leased: policy.max_leased,
+            max_per_period,
+            rate_period,
+            max_leased_per_group: policy.max_leased_per_group,
+            retry_delay: seconds(policy.retry_delay),
+            max_retry_delay: seconds(policy.max_retry_delay),
+            retry_jitter: policy.retry_jitter,
+            keep_keys: seconds(policy.keep_keys),
+            keep_dead: seconds(policy.keep_dead),
+            max_age: seconds(policy.max_age),
+            max_idle: seconds(policy.max_idle),
+            key_window: seconds(policy.key_window),
+        };
+        self.in_range(&changes, str::to_owned);
+        let texts = TextChanges {
+            dead_queue: policy.dead_queue.map(|name| self.dead_queue(name, &queue)),
+            annotations: self.annotations(annotations, remove_annotations),
+        };
+        if must_exist && must_be_new {
+            self.wrong("must_be_new", "is set as well as must_exist: give one of them");
+        }
+        let condition = if must_be_new {
+            Some(Condition::IsNew)
+        } else {
+            must_exist.then_some(Condition::Exists)
+        };
+        (JobOp::Set { queue, changes, texts }, condition)
+    }
+
+    fn dead_queue(&mut self, name: String, of: &str) -> Box<str> {
+        const FIELD: &str = "policy.dead_queue";
+        if name.is_empty() {
+            return name.into();
+        }
+        if name == of {
+            self.wrong(FIELD, "is the queue itself, but must be another one");
+        }
+        self.name(FIELD, name)
+    }
+
+    /// Each key with its new value, or with none if it is removed.
+    fn annotations(
+        &mut self,
+        given: HashMap<String, String>,
+        removed: Vec<String>,
+    ) -> BTreeMap<Box<str>, Option<Box<str>>> {
+        let is_bad = |key: &String| !(1..=MAX_ANNOTATION_KEY).contains(&key.len());
+        for (field, count, has_bad_key) in [
+            ("annotations", given.len(), given.keys().any(is_bad)),
+            ("remove_annotations", removed.len(), removed.iter().any(is_bad)),
+        ] {
+            if count > MAX_ANNOTATIONS {
+                self.wrong(
+                    field,
+                    format!("has {count} keys, but may have up to {MAX_ANNOTATIONS}"),
+                );
+            } else if has_bad_key {
+                self.wrong(
+                    field,
+                    format!("has a key that is empty, or longer than {MAX_ANNOTATION_KEY} bytes"),
+                );
+            }
+        }
+        if given.values().any(|value| value.len() > MAX_ANNOTATION_BYTES) {
+            self.wrong(
+                "annotations",
+                format!("has a value of more than {MAX_ANNOTATION_BYTES} bytes"),
+            );
+        }
+        if removed.iter().any(|key| given.contains_key(key)) {
+            self.wrong("remove_annotations", "has a key of annotations: set it or remove it");
+        }
+        let given = given.into_iter().map(|(key, value)| (key.into(), Some(value.into())));
+        given.chain(removed.into_iter().map(|key| (key.into(), None))).collect()
+    }
+
+    /// The count and the period. An hour is left out, so that such a rate can be set during an upgrade.
+    fn rate(&mut self, policy: &proto::Policy) -> (Option<u32>, Option<u32>) {
+        let Some(proto::Rate { count, period }) = policy.rate else {
+            return (policy.max_per_hour, None);
+        };
+        // Rounding would change the rate. 0 is out of range.
+        let period = period.filter(|it| it.nanos == 0).and_then(seconds).unwrap_or(0);
+        // A policy that was read can be sent back.
+        if policy.max_per_hour.is_some_and(|given| given != per_hour(count, period)) {
+            self.wrong("policy.max_per_hour", "differs from policy.rate: give only one of them");
+        }
+        (Some(count), (count > 0 && period != HOUR).then_some(period))
+    }
+}
+
+/// Rounded up, so that a slow rate does not look like no limit.
+fn per_hour(count: u32, period: u32) -> u32 {
+    let rounded = (u64::from(count) * u64::from(HOUR)).div_ceil(period.max(1).into());
+    rounded.try_into().unwrap_or(u32::MAX)
+}
+
+/// A queue with its annotations.
+pub(super) fn whole_queue(summary: &QueueSummary) -> proto::Queue {
+    let annotations = summary.texts.iter().flat_map(|texts| &texts.annotations);
+    let annotations = annotations.map(|(key, value)| (key.to_string(), value.to_string()));
+    proto::Queue { annotations: annotations.collect(), ..queue(summary) }
+}
+
+/// A queue as lists have it: without annotations, which can be long.
+pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
+    let settings = &queue.settings;
+    let dead_queue = queue.texts.as_ref().and_then(|texts| texts.dead_queue.as_deref());
+    let seconds = |seconds: u32| Some(duration(Duration::from_secs(seconds.into())));
+    proto::Queue {
+        name: queue.name.to_string(),
+        queue_id: queue.id,
+        paused: settings.paused,
+        lease_duration: seconds(settings.lease),
+        max_attempts: settings.max_attempts,
+        ready: queue.count(State::Ready),
+        leased: queue.count(State::Leased),
+        delayed: queue.count(State::Delayed),
+        dead: queue.count(State::Dead),
+        bytes: queue.bytes,
+        annotations: HashMap::new(),
+        policy: Some(proto::Policy {
+            max_items: Some(settings.max_items),
+            max_bytes: Some(settings.max_bytes),
+            max_leased: Some(settings.max_leased),
+            max_per_hour: Some(per_hour(settings.max_per_period, settings.rate_period)),
+            rate: (settings.rate_period != HOUR).then(|| proto::Rate {
+                count: settings.max_per_period,
+                period: seconds(settings.rate_period),
+            }),
+            max_leased_per_group: Some(settings.max_leased_per_group),
+            retry_delay: seconds(settings.retry_delay),
+            max_retry_delay: seconds(settings.max_retry_delay),
+            retry_jitter: Some(settings.retry_jitter),
+            keep_keys: seconds(settings.keep_keys),
+            keep_dead: seconds(settings.keep_dead),
+            max_age: seconds(settings.max_age),
+            max_idle: seconds(settings.max_idle),
+            key_window: seconds(settings.key_window),
+            dead_queue: Some(dead_queue.unwrap_or_default().to_owned()),
+        }),
+    }
+}

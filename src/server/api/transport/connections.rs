@@ -1,0 +1,388 @@
+//! Callers' connections. Limits their number, and closes those that never send anything or never read their answers.
+
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::coop;
+use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout_at};
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::transport::server::Connected;
+use tracing::{debug, warn};
+
+use super::origin::Origin;
+use crate::net::tls::{HANDSHAKE, Protocol, Stream};
+use crate::server::api::access::gate::Gate;
+
+/// Descriptors that are not for connections: log, sockets, files, name look-ups.
+const OTHER_DESCRIPTORS: u64 = 64;
+/// How long a connection has to begin: the TLS handshake, HTTP/2's preface and its first frame.
+const BEGIN_WITHIN: Duration = Duration::from_secs(10);
+/// The bytes of the last two.
+const BEGINNING: usize = 24 + 9;
+/// About how many bytes a connection reads before other tasks have their turn.
+///
+/// Callers cancel calls whose deadlines passed. After this thread stood still, thousands of cancelled calls can arrive at
+/// once. h2 reads all that is there before it hands out the first call. Without this limit it would mistake the caller for
+/// an attacker and close the connection (see [`crate::server::api::MAX_RESETS`]), and all other work on the thread would wait
+/// for them.
+const TURN: usize = 16 << 10;
+/// What tokio lets a task do in a turn, in its own unit: a read counts as one, however long it is.
+const TURN_BUDGET: usize = 128;
+/// How long an answer can stay unread: at least this long, and at most twice as long.
+const READ_WITHIN: Duration = Duration::from_secs(20);
+/// How long to wait when the system has no more descriptors or memory for a connection.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How often the log says that callers speak TLS to a port without it.
+const HINT_EVERY: Duration = Duration::from_secs(60);
+
+/// The permits for connections. The ports for gRPC, HTTP and SQS share them.
+#[derive(Clone)]
+pub(in crate::server::api) struct Permits(Arc<Semaphore>);
+
+impl Permits {
+    /// `most` permits, or fewer if the limit on open files requires it.
+    pub(in crate::server::api) fn up_to(most: usize) -> Self {
+        Self(Arc::new(Semaphore::new(connection_limit(most))))
+    }
+}
+
+/// What the connections of a port must speak, and how soon.
+#[derive(Clone, Copy)]
+struct Limits {
+    protocol: Protocol,
+    begin_within: Duration,
+    read_within: Duration,
+}
+
+/// A caller's connection. It holds a permit until it is dropped.
+pub(in crate::server::api) struct Connection {
+    stream: Stream,
+    /// How many bytes of the preface and the first frame are still missing.
+    missing: usize,
+    origin: Arc<Origin>,
+    /// When to check next whether the connection has stalled.
+    next_check: Pin<Box<Sleep>>,
+    read_within: Duration,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// The connections that are ready for HTTP. Each holds a permit, which bounds their number.
+pub(in crate::server::api) type Incoming = UnboundedReceiverStream<io::Result<Connection>>;
+
+/// Accepts connections up to the limit. A connection beyond it is closed at once, so that its caller can try another replica
+/// instead of waiting.
+pub(in crate::server::api) fn accept(
+    listener: TcpListener,
+    protocol: Protocol,
+    gate: Arc<Gate>,
+    permits: Permits,
+) -> Incoming {
+    let limits = Limits { protocol, begin_within: BEGIN_WITHIN, read_within: READ_WITHIN };
+    accept_within(limits, listener, gate, permits)
+}
+
+fn accept_within(
+    limits: Limits,
+    listener: TcpListener,
+    gate: Arc<Gate>,
+    Permits(permits): Permits,
+) -> Incoming {
+    let (ready, incoming) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        loop {
+            let (stream, peer, permit) = tokio::select! {
+                () = ready.closed() => return,
+                admitted = admit(&listener, &permits) => admitted,
+            };
+            let (gate, ready) = (Arc::clone(&gate), ready.clone());
+            // A task for each, so that a slow handshake holds up nobody else.
+            tokio::spawn(async move {
+                match begin(stream, peer, permit, &gate, limits).await {
+                    Ok(connection) => drop(ready.send(Ok(connection))),
+                    Err(error) => debug!(%peer, %error, "a connection failed before it began"),
+                }
+            });
+        }
+    });
+    incoming.into()
+}
+
+/// The next connection for which there is a permit.
+async fn admit(
+    listener: &TcpListener,
+    permits: &Arc<Semaphore>,
+) -> (TcpStream, SocketAddr, OwnedSemaphorePermit) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, peer)) => match Arc::clone(permits).try_acquire_owned() {
+                Ok(permit) => return (stream, peer, permit),
+                Err(_) => debug!(%peer, "connection refused: the limit is reached"),
+            },
+            Err(error) => {
+                // Most likely out of descriptors. Retrying at once would be a busy loop.
+                warn!(%error, "cannot accept a connection: is the limit on open files reached?");
+                sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+}
+
+async fn begin(
+    stream: TcpStream,
+    peer: SocketAddr,
+    permit: OwnedSemaphorePermit,
+    gate: &Gate,
+    limits: Limits,
+) -> io::Result<Connection> {
+    let deadline = Instant::now() + limits.begin_within;
+    stream.set_nodelay(true)?;
+    let stream = timeout_at(deadline, gate.accept(stream, limits.protocol)).await??;
+    Ok(Connection {
+        origin: Arc::new(Origin::of(&stream, peer)),
+        stream,
+        missing: BEGINNING,
+        next_check: Box::pin(sleep_until(deadline)),
+        read_within: limits.read_within,
+        _permit: permit,
+    })
+}
+
+/// A caller that speaks TLS to a plain port cannot be answered, and its own error says little.
+fn hint_at_tls(peer: SocketAddr) {
+    static LAST: Mutex<Option<Instant>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    if last.is_none_or(|last| last.elapsed() >= HINT_EVERY) {
+        *last = Some(Instant::now());
+        warn!(%peer, "a caller speaks TLS, but this replica does not: see --tls-cert");
+    }
+}
+
+/// How many connections the descriptor limit allows, up to `most`. Raises that limit as far as needed and allowed.
+fn connection_limit(most: usize) -> usize {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = most as u64 + OTHER_DESCRIPTORS;
+    // None is no limit.
+    let possible = maximum.map_or(wanted, |maximum| maximum.min(wanted));
+    let mut have = current.unwrap_or(u64::MAX);
+    if have < possible {
+        match setrlimit(Resource::Nofile, Rlimit { current: Some(possible), maximum }) {
+            Ok(()) => have = possible,
+            Err(error) => debug!(%error, "cannot raise the limit on open files"),
+        }
+    }
+    let available = usize::try_from(have.saturating_sub(OTHER_DESCRIPTORS)).unwrap_or(usize::MAX);
+    if available < most {
+        warn!(
+            open_files = have,
+            connections = available.max(1),
+            "few connections are possible: raise the limit on open files (ulimit -n)"
+        );
+    }
+    available.clamp(1, most)
+}
+
+impl Connected for Connection {
+    /// Each call gets it among its request's extensions.
+    type ConnectInfo = Arc<Origin>;
+
+    fn connect_info(&self) -> Arc<Origin> {
+        Arc::clone(&self.origin)
+    }
+}
+
+impl Connection {
+    /// Waits for the caller, and fails once its time is up.
+    fn wait<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+        while self.next_check.as_mut().poll(context).is_ready() {
+            if self.missing > 0 || self.origin.unread.has_waited_for_a_turn() {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+            self.next_check.as_mut().reset(Instant::now() + self.read_within);
+        }
+        Poll::Pending
+    }
+}
+
+/// Takes what was read from this turn's budget. Once that is used up, reading waits for the next turn.
+fn spend(context: &mut Context<'_>, bytes: usize) {
+    for _ in 0..bytes / (TURN / TURN_BUDGET) {
+        if let Poll::Ready(spent) = coop::poll_proceed(context) {
+            spent.made_progress();
+        }
+    }
+}
+
+impl AsyncRead for Connection {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        let polled = Pin::new(&mut self.stream).poll_read(context, buffer);
+        let read = buffer.filled().len() - before;
+        spend(context, read);
+        if self.missing == BEGINNING
+            && !self.origin.is_tls
+            && buffer.filled().get(before) == Some(&HANDSHAKE)
+        {
+            hint_at_tls(self.origin.address);
+        }
+        self.missing = self.missing.saturating_sub(read);
+        if polled.is_pending() { self.wait(context) } else { polled }
+    }
+}
+
+impl AsyncWrite for Connection {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let polled = Pin::new(&mut self.stream).poll_write(context, bytes);
+        if polled.is_pending() { self.wait(context) } else { polled }
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // TLS has a buffer of its own, so this too can wait for a caller that does not read.
+        let polled = Pin::new(&mut self.stream).poll_flush(context);
+        if polled.is_pending() { self.wait(context) } else { polled }
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // The answers were already flushed. TLS's `close_notify` is not worth holding a permit for a caller that does not
+        // read.
+        let polled = Pin::new(&mut self.stream).poll_shutdown(context);
+        if polled.is_pending() { Poll::Ready(Ok(())) } else { polled }
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let polled = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
+        if polled.is_pending() { self.wait(context) } else { polled }
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio_stream::StreamExt as _;
+
+    use super::*;
+
+    async fn bind() -> (TcpListener, SocketAddr) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        (listener, address)
+    }
+
+    const SOON: Duration = Duration::from_millis(20);
+
+    fn accept_one(listener: TcpListener) -> Incoming {
+        let limits = Limits { protocol: Protocol::Grpc, begin_within: SOON, read_within: SOON };
+        accept_within(limits, listener, Arc::default(), Permits::up_to(1))
+    }
+
+    /// Both ends of a connection that has begun.
+    async fn begun() -> (TcpStream, Connection) {
+        let (listener, address) = bind().await;
+        let mut connections = pin!(accept_one(listener));
+        let mut caller = TcpStream::connect(address).await.unwrap();
+        let mut connection = connections.next().await.unwrap().unwrap();
+        caller.write_all(&[7; BEGINNING]).await.unwrap();
+        connection.read_exact(&mut [0; BEGINNING]).await.unwrap();
+        (caller, connection)
+    }
+
+    #[tokio::test]
+    async fn a_connection_beyond_the_limit_is_closed_until_a_permit_is_free() {
+        let (listener, address) = bind().await;
+        let mut connections = pin!(accept_one(listener));
+
+        let _first_caller = TcpStream::connect(address).await.unwrap();
+        let first = connections.next().await.unwrap().unwrap();
+
+        let mut second_caller = TcpStream::connect(address).await.unwrap();
+        let mut byte = [0];
+        let closed = tokio::select! {
+            read = second_caller.read(&mut byte) => read.unwrap_or(0),
+            _ = connections.next() => panic!("there was no room"),
+        };
+        assert_eq!(closed, 0);
+
+        drop(first);
+        let _third_caller = TcpStream::connect(address).await.unwrap();
+        assert!(connections.next().await.unwrap().is_ok());
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_does_not_begin_is_cut() {
+        let (listener, address) = bind().await;
+        let mut connections = pin!(accept_one(listener));
+
+        let mut slow_caller = TcpStream::connect(address).await.unwrap();
+        let mut slow = connections.next().await.unwrap().unwrap();
+        slow_caller.write_all(b"PRI").await.unwrap();
+        let mut bytes = [0; 64];
+        assert_eq!(slow.read(&mut bytes).await.unwrap(), 3);
+        let error = slow.read(&mut bytes).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_began_may_be_silent() {
+        let (_caller, mut connection) = begun().await;
+        let silence = 5 * SOON;
+        let read = tokio::time::timeout(silence, connection.read(&mut [0; 64])).await;
+        assert!(read.is_err(), "{read:?}");
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_has_much_to_say_lets_others_have_their_turn() {
+        let (mut caller, mut connection) = begun().await;
+        caller.write_all(&[7; 4 * TURN]).await.unwrap();
+        let mut bytes = [0; 1 << 10];
+        let mut read = 0;
+        while read < 4 * TURN {
+            let in_turn = std::future::poll_fn(|context| {
+                let before = read;
+                loop {
+                    let mut buffer = ReadBuf::new(&mut bytes);
+                    match Pin::new(&mut connection).poll_read(context, &mut buffer) {
+                        Poll::Ready(result) => result.unwrap(),
+                        Poll::Pending if read == before => return Poll::Pending,
+                        Poll::Pending => return Poll::Ready(read - before),
+                    }
+                    read += buffer.filled().len();
+                }
+            });
+            assert!(in_turn.await <= TURN);
+            tokio::task::yield_now().await;
+        }
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_does_not_read_its_answers_is_cut() {
+        let (_caller, mut connection) = begun().await;
+        let _answer = connection.connect_info().unread.add();
+        let error = connection.read(&mut [0; 64]).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+}

@@ -1,0 +1,157 @@
+//! What happened to each item, in files of this replica. The journal is no part of the replicated state. It is never synced,
+//! the replication thread never waits for it, and nothing that is wrong with it stops a replica.
+//!
+//! ```text
+//! inbox    events on their way from the event loop to the journal's thread
+//! store    the folder: which segments there are, and which of them must go
+//! segment  one file of events, and its index
+//! frame    the checksummed unit of both files
+//! bloom    which items a segment can have
+//! search   a page of events
+//! timings  how long jobs wait and run, for the metrics
+//! ```
+
+mod bloom;
+mod frame;
+mod inbox;
+mod search;
+mod segment;
+mod store;
+#[cfg(test)]
+mod tests;
+mod timings;
+
+use std::io;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use self::inbox::Inbox;
+pub(crate) use self::search::Search;
+use self::store::Store;
+pub(crate) use self::store::{DiskSpace, Retention};
+use self::timings::Timings;
+pub(crate) use self::timings::{QueueTimes, Spread};
+use crate::model::operation::QueueId;
+use crate::model::operation::work::job_event::{Position, Stamp};
+use crate::net::proto::ListEventsResponse;
+
+/// The journal's folder in a data directory.
+pub(crate) const FOLDER: &str = "journal";
+
+/// What a replica's flags say of its journal.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Settings {
+    pub retention: Retention,
+    /// Whether a push has its headers and the beginning of its body.
+    pub has_bodies: bool,
+    /// Whether the data directory is new. A journal in it is then that of another cluster.
+    pub is_new: bool,
+}
+
+/// How many bytes of events can wait at each step, for a replica with this memory.
+pub(crate) fn buffer_for(memory: u64) -> usize {
+    (memory / 128).clamp(2 << 20, 8 << 20) as usize
+}
+
+/// A journal. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Journal(Arc<Parts>);
+
+struct Parts {
+    folder: PathBuf,
+    has_bodies: bool,
+    inbox: Inbox,
+    /// Whoever holds it can wait for the disk.
+    store: Mutex<Store>,
+    timings: Mutex<Timings>,
+    /// How much of the disk the replica needs free, in bytes.
+    reserve: AtomicU64,
+}
+
+impl Journal {
+    /// A journal in this folder. It touches no file before the first [`Self::flush`].
+    pub(crate) fn new(folder: PathBuf, settings: Settings, memory: u64, disk: DiskSpace) -> Self {
+        Self(Arc::new(Parts {
+            has_bodies: settings.has_bodies,
+            inbox: Inbox::new(buffer_for(memory)),
+            store: Mutex::new(Store::new(
+                folder.clone(),
+                settings.retention,
+                settings.is_new,
+                disk,
+            )),
+            timings: Mutex::default(),
+            reserve: AtomicU64::new(0),
+            folder,
+        }))
+    }
+
+    /// Starts the thread that writes. It runs until the process ends. `clock` gives milliseconds since 1970.
+    ///
+    /// # Errors
+    /// If the system has no thread left.
+    pub(crate) fn start(&self, clock: fn() -> u64) -> io::Result<()> {
+        let journal = self.clone();
+        let write = move || {
+            loop {
+                journal.flush(clock());
+                journal.0.inbox.wait(Duration::from_secs(1));
+            }
+        };
+        std::thread::Builder::new()
+            .stack_size(crate::model::types::BACKGROUND_STACK)
+            .name("journal".to_owned())
+            .spawn(write)
+            .map(drop)
+    }
+
+    /// Takes all events with these positions, or drops them if too many wait. It never waits for the disk.
+    pub(crate) fn add(&self, covered: Range<Position>, stamp: Stamp, events: &[u8]) {
+        self.0.inbox.add(covered, stamp, events);
+    }
+
+    /// The replica needs so many bytes of its disk free.
+    pub(crate) fn set_reserve(&self, bytes: u64) {
+        self.0.reserve.store(bytes, Relaxed);
+    }
+
+    /// Writes what waits, and deletes what is too old or has no space. Blocks.
+    pub(crate) fn flush(&self, now: u64) {
+        drop(self.flushed(now));
+    }
+
+    fn flushed(&self, now: u64) -> MutexGuard<'_, Store> {
+        let mut store = locked(&self.0.store);
+        let reserve = self.0.reserve.load(Relaxed);
+        let batches = self.0.inbox.take();
+        store.make_space(now, reserve, batches.iter().map(|it| it.bytes.len() as u64).sum());
+        for batch in batches {
+            store.append(&batch);
+            locked(&self.0.timings).add(&batch);
+        }
+        store
+    }
+
+    /// A page of events, up to the last that was added. Blocks.
+    pub(crate) fn search(&self, search: &Search, now: u64) -> ListEventsResponse {
+        let catalog = self.flushed(now).catalog();
+        let page = search.run(&self.0.folder, catalog, now);
+        if page.gaps.last().is_some_and(|gap| gap.end_position == page.end_position) {
+            // The open segment can be damaged, and nothing behind a damage is read.
+            locked(&self.0.store).close();
+        }
+        ListEventsResponse { enabled: true, has_bodies: self.0.has_bodies, ..page }
+    }
+
+    /// How long the jobs of some queues have waited and run since the start, and those of all others.
+    pub(crate) fn timings(&self) -> Vec<(Option<QueueId>, QueueTimes)> {
+        locked(&self.0.timings).by_queue()
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,209 @@
+//! The journal's folder: which segments there are, where the next events go, and what must be deleted.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use std::{fs, io};
+
+use tracing::{info, warn};
+
+use super::inbox::Batch;
+use super::segment::{Block, OpenSegment, Segment, Span, delete};
+use crate::model::operation::work::job_event::Position;
+
+/// By default the journal takes this part of the disk, or so many bytes if the disk's size is unknown.
+const PART_OF_DISK: u64 = 20;
+const ON_ANY_DISK: u64 = 1 << 30;
+/// A segment ends at this length, in bytes. A search has one in memory.
+const SEGMENT: u64 = 4 << 20;
+/// It also ends at this part of the journal's size or time, because only whole segments are deleted.
+const PARTS: u64 = 16;
+
+/// How much is kept.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Retention {
+    pub time: Duration,
+    /// In bytes; none for a twentieth of the disk.
+    pub size: Option<u64>,
+}
+
+/// How the journal and its replica learn about each other's use of the disk.
+pub(crate) struct DiskSpace {
+    /// Gives the size of the disk and what is free, in bytes; `u64::MAX` if unknown.
+    pub look: Box<dyn Fn() -> (u64, u64) + Send>,
+    /// The journal keeps its size here.
+    pub taken: Arc<AtomicU64>,
+}
+
+/// The segments at one moment, oldest first, and where the journal ends.
+pub(super) struct Catalog {
+    pub(super) segments: Vec<Segment>,
+    pub(super) end: Position,
+}
+
+pub(super) struct Store {
+    folder: PathBuf,
+    retention: Retention,
+    disk: DiskSpace,
+    /// Until the folder was read: whether to delete what it holds.
+    unread: Option<bool>,
+    closed: VecDeque<Segment>,
+    closed_size: u64,
+    open: Option<OpenSegment>,
+    last_number: u64,
+    /// No earlier event is taken any more.
+    end: Position,
+    /// What [`Self::make_space`] found: the journal's limit in bytes, and whether the disk has space for it.
+    limit: u64,
+    has_space: bool,
+    /// Whether the log has said that writes fail.
+    is_failing: bool,
+}
+
+impl Store {
+    pub(super) fn new(
+        folder: PathBuf,
+        retention: Retention,
+        clears: bool,
+        disk: DiskSpace,
+    ) -> Self {
+        Self {
+            folder,
+            retention,
+            disk,
+            unread: Some(clears),
+            closed: VecDeque::new(),
+            closed_size: 0,
+            open: None,
+            last_number: 0,
+            end: Position::default(),
+            limit: 0,
+            has_space: true,
+            is_failing: false,
+        }
+    }
+
+    /// Finds the segments. One that cannot be read, or does not follow the others, is deleted.
+    fn load(&mut self, clears: bool) {
+        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        let numbers: BTreeSet<u64> =
+            entries.filter_map(|entry| Segment::number_of(entry.file_name().to_str()?)).collect();
+        for number in numbers {
+            let segment = (!clears).then(|| Segment::load(&self.folder, number)).flatten();
+            match segment.filter(|it| it.span.covered.start >= self.end) {
+                Some(segment) => {
+                    (self.end, self.last_number) = (segment.span.covered.end, number);
+                    self.keep(segment);
+                }
+                None => delete(&self.folder, number),
+            }
+        }
+    }
+
+    /// Deletes what is too old, and what leaves no space for so many more bytes. The journal keeps twice the replica's
+    /// `reserve` free, so it is gone before the disk counts as short.
+    pub(super) fn make_space(&mut self, now: u64, reserve: u64, more: u64) {
+        if let Some(clears) = self.unread.take() {
+            self.load(clears);
+            self.disk.taken.store(self.size(), Relaxed);
+        }
+        let (disk, free) = (self.disk.look)();
+        let of_disk = if disk == u64::MAX { ON_ANY_DISK } else { disk / PART_OF_DISK };
+        self.limit = self.retention.size.unwrap_or(of_disk);
+        // What cannot fit is dropped, and must not push out all the rest.
+        let more = if more > self.limit { 0 } else { more };
+        let spare = free.saturating_add(self.size()).saturating_sub(reserve.saturating_mul(2));
+        let (most, oldest) = (self.limit.min(spare), now.saturating_sub(self.time()));
+        while let Some(first) = self.closed.front().or_else(|| Some(&self.open.as_ref()?.segment))
+            && (self.size() + more > most || first.span.times[1] < oldest)
+        {
+            delete(&self.folder, first.number);
+            match self.closed.pop_front() {
+                Some(deleted) => self.closed_size -= deleted.size(),
+                None => self.open = None,
+            }
+        }
+        let has_space = spare > more;
+        match (std::mem::replace(&mut self.has_space, has_space), has_space) {
+            (true, false) => {
+                info!(free, "the journal has given up its space: the disk is filling up")
+            }
+            (false, true) => info!(free, "the journal has space again"),
+            _ => {}
+        }
+        self.disk.taken.store(self.size(), Relaxed);
+    }
+
+    /// Writes the events of a batch that the journal does not have yet. If it cannot, they leave a gap.
+    pub(super) fn append(&mut self, Batch { covered, times, bytes }: &Batch) {
+        if covered.end <= self.end {
+            return;
+        }
+        let span = Span { covered: covered.start.max(self.end)..covered.end, times: *times };
+        self.end = covered.end;
+        if covered.is_empty() || !self.has_space || bytes.len() as u64 > self.limit {
+            return;
+        }
+        let written = self.write(&Block { span, bytes });
+        if let Err(error) = &written {
+            self.close();
+            if !self.is_failing {
+                warn!(%error, folder = %self.folder.display(), "cannot write the journal: it will have a gap");
+            }
+        }
+        self.is_failing = written.is_err();
+        self.disk.taken.store(self.size(), Relaxed);
+    }
+
+    fn write(&mut self, block: &Block<'_>) -> io::Result<()> {
+        let ends = |Segment { span, length, .. }: &Segment| {
+            span.covered.end != block.span.covered.start
+                || length + block.bytes.len() as u64 > SEGMENT.min(self.limit / PARTS)
+                || block.span.times[1].saturating_sub(span.times[0]) > self.time() / PARTS
+        };
+        if self.open.as_ref().is_some_and(|it| ends(&it.segment) || it.was_changed(&self.folder)) {
+            self.close();
+        }
+        let open = match self.open.take() {
+            Some(open) => open,
+            None => {
+                fs::create_dir_all(&self.folder)?;
+                self.last_number = self.last_number.wrapping_add(1);
+                OpenSegment::create(&self.folder, self.last_number, &block.span)?
+            }
+        };
+        self.open.insert(open).append(block)
+    }
+
+    /// Ends the open segment. The next events begin a new one.
+    pub(super) fn close(&mut self) {
+        match self.open.take() {
+            Some(open) if open.segment.span.covered.is_empty() => {
+                delete(&self.folder, open.segment.number);
+            }
+            Some(open) => self.keep(open.close(&self.folder)),
+            None => {}
+        }
+    }
+
+    fn keep(&mut self, segment: Segment) {
+        self.closed_size += segment.size();
+        self.closed.push_back(segment);
+    }
+
+    fn size(&self) -> u64 {
+        self.closed_size + self.open.as_ref().map_or(0, |open| open.segment.size())
+    }
+
+    /// How long events are kept, in milliseconds.
+    fn time(&self) -> u64 {
+        u64::try_from(self.retention.time.as_millis()).unwrap_or(u64::MAX)
+    }
+
+    pub(super) fn catalog(&self) -> Catalog {
+        let open = self.open.as_ref().map(|open| &open.segment);
+        Catalog { segments: self.closed.iter().chain(open).cloned().collect(), end: self.end }
+    }
+}

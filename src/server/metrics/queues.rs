@@ -1,0 +1,255 @@
+//! What the page says of queues.
+
+use std::fmt;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use super::writer::{Families, Histogram};
+use crate::model::operation::Name;
+use crate::model::text::shown;
+use crate::server::journal::{QueueTimes, Spread};
+use crate::server::runtime::{ItemEvents, QueueLength, QueueStats};
+
+/// The item states, in the order in which they are counted.
+const STATES: [&str; 4] = ["ready", "leased", "delayed", "dead"];
+
+/// Writes what is in the queues.
+pub(super) fn of_queues(
+    stats: &QueueStats,
+    now: SystemTime,
+    families: &mut Families<'_>,
+) -> fmt::Result {
+    let help =
+        "Queues. All replicas have the same queues and items: use max over replicas, not sum";
+    families.gauge("queues", help, whole(stats.queues))?;
+    families.gauges(
+        "items",
+        "Items of all queues by state. Dead ones have failed for good and wait for somebody: see `ftqueue peek NAME --state \
+         dead`, then `ftqueue retry` or `ftqueue purge`",
+        by_state(&stats.items).map(|(state, count)| ([("state", state)], count)),
+    )?;
+    families.gauge(
+        "item_bytes",
+        "The memory that all queues and their items take, without long bodies. At ftqueue_item_bytes_limit, pushes to large queues \
+         are refused as ITEMS_FULL: 'ftqueue status' shows which queue holds the memory, and what to do",
+        whole(stats.bytes),
+    )?;
+    let help = "How far pushes to large queues can raise ftqueue_item_bytes: 30% of the memory that most replicas have";
+    families.gauge("item_bytes_limit", help, whole(stats.most_bytes))?;
+    families.seconds(
+        "oldest_item_age",
+        "How long ago the item was pushed that waits at the head of a queue: the oldest of all queues, 0 if no item is \
+         ready. If it rises, workers are missing, too slow, or fail. By the replicas' wall clocks; integers of QPush have no \
+         time",
+        stats.pushed_at.map_or(Duration::ZERO, |pushed_at| age(pushed_at, now)),
+    )?;
+    families.seconds("longest_held_item", "The longest time for which a worker has held an item that is still leased, across renewals; 0 if there is none. If \
+         it rises, a job hangs. It can be too low after a restart", Duration::from_secs(stats.held.into()))?;
+    families.seconds(
+        "blocked_group_age",
+        "How long items have waited behind one of their group that has failed and waits for its retry; 0 if none do. See \
+         `ftqueue peek NAME --state delayed`, then `ftqueue retry --now` or `ftqueue cancel`",
+        stats.blocked_since.map_or(Duration::ZERO, |since| age(since, now)),
+    )?;
+    let queues: Vec<_> =
+        stats.named().map(|queue| (label(&queue.name.to_string()), queue)).collect();
+    families.gauges(
+        "queue_items",
+        "Items by queue and state, of the first 100 queues by each of: items, dead items, waiting time, holding time, blocked time",
+        queues.iter().flat_map(|(name, queue)| {
+            by_state(&queue.items)
+                .map(move |(state, count)| ([("queue", name.as_str()), ("state", state)], count))
+        }),
+    )?;
+    families.seconds_of_each(
+        "queue_longest_held_item",
+        "ftqueue_longest_held_item_seconds by queue, of the queues in ftqueue_queue_items",
+        queues.iter().map(|(name, queue)| {
+            ([("queue", name.as_str())], Duration::from_secs(queue.held.into()))
+        }),
+    )?;
+    families.seconds_of_each(
+        "queue_blocked_group_age",
+        "ftqueue_blocked_group_age_seconds by queue, of the queues in ftqueue_queue_items",
+        queues.iter().map(|(name, queue)| {
+            (
+                [("queue", name.as_str())],
+                queue.blocked_since.map_or(Duration::ZERO, |it| age(it, now)),
+            )
+        }),
+    )?;
+    families.seconds_of_each(
+        "queue_oldest_item_age",
+        "ftqueue_oldest_item_age_seconds by queue, of the queues in ftqueue_queue_items",
+        queues.iter().filter_map(|(name, queue)| {
+            Some(([("queue", name.as_str())], age_of_next(queue, now)?))
+        }),
+    )
+}
+
+/// Writes what happened to items.
+pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt::Result {
+    let ItemEvents {
+        pushed,
+        done,
+        failed,
+        leases_ended,
+        died,
+        expired,
+        skipped,
+        refused,
+        dropped,
+        fired,
+    } = *events;
+    let pushed_help = "Items pushed through this replica. Of this and the other counts of items, use the sum over replicas";
+    families.counter("items_pushed", pushed_help, pushed)?;
+    families.counter(
+        "items_skipped",
+        "Items that were not stored, because their keys were taken",
+        skipped,
+    )?;
+    families.counter(
+        "items_refused",
+        "Items that were refused, because their queue was at max_items or max_bytes",
+        refused,
+    )?;
+    families.counter(
+        "items_dropped",
+        "Published items that lossy subscriptions lost, because they did not fit",
+        dropped,
+    )?;
+    families.counter(
+        "items_expired",
+        "Items whose time to live ended while they waited, or that max_age removed",
+        expired,
+    )?;
+    families.counter("schedules_fired", "Times that a schedule fired", fired)?;
+    families.counter("items_done", "Items that workers acked, or that QPop took", done)?;
+    families.counter(
+        "attempts_failed",
+        "Attempts that failed, as their workers said. `ftqueue peek` shows the errors",
+        failed,
+    )?;
+    families.counter(
+        "leases_ended",
+        "Leases that ended by themselves: a worker died, hung, or did not renew in time. Others get these items",
+        leases_ended,
+    )?;
+    let help = "Items that became dead: their last attempt failed, their worker gave them up, or they were cancelled";
+    families.counter("items_died", help, died)
+}
+
+/// Writes the same for each of some queues.
+pub(super) fn of_events_by_queue(
+    queues: &[(Name, ItemEvents)],
+    families: &mut Families<'_>,
+) -> fmt::Result {
+    let queues: Vec<_> = queues.iter().map(|(name, it)| (label(&name.to_string()), *it)).collect();
+    families.counters(
+        "queue_events",
+        "What happened to the items of the 100 busiest queues, whichever replica was called: use max over replicas, not sum",
+        queues.iter().flat_map(|(name, events)| {
+            let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, dropped, fired } = *events;
+            let counts = [
+                ("pushed", pushed),
+                ("done", done),
+                ("failed", failed),
+                ("lease_ended", leases_ended),
+                ("died", died),
+                ("expired", expired),
+                ("skipped", skipped),
+                ("refused", refused),
+                ("dropped", dropped),
+                ("fired", fired),
+            ];
+            counts.map(|(event, count)| ([("queue", name.as_str()), ("event", event)], count))
+        }),
+    )
+}
+
+/// Writes how long jobs wait and run. None stands for all queues that are not named.
+pub(super) fn of_times(
+    queues: &[(Option<Name>, QueueTimes)],
+    families: &mut Families<'_>,
+) -> fmt::Result {
+    let named =
+        |name: &Option<Name>| name.as_ref().map(|it| label(&it.to_string())).unwrap_or_default();
+    let queues: Vec<_> = queues.iter().map(|(name, times)| (named(name), times)).collect();
+    let histogram = |spread: &Spread| {
+        let buckets = spread.buckets();
+        Histogram {
+            count: buckets.iter().map(|(_, count)| count).sum(),
+            sum: spread.sum(),
+            buckets,
+        }
+    };
+    families.histograms(
+        "job_wait",
+        "How long jobs waited for their first worker after they were due. Up to 100 queues have their own label, and the \
+         others the empty one. Each replica that keeps a journal counts all jobs: use max over replicas, not sum",
+        queues.iter().map(|(name, times)| ([("queue", name.as_str())], histogram(&times.waited))),
+    )?;
+    families.histograms(
+        "job_run",
+        "How long attempts took, from the hand-out to the ack or the failure. Labels as in ftqueue_job_wait_seconds",
+        queues.iter().map(|(name, times)| ([("queue", name.as_str())], histogram(&times.ran))),
+    )
+}
+
+fn by_state(items: &[u64; 4]) -> impl Iterator<Item = (&'static str, i64)> {
+    STATES.into_iter().zip(items.map(whole))
+}
+
+/// How long ago the next item was pushed. Zero if there is no such item, and none if its push time is not known.
+fn age_of_next(queue: &QueueLength, now: SystemTime) -> Option<Duration> {
+    let [ready, ..] = queue.items;
+    match queue.pushed_at {
+        Some(pushed_at) => Some(age(pushed_at, now)),
+        None => (ready == 0).then_some(Duration::ZERO),
+    }
+}
+
+/// The age of a time given in milliseconds since 1970. Zero if it is in the future, because a clock was set back.
+fn age(pushed_at: u64, now: SystemTime) -> Duration {
+    let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+    now.saturating_sub(Duration::from_millis(pushed_at))
+}
+
+/// A queue's name as a label has it. The format takes any text, but people read the page in terminals: what could move the
+/// cursor, colour, hide or reorder text is escaped, as `ftqueue queues` does it. A backslash becomes two, so no two queues have
+/// one label, which Prometheus would refuse with the whole page.
+fn label(name: &str) -> String {
+    shown(name)
+}
+
+/// A count as gauges take it.
+pub(super) fn whole(count: u64) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clock_that_jumped_makes_no_age_negative() {
+        let now = UNIX_EPOCH + Duration::from_millis(2_500);
+        assert_eq!(age(1_000, now), Duration::from_millis(1_500));
+        assert_eq!(age(2_501, now), Duration::ZERO);
+        assert_eq!(age(u64::MAX, now), Duration::ZERO);
+        assert_eq!(age(1_000, UNIX_EPOCH - Duration::from_secs(1)), Duration::ZERO);
+    }
+
+    #[test]
+    fn no_two_names_have_one_label() {
+        for (name, expected) in [
+            ("mail", "mail"),
+            ("Größe 日本 'x' \"y\"", "Größe 日本 'x' \"y\""),
+            ("a\nb\r\t\0", "a\\nb\\r\\t\\0"),
+            ("a\\nb", "a\\\\nb"),
+            ("\x1b[2J\u{202e}liam\u{9b}", "\\u{1b}[2J\\u{202e}liam\\u{9b}"),
+            ("\\\"", "\\\\\""),
+        ] {
+            assert_eq!(label(name), expected);
+        }
+    }
+}

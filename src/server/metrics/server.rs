@@ -1,0 +1,233 @@
+//! The page that is scraped, over HTTP: one request a connection, few connections, and none for long.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response, StatusCode};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{debug, warn};
+
+use super::families::Scrape;
+use super::format::Format;
+use crate::core::jobs::queue::{Lookup, Queues};
+use crate::model::operation::{Name, QueueId};
+use crate::net::tls::Protocol;
+use crate::server::api::{Denial, Observers, Origin, Purpose, Security};
+use crate::server::callers::Right;
+use crate::server::journal::QueueTimes;
+use crate::server::runtime::{Durability, Handle, QueueStats, Refusal};
+
+/// Where the page is.
+const PATH: &str = "/metrics";
+/// What may be done with it.
+const METHODS: &str = "GET, HEAD";
+/// The most connections at a time; one too many is closed at once.
+const MAX_CONNECTIONS: usize = 16;
+/// How long a connection may take in all.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The most bytes of a request.
+const MAX_REQUEST: usize = 8 << 10;
+/// How long to wait when the system has no more descriptors or memory for a connection.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// The replica spends at most one part in this many of its time on scanning its queues.
+const LOOKS: u32 = 10;
+
+/// What the page is made of.
+struct Source {
+    replica: Handle,
+    observers: Observers,
+    durability: Durability,
+    security: Security,
+    /// The result of the last scan of the queues.
+    queues: Mutex<Option<Look>>,
+}
+
+/// A scan of all queues.
+struct Look {
+    stats: QueueStats,
+    /// When it expires.
+    ends: Instant,
+}
+
+impl Source {
+    /// The queues' statistics. Scanning many queues takes a while, so frequent scrapes get a cached result.
+    async fn queues(&self) -> Result<QueueStats, Refusal> {
+        let mut last = self.queues.lock().await;
+        let begun = Instant::now();
+        if let Some(look) = last.as_ref().filter(|look| begun < look.ends) {
+            return Ok(look.stats.clone());
+        }
+        let stats = self.replica.queue_stats().await?;
+        *last = Some(Look { stats: stats.clone(), ends: begun + begun.elapsed() * LOOKS });
+        Ok(stats)
+    }
+
+    /// How long jobs wait and run, by the names of their queues. Deleted queues are left out.
+    async fn times(&self) -> Result<Vec<(Option<Name>, QueueTimes)>, Refusal> {
+        let all = self.replica.journal.timings();
+        let read = move |queues: &Queues| {
+            let named = |(id, times): (Option<QueueId>, _)| match id.map(|id| queues.look_up_id(id))
+            {
+                Some(Lookup::Queue(name)) => Some((Some(name.clone()), times)),
+                Some(Lookup::Gone | Lookup::NotYet) => None,
+                None => Some((None, times)),
+            };
+            all.into_iter().filter_map(named).collect()
+        };
+        self.replica.read(read).await
+    }
+
+    async fn scrape(&self) -> Result<Scrape, Refusal> {
+        let (queues, times) = (self.queues().await?, self.times().await?);
+        let by_queue = self.observers.monitor.look().await?.counters();
+        let (report, counters) = self.replica.report_and_counters().await?;
+        let (durability, calls, now) =
+            (self.durability, self.observers.calls.clone(), SystemTime::now());
+        let security = self.security.clone();
+        let last_backup = self.observers.last_backup.unix_seconds();
+        Ok(Scrape {
+            last_backup,
+            report,
+            counters,
+            durability,
+            queues,
+            by_queue,
+            times,
+            calls,
+            security,
+            now,
+        })
+    }
+}
+
+/// Serves the page until the process ends.
+pub(crate) async fn serve(
+    listener: TcpListener,
+    replica: Handle,
+    observers: Observers,
+    durability: Durability,
+    security: Security,
+) {
+    let source =
+        Arc::new(Source { replica, observers, durability, security, queues: Mutex::new(None) });
+    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    loop {
+        let (stream, peer) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                warn!(%error, "cannot accept a connection for metrics: is the limit on open files reached?");
+                sleep(ACCEPT_PAUSE).await;
+                continue;
+            }
+        };
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
+            continue;
+        };
+        let source = Arc::clone(&source);
+        tokio::spawn(async move {
+            if timeout(TIMEOUT, talk(stream, peer, &source)).await.is_err() {
+                debug!("a connection for metrics took too long");
+            }
+            drop(permit);
+        });
+    }
+}
+
+async fn talk(stream: TcpStream, peer: SocketAddr, source: &Source) {
+    let stream = match source.security.gate.accept(stream, Protocol::Http).await {
+        Ok(stream) => stream,
+        Err(error) => return debug!(%peer, %error, "a handshake for metrics failed"),
+    };
+    let origin = &Origin::of(&stream, peer);
+    let answer = |request: Request<hyper::body::Incoming>| async move {
+        Ok::<_, Infallible>(answer(&request, origin, source).await)
+    };
+    let served = http1::Builder::new()
+        .keep_alive(false)
+        .max_buf_size(MAX_REQUEST)
+        .timer(TokioTimer::new())
+        .header_read_timeout(TIMEOUT)
+        .serve_connection(TokioIo::new(stream), service_fn(answer))
+        .await;
+    if let Err(error) = served {
+        debug!(%error, "a connection for metrics failed");
+    }
+}
+
+async fn answer<B>(
+    request: &Request<B>,
+    origin: &Origin,
+    source: &Source,
+) -> Response<Full<Bytes>> {
+    if request.uri().path() != PATH {
+        return said(StatusCode::NOT_FOUND, format!("metrics are at {PATH}\n"));
+    }
+    if request.method() != Method::GET && request.method() != Method::HEAD {
+        let mut refusal = said(StatusCode::METHOD_NOT_ALLOWED, format!("use {METHODS}\n"));
+        refusal.headers_mut().insert(ALLOW, HeaderValue::from_static(METHODS));
+        return refusal;
+    }
+    let purpose = Purpose::AllQueues(Right::Read);
+    if let Err(denial) = source.security.gate.admit(origin, request.headers(), "metrics", purpose) {
+        return denied(&denial);
+    }
+    let scrape = match source.scrape().await {
+        Ok(scrape) => scrape,
+        Err(refusal) => return said(StatusCode::SERVICE_UNAVAILABLE, format!("{refusal:?}\n")),
+    };
+    let accept = request.headers().get_all(ACCEPT).iter();
+    let format = Format::accepted(accept.filter_map(|header| header.to_str().ok()));
+    match scrape.page(format) {
+        Ok(page) => response(StatusCode::OK, format.content_type(), page),
+        Err(error) => said(StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
+    }
+}
+
+/// A refusal with the challenge of RFC 6750, section 3. It names an error only if a token or its rights are at fault.
+fn denied(denial: &Denial) -> Response<Full<Bytes>> {
+    let text = format!("{}: {denial}\n", denial.reason());
+    let (status, challenge) = match denial {
+        Denial::Busy => return said(StatusCode::SERVICE_UNAVAILABLE, text),
+        Denial::TlsRequired { .. }
+        | Denial::CredentialsMissing { .. }
+        | Denial::AccessKeyMalformed
+        | Denial::AccessKeyUnknown { .. }
+        | Denial::SignatureMalformed { .. }
+        | Denial::SignatureInvalid { .. }
+        | Denial::CertificateInvalid { .. } => {
+            (StatusCode::UNAUTHORIZED, r#"Bearer realm="ftqueue""#)
+        }
+        Denial::TokenMalformed | Denial::TokenUnknown { .. } => {
+            (StatusCode::UNAUTHORIZED, r#"Bearer realm="ftqueue", error="invalid_token""#)
+        }
+        Denial::RightMissing { .. } => {
+            (StatusCode::FORBIDDEN, r#"Bearer realm="ftqueue", error="insufficient_scope""#)
+        }
+    };
+    let mut refusal = said(status, text);
+    refusal.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+    refusal
+}
+
+/// An answer for people.
+fn said(status: StatusCode, text: String) -> Response<Full<Bytes>> {
+    response(status, "text/plain; charset=utf-8", text)
+}
+
+fn response(status: StatusCode, content: &'static str, body: String) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(Bytes::from(body)));
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content));
+    response
+}

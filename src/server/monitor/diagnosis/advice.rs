@@ -1,0 +1,91 @@
+//! What holds the memory or the disk, and how to free it: for the findings and for refusals.
+
+use bytesize::ByteSize;
+
+use super::share::percent;
+use crate::model::text::shown_apart;
+use crate::net::proto::{Holder, Usage};
+
+/// Other files are suspected if bodies and headers are less than this part of what is taken of a disk.
+const LITTLE: u64 = 10;
+
+const LOOK: &str =
+    "See 'ftqueue queues': start more workers for ready items, and retry or purge dead ones.";
+
+/// Whole sentences.
+pub(crate) fn memory_advice(usage: &Usage) -> String {
+    let queues = of_queues(usage.memory_holder.as_ref());
+    format!("{queues} Or restart the replicas one by one with more --memory.")
+}
+
+/// Whole sentences.
+pub(crate) fn disk_advice(usage: &Usage) -> String {
+    let taken = usage.disk_size_bytes.saturating_sub(usage.disk_free_bytes);
+    let holder = usage.disk_holder.as_ref();
+    let Some(little) = holder.filter(|holder| holder.total_bytes < taken / LITTLE) else {
+        return format!("{} Or free space outside the data directory.", of_queues(holder));
+    };
+    let (total, taken) = (ByteSize(little.total_bytes), ByteSize(taken));
+    let others = format!(
+        "Bodies are only {total} of the {taken} in use: free space outside the data directory, or enlarge the disk."
+    );
+    if little.queue_bytes == 0 { others } else { format!("{others} {}", of_queues(holder)) }
+}
+
+/// A replica of an older release reports no holder.
+fn of_queues(holder: Option<&Holder>) -> String {
+    let Some(holder) = holder else { return LOOK.to_owned() };
+    let share = percent(holder.queue_bytes, holder.total_bytes).filter(|_| holder.queue_bytes > 0);
+    let Some(share) = share else {
+        return format!("No queue holds a large part: it is spread over many queues. {LOOK}");
+    };
+    let queue = match &*holder.queue {
+        "" => "Another queue, on which you have no right,".to_owned(),
+        // Advice has commands that people paste. A name must not pass for one.
+        name if name.contains('\'') || name.contains("--") => {
+            "One queue (see 'ftqueue queues')".to_owned()
+        }
+        name => format!("Queue {}", shown_apart(name)),
+    };
+    let bytes = ByteSize(holder.queue_bytes);
+    format!("{queue} holds {bytes}, {share}% of what all queues hold. {}", remedy(holder))
+}
+
+fn remedy(holder: &Holder) -> String {
+    let name = argument(&holder.queue);
+    let purge = |state: &str| format!("'ftqueue purge {name} --state {state}'");
+    match &*holder.state {
+        "ready" if holder.paused => format!(
+            "Its items are mostly ready, but it is paused: resume it with 'ftqueue resume {name}'."
+        ),
+        "ready" => format!(
+            "Its items are mostly ready: start more workers, or remove the items with {}.",
+            purge("ready")
+        ),
+        "leased" => format!(
+            "Its items are mostly leased: workers hold them. 'ftqueue workers {name}' shows which, and for how long."
+        ),
+        "delayed" => format!(
+            "Its items are mostly delayed: they wait for their due time or for a retry. If they fail, fix the cause \
+             (see 'ftqueue peek {name} --state delayed'), or remove them with {}.",
+            purge("delayed")
+        ),
+        "dead" => format!(
+            "Its items are mostly dead: they failed or expired, and no worker gets them. Retry them with \
+             'ftqueue retry {name}', remove them with {}, or limit how long they stay with \
+             'ftqueue set {name} --keep-dead 24h'.",
+            purge("dead")
+        ),
+        "" => format!(
+            "It has no items, but keeps the keys of finished ones: see --keep-keys in 'ftqueue set {name}'."
+        ),
+        _ => LOOK.to_owned(),
+    }
+}
+
+/// A name in a command that people paste. One that a shell or the command could misread is left for them to fill in.
+fn argument(name: &str) -> &str {
+    let is_plain = name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.chars().all(|char| char.is_ascii_alphanumeric() || "._-:/".contains(char));
+    if is_plain { name } else { "NAME" }
+}

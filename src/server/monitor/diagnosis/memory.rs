@@ -1,0 +1,50 @@
+//! Whether the queues fill their memory.
+
+use bytesize::ByteSize;
+
+use super::advice::memory_advice;
+use super::answers::{Answer, usages};
+use super::finding::{Finding, Severity};
+use super::share::{NEARLY_FULL, percent};
+use super::words::{SMALL_QUEUES_GO_ON, time};
+use crate::net::proto::Usage;
+
+/// How much the items take of the memory that they may take, in percent. Large queues take no pushes at 100,
+/// and small ones can raise it further.
+pub(crate) fn memory_percent(usage: &Usage) -> Option<u64> {
+    percent(usage.items_memory_bytes, usage.items_memory_limit_bytes)
+}
+
+/// True from 99 % on, because a large push is refused before the limit is reached.
+pub(in crate::server::monitor) fn is_memory_full(bytes: u64, limit: u64) -> bool {
+    bytes >= limit / 100 * 99
+}
+
+pub(super) fn diagnose(answers: &[Answer], seconds_until_full: Option<u64>) -> Option<Finding> {
+    // A replica that does not serve can have outdated queues.
+    let serving = usages(answers).filter(|(status, _)| status.serving);
+    let percents = serving.filter_map(|(_, usage)| Some((memory_percent(usage)?, usage)));
+    let (percent, usage) = percents.max_by_key(|(percent, _)| *percent)?;
+    let limit = ByteSize(usage.items_memory_limit_bytes);
+    let small_fit = usage.memory_holder.as_ref().is_some_and(|holder| holder.small_queues_fit);
+    let finding = if is_memory_full(usage.items_memory_bytes, usage.items_memory_limit_bytes) {
+        let advice =
+            format!("Their items take the {limit} of memory that they may. Workers go on.");
+        Finding::new(
+            Severity::Critical,
+            "memory",
+            "The queues are full; pushes are refused",
+            advice,
+        )
+        .and(small_fit.then_some(SMALL_QUEUES_GO_ON))
+    } else if percent >= NEARLY_FULL {
+        let advice = format!("Pushes are refused once their items take {limit} of memory.");
+        let left = seconds_until_full.map(|seconds| time(seconds.saturating_mul(1_000)));
+        Finding::new(Severity::Warning, "memory", format!("The queues are {percent}% full"), advice)
+            .and(left.map(|left| format!("At this rate, that is in about {left}.")))
+            .and(small_fit.then_some("Small queues take pushes beyond that."))
+    } else {
+        return None;
+    };
+    Some(finding.and([memory_advice(usage)]))
+}

@@ -1,0 +1,164 @@
+//! Which replicas serve, whether calls are answered, and what brings the others back.
+
+use super::answers::{Answer, told};
+use super::cluster::Cluster;
+use super::finding::{Finding, Severity};
+use super::list;
+use super::trouble::{Trouble, Troubles};
+use super::words::{named, sentence};
+use crate::net::proto::StatusResponse;
+
+const KIND: &str = "replicas";
+
+fn critical(headline: impl Into<String>, advice: impl Into<String>) -> Finding {
+    Finding::new(Severity::Critical, KIND, headline, advice)
+}
+
+pub(super) fn diagnose(answers: &[Answer]) -> Finding {
+    if let Some(conflict) = same_id(answers) {
+        return conflict;
+    }
+    let Some(cluster) = Cluster::of(answers) else {
+        return no_voter(answers);
+    };
+    let mut troubles = Troubles::default();
+    let mut far = Vec::new();
+    for (&id, status) in &cluster.told {
+        match cluster.trouble_of(id) {
+            Some(trouble) => troubles.add(trouble, id),
+            None if status.is_none() && cluster.some_silent => far.push(id),
+            None => {}
+        }
+    }
+    let finding = match cluster.works() {
+        true if troubles.is_empty() && far.is_empty() => all_well(&cluster),
+        true if troubles.is_empty() => Finding::new(Severity::Warning, KIND, "Calls go on", ""),
+        true => goes_on(&cluster, &troubles),
+        false => stands_still(&cluster, &troubles),
+    };
+    finding.and((!far.is_empty()).then(|| {
+        format!(
+            "The other replicas hear {}, but from here there is no answer: check --endpoints and the network.",
+            named(&far)
+        )
+    }))
+}
+
+/// Two processes that were started as the same replica, or endpoints of two clusters.
+fn same_id(answers: &[Answer]) -> Option<Finding> {
+    let voters = list::voters(answers);
+    let told = answers.iter().filter_map(|(at, answer)| Some((at, answer.as_ref().ok()?)));
+    let told: Vec<_> = told.filter(|(_, status)| !list::is_apart(status, &voters)).collect();
+    told.iter().enumerate().find_map(|(place, (at, one))| {
+        let same = |other: &StatusResponse| {
+            other.replica == one.replica && other.incarnation != one.incarnation
+        };
+        let (before, _) = told[..place].iter().find(|(_, other)| same(other))?;
+        Some(critical(
+            format!("Two replicas with the id {} answer, at {before} and at {at}", one.replica),
+            "Give each replica of a cluster an --id of its own, and name the replicas of one cluster in --endpoints.",
+        ))
+    })
+}
+
+fn no_voter(answers: &[Answer]) -> Finding {
+    let or_say = "or say with --endpoints where the cluster is.";
+    match answers {
+        [(_, Ok(status))] => does_not_serve(status).and([
+            "It waits to be added, or was removed. Ask a replica of the cluster, such as with 'ftqueue status --endpoints'.",
+        ]),
+        [(at, _)] => critical(format!("No replica answers at {at}"), format!("Start it, {or_say}")),
+        _ if told(answers).next().is_some() => critical(
+            "Only replicas answer that wait to be added, or were removed",
+            "Say with --endpoints where the cluster is.",
+        ),
+        _ => critical("No replica answers", format!("Start them, {or_say}")),
+    }
+}
+
+fn does_not_serve(status: &StatusResponse) -> Finding {
+    let headline = format!("Replica {} does not serve", status.replica);
+    critical(headline, format!("The reason: {}.", status.why_not))
+}
+
+fn all_well(cluster: &Cluster<'_>) -> Finding {
+    let replicas = cluster.told.len();
+    let all = format!("All {replicas} replicas serve");
+    let ok = |headline: &str, advice: &str| Finding::new(Severity::Ok, KIND, headline, advice);
+    match replicas - cluster.majority() {
+        0 => ok("The only replica serves", "While it is down, no call is answered."),
+        1 => ok(&all, "Calls go on if one of them fails."),
+        spare => ok(&all, &format!("Calls go on if up to {spare} of them fail.")),
+    }
+}
+
+/// Calls are answered, though something is the matter.
+fn goes_on(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
+    let able = cluster.told.len() - troubles.replicas();
+    let what_to_do = match (troubles.remedy(), able.saturating_sub(cluster.majority())) {
+        (Some((remedy, _)), 0) => format!("{remedy} before another one fails."),
+        (Some((remedy, _)), spare) => format!("{remedy}: {spare} more may fail."),
+        (None, 0) => "Wait until all serve before you stop another one.".to_owned(),
+        (None, _) => "Nothing needs to be done.".to_owned(),
+    };
+    let headline = format!("{}; calls go on", sentence(&troubles.matter()));
+    Finding::new(Severity::Warning, KIND, headline, what_to_do)
+}
+
+/// No replica that answered serves.
+fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
+    let (replicas, majority) = (cluster.told.len(), cluster.majority());
+    let able = replicas - troubles.replicas();
+    let (lost, new) = (troubles.count(Trouble::DiskLost), troubles.count(Trouble::New));
+    if new > 0 && lost + able == 0 {
+        return first_start(replicas, &troubles.clone().without(Trouble::New));
+    }
+    let matter = sentence(&troubles.matter());
+    if lost > 0 && lost + new > replicas - majority {
+        return critical(
+            format!("{matter}; no call is answered"),
+            "The other replicas are no majority, so nothing can be recovered from them. Try to get the lost disks back. If \
+             that fails, see 'ftqueue recover --help'.",
+        );
+    }
+    let needed = majority.saturating_sub(able);
+    let remedy = troubles.remedy().map(|(remedy, helps)| match needed {
+        1 if helps > 1 => format!("{remedy}: one is enough."),
+        2.. if helps > needed => format!("{remedy}: {needed} are enough."),
+        _ => format!("{remedy}."),
+    });
+    let agreeing =
+        "No call is answered for the moment: the replicas are agreeing on who takes part";
+    let ask_again = "Ask again in a few seconds.";
+    match (needed, cluster.is_partly_asked()) {
+        (0, false) if troubles.is_empty() => critical(agreeing, ask_again),
+        (0, false) => critical(matter, format!("{agreeing}. {ask_again}")),
+        (_, false) => critical(format!("{matter}; no call is answered"), "").and(remedy),
+        (0, true) => does_not_serve(cluster.hub)
+            .and((!troubles.is_empty()).then(|| format!("{matter}.")))
+            .and(remedy)
+            .and(["Another replica may know more."]),
+        // From one side, a cut in the network looks like replicas that are down.
+        (_, true) => critical(format!("{matter}; no call is answered here"), "")
+            .and(remedy)
+            .and((troubles.count(Trouble::Down) > 0).then_some(
+                "If a replica runs but counts as down, check the network between the replicas (UDP).",
+            ))
+            .and([format!("Replica {} reports: {}.", cluster.hub.replica, cluster.hub.why_not)])
+            .and(["Without a majority, items stay where they are, and leases stand still."]),
+    }
+}
+
+/// `others` are the troubles of the replicas that are not new.
+fn first_start(replicas: usize, others: &Troubles) -> Finding {
+    match others.remedy() {
+        Some((remedy, _)) => critical(
+            format!(
+                "A cluster's first start needs all {replicas} replicas, and {}",
+                others.matter()
+            ),
+            format!("{remedy}."),
+        ),
+        None => critical("The cluster is starting for the first time", "Ask again in a moment."),
+    }
+}

@@ -1,0 +1,51 @@
+//! Which queue holds the memory or the disk, as far as a caller may know.
+
+use super::viewer::Viewer;
+use crate::core::jobs::queue::Holder;
+use crate::net::proto;
+use crate::server::callers::Right;
+
+/// A queue is named if it holds at least this part of what all queues hold.
+const LARGE: u64 = 10;
+
+/// The message for the queue that holds the most of `total_bytes`.
+pub(super) fn holder(
+    largest: Option<&Holder>,
+    total_bytes: u64,
+    small_queues_fit: bool,
+    viewer: &Viewer,
+) -> proto::Holder {
+    let nobody = proto::Holder { total_bytes, small_queues_fit, ..Default::default() };
+    let Some(largest) = largest.filter(|it| it.bytes >= total_bytes / LARGE) else { return nobody };
+    let states = ["ready", "leased", "delayed", "dead"].into_iter().zip(largest.items);
+    let main = states.filter(|(_, count)| *count > 0).max_by_key(|(_, count)| *count);
+    let is_visible = viewer.has(Right::Any, &largest.name);
+    proto::Holder {
+        queue_bytes: largest.bytes,
+        queue: if is_visible { largest.name.to_string() } else { String::new() },
+        state: main.map(|(state, _)| state.to_owned()).unwrap_or_default(),
+        paused: largest.paused,
+        ..nobody
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_queue_with_a_tenth_is_named_with_its_main_state() {
+        for (items, bytes, expected) in [
+            ([9, 1, 0, 8], 100, ("mail", "ready", 100)),
+            ([1, 2, 0, 0], 100, ("mail", "leased", 100)),
+            ([1, 0, 2, 0], 100, ("mail", "delayed", 100)),
+            ([1, 1, 1, 2], 900, ("mail", "dead", 900)),
+            ([0; 4], 100, ("mail", "", 100)),
+            ([9, 0, 0, 0], 99, ("", "", 0)),
+        ] {
+            let largest = Holder { name: "mail".into(), items, paused: false, bytes };
+            let told = holder(Some(&largest), 1_000, true, &Viewer(None));
+            assert_eq!((&*told.queue, &*told.state, told.queue_bytes), expected);
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! A queue's status, and why it does not move.
+
+use std::time::{Duration, Instant};
+
+use super::history::{milliseconds, wall_clock};
+use super::tracks::Obstacle;
+use super::viewer::Viewer;
+use super::watch::Watch;
+use crate::core::jobs::queue::{Hindrance, QueueFacts, Queues};
+use crate::model::operation::Name;
+use crate::net::proto::{BlockedGroup, ListQueueStatusesResponse, QueueStatus};
+use crate::server::callers::Right;
+use crate::server::runtime::Refusal;
+
+/// A queue has workers if one asked within this time. Those that wait for longer are woken as soon as an item is ready.
+const LATELY: Duration = Duration::from_secs(5);
+/// How long that can take.
+const WAKING: Duration = Duration::from_secs(2);
+/// Workers do not keep up if the next item is older.
+const LATE: Duration = Duration::from_secs(10);
+/// How many queues one turn of the event loop looks at: calls wait for that.
+const PAGE: usize = 250;
+/// The same if their leases are looked at too.
+const PAGE_WITH_LEASES: usize = 10;
+
+/// The age of the next ready item.
+fn age(facts: &QueueFacts) -> Option<Duration> {
+    facts.waits_since.map(|since| Duration::from_millis(wall_clock().saturating_sub(since)))
+}
+
+fn word(obstacle: Obstacle) -> &'static str {
+    match obstacle {
+        Obstacle::Paused => "paused",
+        Obstacle::NoWorker => "no_worker",
+        Obstacle::WorkersBusy => "workers_busy",
+        Obstacle::MaxLeased => "max_leased",
+        Obstacle::Rate => "rate",
+        Obstacle::Groups => "groups",
+    }
+}
+
+impl Watch {
+    /// A page of queues by name.
+    ///
+    /// # Errors
+    /// If the replica stops.
+    pub(crate) async fn statuses(
+        &self,
+        viewer: &Viewer,
+        prefix: &str,
+        after: Option<String>,
+        most: usize,
+    ) -> Result<ListQueueStatusesResponse, Refusal> {
+        let (facts, more) = self.list(viewer, prefix, after, most).await?;
+        let queues: Vec<_> =
+            facts.iter().map(|it| self.status(viewer, it, Instant::now())).collect();
+        let next_after =
+            queues.last().filter(|_| more).map(|it| it.name.clone()).unwrap_or_default();
+        Ok(ListQueueStatusesResponse { queues, next_after, serving: self.serves_since.is_some() })
+    }
+
+    /// Up to `most` queues by name, and whether more follow.
+    pub(super) async fn list(
+        &self,
+        viewer: &Viewer,
+        prefix: &str,
+        mut after: Option<String>,
+        most: usize,
+    ) -> Result<(Vec<QueueFacts>, bool), Refusal> {
+        let mut all = Vec::new();
+        loop {
+            let (viewer, prefix, size) =
+                (viewer.clone(), prefix.to_owned(), PAGE.min(most - all.len()));
+            let read = move |it: &Queues| viewer.page(it, &prefix, after.as_deref(), size as u32);
+            let (page, more) = self.replica.read(read).await?;
+            all.extend(page);
+            if !more || all.len() == most {
+                return Ok((all, more));
+            }
+            after = all.last().map(|facts| facts.summary.name.to_string());
+        }
+    }
+
+    /// How long ago a worker last asked for a queue's items, or finished one.
+    fn unasked_for(&self, queue: &Name, now: Instant) -> Option<Duration> {
+        let tracked = self.tracks.get(queue).and_then(|track| track.asked);
+        let asked = tracked.or_else(|| self.askers.of(queue).map(|(_, asked)| asked).max());
+        asked.map(|asked| now - asked)
+    }
+
+    pub(super) fn hindrance(&self, facts: &QueueFacts, now: Instant) -> Option<Obstacle> {
+        let (name, [ready, leased, ..]) = (&facts.summary.name, facts.summary.counts);
+        match facts.hindrance {
+            Some(Hindrance::Paused) => return Some(Obstacle::Paused),
+            Some(Hindrance::MaxLeased) => return Some(Obstacle::MaxLeased),
+            Some(Hindrance::Rate) => return Some(Obstacle::Rate),
+            Some(Hindrance::Groups) => return Some(Obstacle::Groups),
+            None if ready == 0 => return None,
+            None => {}
+        }
+        // Workers cannot be judged by a replica that has not seen their calls.
+        self.serves_since.filter(|since| now - *since >= WAKING)?;
+        let has_workers = leased > 0 || self.unasked_for(name, now).is_some_and(|it| it < LATELY);
+        match age(facts) {
+            Some(age) if age < WAKING => None,
+            age if has_workers => (age? > LATE).then_some(Obstacle::WorkersBusy),
+            _ => Some(Obstacle::NoWorker),
+        }
+    }
+
+    /// A queue's status, without its workers and its trend.
+    pub(super) fn status(&self, viewer: &Viewer, facts: &QueueFacts, now: Instant) -> QueueStatus {
+        let (name, settings) = (&facts.summary.name, &facts.summary.settings);
+        let counts @ [ready, leased, delayed, dead] = facts.summary.counts;
+        let flow = self.traffic.of(Some(name));
+        let [in_per_second, out_per_second, failed_per_second] = flow.rates(self.traffic.time(now));
+        let reaches = |amount, limit| limit > 0 && amount >= limit;
+        QueueStatus {
+            name: name.to_string(),
+            ready,
+            leased,
+            delayed,
+            dead,
+            bytes: facts.summary.bytes,
+            paused: settings.paused,
+            oldest_ms: age(facts).map(milliseconds),
+            in_per_second,
+            out_per_second,
+            failed_per_second,
+            workers: 0,
+            asked_ms: self.unasked_for(name, now).map(milliseconds),
+            hindrance: self.hindrance(facts, now).map(word).unwrap_or_default().to_owned(),
+            at_limit: flow.refused
+                || reaches(counts.iter().sum(), settings.max_items)
+                || reaches(facts.summary.bytes, settings.max_bytes),
+            trend: Vec::new(),
+            may: Some(viewer.rights_on(name)),
+            blocked_group: facts.blocked_group.as_ref().map(|it| BlockedGroup {
+                group: if viewer.has(Right::Read, name) {
+                    it.name.to_string()
+                } else {
+                    String::new()
+                },
+                item_id: it.blocker,
+                oldest_ms: wall_clock().saturating_sub(it.waits_since),
+            }),
+        }
+    }
+
+    /// Adds the workers and the trends.
+    pub(super) async fn complete(&self, statuses: &mut [QueueStatus]) -> Result<(), Refusal> {
+        for page in statuses.chunks_mut(PAGE_WITH_LEASES) {
+            let names: Vec<_> = page.iter().map(|status| Name::from(&*status.name)).collect();
+            let read = move |queues: &Queues| {
+                names.into_iter().map(|name| (queues.holders(&name), name)).collect::<Vec<_>>()
+            };
+            for (status, (mut workers, name)) in page.iter_mut().zip(self.replica.read(read).await?)
+            {
+                // Otherwise those that asked are gone: they would have been woken.
+                if status.hindrance != word(Obstacle::NoWorker) {
+                    workers.extend(self.askers.of(&name).map(|(worker, _)| worker.clone()));
+                }
+                status.workers = workers.len() as u32;
+                let trend = self.tracks.get(&name).map(|track| track.history.trend(status.ready));
+                status.trend = trend.unwrap_or_default();
+            }
+        }
+        Ok(())
+    }
+}

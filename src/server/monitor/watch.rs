@@ -1,0 +1,117 @@
+//! The tables of a monitor, and how they follow the replica.
+
+use std::time::{Duration, Instant};
+
+use super::askers::Askers;
+use super::deaths::RecentDeaths;
+use super::events::Events;
+use super::history::{History, Point, Slowest};
+use super::replicas::Replicas;
+use super::tracks::{MOST_TRACKS, Tracks};
+use super::traffic::Traffic;
+use crate::core::jobs::queue::{ItemEvents, LONGEST, Queues};
+use crate::model::operation::Name;
+use crate::server::runtime::{Handle, Readiness, Refusal};
+
+/// What a monitor knows.
+pub(crate) struct Watch {
+    pub(super) replica: Handle,
+    pub(super) cluster: String,
+    /// Since when the replica has served; none while it does not.
+    pub(super) serves_since: Option<Instant>,
+    pub(super) traffic: Traffic,
+    pub(super) askers: Askers,
+    /// Of all queues together.
+    pub(super) history: History,
+    pub(super) tracks: Tracks,
+    pub(super) replicas: Replicas,
+    pub(super) events: Events,
+    pub(super) deaths: RecentDeaths,
+    /// The queues that lead by some measure, and until when that counts.
+    pub(super) leaders: Option<(Vec<Name>, Instant)>,
+    slowest: Slowest,
+    /// The seconds between two values of a history, and how many of them have begun.
+    step: u32,
+    seconds: u32,
+}
+
+impl Watch {
+    pub(super) fn new(replica: Handle, slowest: Slowest, cluster: String, step: u32) -> Self {
+        Self {
+            replica,
+            cluster,
+            serves_since: None,
+            traffic: Traffic::new(Instant::now()),
+            askers: Askers::default(),
+            history: History::default(),
+            tracks: Tracks::default(),
+            replicas: Replicas::default(),
+            events: Events::default(),
+            deaths: RecentDeaths::default(),
+            leaders: None,
+            slowest,
+            step,
+            seconds: 0,
+        }
+    }
+
+    /// The time between two values of a history.
+    pub(super) fn step(&self) -> Duration {
+        Duration::from_secs(self.step.into())
+    }
+
+    /// What happened to the items of the busiest queues, at most [`LONGEST`], since each has had a history.
+    pub(crate) fn counters(&self) -> Vec<(Name, ItemEvents)> {
+        let busiest = self.tracks.busiest(LONGEST, |_| true);
+        busiest.into_iter().map(|(name, track)| (name.clone(), track.total)).collect()
+    }
+
+    /// Takes in what happened since the last time.
+    pub(super) async fn catch_up(&mut self) -> Result<(), Refusal> {
+        let (activity, now) = (self.replica.take_activity().await?, Instant::now());
+        let serves = *self.replica.readiness().borrow() == Readiness::Ready;
+        self.serves_since = serves.then(|| self.serves_since.unwrap_or(now));
+        self.traffic.add(&activity);
+        self.askers.add(&activity, now);
+        self.tracks.add(&activity, now);
+        Ok(())
+    }
+
+    /// A second has passed.
+    pub(super) async fn tick(&mut self) -> Result<(), Refusal> {
+        self.catch_up().await?;
+        // It is refused while many ask for the status. The next second will do.
+        if let Ok(report) = self.replica.report().await {
+            self.replicas.observe(&report, &mut self.events);
+        }
+        self.seconds += 1;
+        if self.seconds > self.step {
+            self.seconds = 1;
+            self.end_step().await?;
+        }
+        Ok(())
+    }
+
+    /// Adds a value to each history.
+    async fn end_step(&mut self) -> Result<(), Refusal> {
+        self.tracks.admit_busiest(&self.traffic);
+        let names = self.tracks.names();
+        let read = move |queues: &Queues| {
+            let (count, [ready, ..]) = queues.totals();
+            let facts = match count <= MOST_TRACKS as u64 {
+                true => queues.facts_of_first(MOST_TRACKS),
+                false => names.iter().filter_map(|name| queues.facts(name)).collect(),
+            };
+            (ready, queues.fill().0, facts)
+        };
+        let ((ready, memory, facts), now) = (self.replica.read(read).await?, Instant::now());
+        let lasted = self.traffic.end_step(now);
+        self.askers.forget_old(now);
+        self.replicas.note_memory(now, memory);
+        self.history.add(Point::new(ready, self.traffic.of_last_step(None), lasted));
+        self.history.add_slowest(self.slowest.take());
+        let judged: Vec<_> = facts.into_iter().map(|it| (self.hindrance(&it, now), it)).collect();
+        self.tracks.end_step(&judged, &self.traffic, lasted, &mut self.events);
+        Ok(())
+    }
+}

@@ -1,0 +1,227 @@
+//! The log as the disk's thread uses it.
+
+use std::time::{Duration, Instant};
+
+use tracing::error;
+
+use super::disk_thread::{NotWritten, Store};
+use super::shared::{LENGTHS_INTERVAL, Shared};
+use super::snapshots::{SnapshotThread, Wanted};
+use crate::core::messages::entry::{DiskState, Record, Replacement};
+use crate::core::replica::{Image, Space};
+use crate::core::storage::{Append, Error, Folder, Made, Storage, remove_set_aside};
+
+/// How soon a snapshot is retried after it ran out of space.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How soon one is retried that could not even begin.
+const BEGIN_INTERVAL: Duration = Duration::from_secs(1);
+
+/// With less than 1/`SHORT` of the disk free, body files are merged eagerly.
+const SHORT: u64 = 6;
+
+/// A replica's log in its folder.
+pub(super) struct Log {
+    storage: Storage<Folder>,
+    snapshots: SnapshotThread,
+    shared: Shared,
+    /// Whether the replica has asked for a snapshot that is not begun yet.
+    is_asked: bool,
+    /// The first segment that the last requested snapshot does not cover.
+    wanted: u64,
+    /// When to retry a snapshot that ran out of space.
+    again_at: Option<Instant>,
+    /// No image is requested before then.
+    not_before: Instant,
+    /// When the lengths of the files were compared last.
+    checked_at: Instant,
+    /// Whether a file is damaged: no snapshot is made until the log is rewritten.
+    damaged: bool,
+    /// Whether that damage has yet to be reported.
+    unreadable: bool,
+    /// Whether the disk is recovered once what was written is durable.
+    recovers: bool,
+}
+
+impl Log {
+    pub(super) fn new(
+        mut storage: Storage<Folder>,
+        snapshots: SnapshotThread,
+        shared: Shared,
+    ) -> Self {
+        // The log was opened without the quota: a start rewrites its end, which takes no new space.
+        *storage.disk_mut() = shared.log();
+        Self {
+            storage,
+            snapshots,
+            shared,
+            is_asked: false,
+            wanted: 0,
+            again_at: None,
+            not_before: Instant::now(),
+            checked_at: Instant::now(),
+            damaged: false,
+            unreadable: false,
+            recovers: false,
+        }
+    }
+
+    /// Collects the result of the last snapshot.
+    fn watch_snapshots(&mut self) -> Result<(), String> {
+        match self.snapshots.made()? {
+            Some(Ok(Made::Snapshot { segment, bytes })) => {
+                self.storage.snapshot_made(segment, bytes);
+            }
+            Some(Ok(Made::Full)) => self.again_at = Some(Instant::now() + RETRY_INTERVAL),
+            None => {}
+            Some(Err(error)) => self.note_damage(error)?,
+        }
+        Ok(())
+    }
+
+    /// The segment before which a snapshot is due, without a request of the replica.
+    fn snapshot_due(&self) -> Option<u64> {
+        // A failed snapshot is retried when there is more to gain, or when there may be space.
+        let again = self.again_at.is_some_and(|at| at <= Instant::now());
+        let is_new = again || self.storage.segment() > self.wanted;
+        is_new.then(|| self.storage.snapshot_due_with(self.shared.disk_space().1)).flatten()
+    }
+
+    /// Ends the segment. Returns whether there was space for that.
+    fn end_segment(&mut self) -> Result<bool, String> {
+        Ok(self.storage.end_segment().map_err(|error| error.to_string())? == Append::Written)
+    }
+
+    /// Asks for a rewrite of the log if the error is damage, and fails otherwise.
+    fn note_damage(&mut self, error: Error) -> Result<(), String> {
+        let Error::Damaged { .. } = error else { return Err(error.to_string()) };
+        if !std::mem::replace(&mut self.damaged, true) {
+            error!(damage = %error, "the log on disk is damaged: check the disk");
+            self.unreadable = true;
+            // The bodies are on the same disk.
+            self.shared.files.begin_check();
+        }
+        Ok(())
+    }
+}
+
+impl Store for Log {
+    fn append(&mut self, records: &[Record]) -> Result<(), NotWritten> {
+        let checked = self.storage.check_last_length();
+        checked.or_else(|error| self.note_damage(error)).map_err(NotWritten::Failed)?;
+        let appended = self.storage.append(records);
+        written(appended)?;
+        self.recovers |= records.contains(&Record::Recovered);
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result<(), NotWritten> {
+        let synced = self.storage.sync();
+        written(synced)?;
+        if std::mem::take(&mut self.recovers) {
+            // The log that was set aside is useless now, and the next loss would keep it instead of the newer one.
+            let removed = remove_set_aside(self.storage.disk_mut());
+            removed.map_err(|error| NotWritten::Failed(error.to_string()))?;
+        }
+        Ok(())
+    }
+
+    fn cannot_be_read_back(&mut self) -> bool {
+        std::mem::take(&mut self.unreadable)
+    }
+
+    fn replace(&mut self, replacement: &Replacement) -> Result<(), NotWritten> {
+        // Wait for a snapshot in progress: it reads files that the replacement removes.
+        match self.snapshots.wait() {
+            Some(Ok(Made::Snapshot { segment, bytes })) => {
+                self.storage.snapshot_made(segment, bytes);
+            }
+            Some(Ok(Made::Full) | Err(Error::Damaged { .. })) | None => {}
+            Some(Err(failure)) => return Err(NotWritten::Failed(failure.to_string())),
+        }
+        written(self.storage.replace(replacement))?;
+        self.damaged = false;
+        if replacement.disk == DiskState::Sound {
+            // The `Recovered` record may still have been waiting, and been dropped with the others that the replacement
+            // covers.
+            let removed = remove_set_aside(self.storage.disk_mut());
+            removed.map_err(|error| NotWritten::Failed(error.to_string()))?;
+        }
+        Ok(())
+    }
+
+    fn look_after(&mut self, snapshot: bool) -> Result<Space, String> {
+        if !self.snapshots.is_busy() && self.checked_at.elapsed() >= LENGTHS_INTERVAL {
+            self.checked_at = Instant::now();
+            self.storage.check_lengths().or_else(|error| self.note_damage(error))?;
+        }
+        self.is_asked |= snapshot;
+        self.watch_snapshots()?;
+        let (size, free) = self.shared.disk_space();
+        Ok(Space { size, free, stored: self.shared.files.sweepable_bytes() })
+    }
+
+    fn wants_image(&self) -> bool {
+        // An image that waits for a backup would keep ever more old pages.
+        let can_begin = !self.snapshots.is_busy() && !self.damaged && !self.shared.is_folding();
+        can_begin
+            && self.not_before <= Instant::now()
+            && (self.is_asked || self.snapshot_due().is_some())
+    }
+
+    fn begin_snapshot(&mut self, image: Image, is_written: bool) -> Result<(), String> {
+        if self.snapshots.is_busy() || self.damaged {
+            return Ok(());
+        }
+        // Retries on a full disk must not each take a file.
+        let has_ended = self.storage.has_just_ended() || self.end_segment()?;
+        let Some(below) = has_ended.then(|| self.storage.segment()).or_else(|| self.snapshot_due())
+        else {
+            self.not_before = Instant::now() + BEGIN_INTERVAL;
+            return Ok(());
+        };
+        (self.wanted, self.again_at, self.is_asked) = (below, None, false);
+        let ((size, free), image) =
+            (self.shared.disk_space(), image.if_useful(has_ended && is_written));
+        self.snapshots.want(Wanted { below, is_short: free < size / SHORT, image });
+        Ok(())
+    }
+
+    fn mark_async(&mut self, runs_ahead: bool) -> Result<(), NotWritten> {
+        written(self.storage.mark_ahead(runs_ahead))
+    }
+}
+
+/// Converts storage's result for the disk's thread.
+fn written(done: Result<Append, Error>) -> Result<(), NotWritten> {
+    match done {
+        Ok(Append::Written) => Ok(()),
+        Ok(Append::Full) => Err(NotWritten::Full),
+        Err(error) => Err(NotWritten::Failed(error.to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::core::storage::{Disk as _, SEGMENT_LENGTH, SpillLimits};
+
+    #[test]
+    fn every_writer_stops_at_the_quota() {
+        const QUOTA: u64 = 1_000;
+        let path = tempfile::tempdir().unwrap();
+        let shared = Shared::open(path.path(), Some(QUOTA), SpillLimits::default()).unwrap();
+        let opened =
+            Storage::open(Folder::new(path.path()), 1, SEGMENT_LENGTH, &mut |_: Record| {});
+        let snapshots = SnapshotThread::start(shared.clone(), 1, 1).unwrap();
+        let mut log = Log::new(opened.unwrap().0, snapshots, shared.clone());
+
+        let refusal = (0..QUOTA).find_map(|_| log.append(&[Record::Lost]).err());
+        assert!(matches!(refusal, Some(NotWritten::Full)));
+        for mut folder in [shared.log(), shared.bodies(), shared.copy()] {
+            folder.create("file").unwrap();
+            let refusal = folder.write("file", 0, &[7; 100]).unwrap_err();
+            assert_eq!(refusal.kind(), std::io::ErrorKind::QuotaExceeded);
+        }
+    }
+}
