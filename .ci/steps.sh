@@ -102,7 +102,7 @@ is_running() {
 
 # record NAME MINUTES COUNTS CODE SECONDS [REMARK]: judges a step that has ended.
 record() {
-    local name=$1 minutes=$2 counts=$3 code=$4 seconds=$5 remark=${6:-} log=$logs/$1.log ok bad word
+    local name=$1 minutes=$2 counts=$3 code=$4 seconds=$5 remark=${6:-} log=$logs/$1.log ok bad not_run word
     read -r ok bad < <(count "$log")
     if [ "$code" = 0 ] && grep -q '^SKIPPED: ' "$log"; then
         word=SKIPPED
@@ -119,6 +119,11 @@ record() {
         if [ "$bad" != 0 ]; then
             word=FAILED
             failed_logs+=("$log")
+        fi
+        # Cargo counts these as passed: see tests/support/skip.rs.
+        not_run=$(grep -c 'NOT RUN: ' "$log")
+        if [ "$not_run" != 0 ]; then
+            ok=$((ok - not_run)) skipped=$((skipped + not_run)) remark=" $not_run skipped$remark"
         fi
         passed=$((passed + ok))
         failed=$((failed + bad))

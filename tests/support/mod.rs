@@ -16,5 +16,6 @@ pub(crate) mod random;
 #[allow(dead_code, reason = "shared with examples/relay.rs, which uses more of it")]
 pub(crate) mod relay;
 pub(crate) mod scenarios;
+pub(crate) mod skip;
 pub(crate) mod tmpfs;
 pub(crate) mod tool;

@@ -3,9 +3,9 @@
 use tempfile::TempDir;
 
 use super::{LONG, Site};
-use crate::load::tell;
 use crate::support::backlog::jobs::{Jobs, NONE_FAILS};
 use crate::support::backlog::site::until;
+use crate::support::skip::skip;
 use crate::tmpfs::Tmpfs;
 
 /// Its reserve is smaller than the pushes that the producers have in progress.
@@ -29,7 +29,7 @@ impl Small {
         let mut site = Site::small(3);
         for &id in with_small_disks {
             let disk = Tmpfs::mount(&directory.path().join(id.to_string()), &DISK.to_string());
-            let not_run = |why| tell(&format!("NOT RUN: no small disk can be mounted here: {why}"));
+            let not_run = |why| skip(&format!("no small disk can be mounted here: {why}"));
             let disk = disk.map_err(not_run).ok()?;
             site.cluster.replicas[id].data = disk.root().join("data");
             disks.push(disk);

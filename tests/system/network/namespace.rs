@@ -4,7 +4,7 @@ use std::process::{Child, Command, Stdio};
 
 use super::output;
 use crate::cluster::{bare_command, ftqueue};
-use crate::load::tell;
+use crate::support::skip::skip;
 use crate::tool::wait_for;
 
 const PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
@@ -24,7 +24,7 @@ impl Namespace {
             Ok(output) => String::from_utf8_lossy(&output.stderr).into_owned(),
             Err(error) => error.to_string(),
         };
-        tell(&format!("NOT RUN: this needs root, iproute2 and nftables: {}", why.trim()));
+        skip(&format!("this needs root, iproute2 and nftables: {}", why.trim()));
         false
     }
 

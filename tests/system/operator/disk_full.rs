@@ -9,7 +9,8 @@ use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::calls::Call;
 use crate::cluster::{Cluster, Replica};
-use crate::load::{Load, now, tell};
+use crate::load::{Load, now};
+use crate::support::skip::skip;
 use crate::tmpfs::Tmpfs;
 use crate::tool::{call, call_within, endpoints, run, serving, status, until_status, wait_for};
 
@@ -51,7 +52,7 @@ impl Small {
                 match Tmpfs::mount(&directory.path().join(format!("disk{id}")), SMALL) {
                     Ok(disk) => disks[id] = Some(disk),
                     Err(why) => {
-                        tell(&format!("NOT RUN: no small disk can be mounted here: {why}"));
+                        skip(&format!("no small disk can be mounted here: {why}"));
                         return None;
                     }
                 }
@@ -318,7 +319,7 @@ async fn a_small_disk_is_not_filled_by_the_logs_past() {
     let directory = tempfile::tempdir().unwrap();
     let disk = match Tmpfs::mount(&directory.path().join("disk"), "240k") {
         Ok(disk) => disk,
-        Err(why) => return tell(&format!("NOT RUN: no small disk can be mounted here: {why}")),
+        Err(why) => return skip(&format!("no small disk can be mounted here: {why}")),
     };
     let mut cluster = Cluster::start_some(1, &[]);
     let replica = &mut cluster.replicas[0];

@@ -10,7 +10,8 @@ use rustix::process::Signal;
 
 use self::disk::Disk;
 use crate::cluster::{Cluster, STORAGE_FAILED};
-use crate::load::{Load, tell};
+use crate::load::Load;
+use crate::support::skip::skip;
 
 const SIZE: usize = 3;
 
@@ -55,7 +56,7 @@ async fn cut(cluster: &mut Cluster, disks: &mut [Disk], ids: &[usize]) {
 #[tokio::test]
 async fn power_cuts() {
     if let Err(why) = disk::possible() {
-        tell(&format!("NOT RUN: no power can be cut here: {why}"));
+        skip(&format!("no power can be cut here: {why}"));
         return;
     }
     let (mut cluster, mut disks, _directory) = start().await;
@@ -82,7 +83,7 @@ async fn power_cuts() {
 #[tokio::test]
 async fn a_dead_disk_ends_its_replica() {
     if let Err(why) = disk::possible() {
-        tell(&format!("NOT RUN: no disk can be cut off here: {why}"));
+        skip(&format!("no disk can be cut off here: {why}"));
         return;
     }
     let (mut cluster, mut disks, _directory) = start().await;

@@ -1,11 +1,11 @@
 //! A callers file that is mounted by itself, as containers often have it.
 
 use std::fs;
-use std::io::{Write as _, stderr};
 use std::process::Command;
 
 use super::site::Site;
 use crate::cluster::Cluster;
+use crate::support::skip::skip;
 use crate::tool::until;
 
 #[tokio::test]
@@ -20,7 +20,7 @@ async fn a_single_mounted_file_is_warned_of_and_its_replacement_is_an_error() {
         command
     };
     if !mounted().arg("true").status().is_ok_and(|status| status.success()) {
-        return writeln!(stderr(), "NOT RUN: no mount namespace can be made here").unwrap();
+        return skip("no mount namespace can be made here");
     }
     let mut cluster = Cluster::start_some(1, &[]);
     let (serve, mut command) = (cluster.replicas[0].command(), mounted());
