@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use ftqueue::testing::proto::{QCreateRequest, QPopResponse};
+use ftqueue::testing::proto::{QCreateRequest, QPopRequest, QPopResponse, QPushRequest};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tonic::client::Grpc;
@@ -14,6 +14,7 @@ use tonic_types::StatusExt as _;
 
 use super::SIZES;
 use crate::cluster::{Cluster, LIMIT};
+use crate::tool::until;
 
 /// Sends requests that are any bytes.
 #[derive(Clone, Copy, Default)]
@@ -86,6 +87,9 @@ async fn junk_on_the_ring_changes_nothing() {
         let cluster = Cluster::start(size).await;
         let stranger = UdpSocket::bind("127.0.0.1:0").unwrap();
         let mut clients = cluster.clients().await;
+        let request = QCreateRequest { label: 1, request: None };
+        let created = clients[0].q_create(request).await.unwrap().into_inner();
+        let (queue_id, mut sequence, mut pushed) = (created.queue_id, created.sequence, 0);
         for length in [0, 1, 26, 27, 43, 44, 1_399, 1_400, 1_401, 65_507] {
             for byte in [0, 1, 0xff] {
                 for ring in cluster.ring_addresses() {
@@ -94,9 +98,18 @@ async fn junk_on_the_ring_changes_nothing() {
             }
             // It goes on between them.
             for client in &mut clients {
-                let request = QCreateRequest { label: 1, request: None };
-                client.q_create(request).await.unwrap();
+                (pushed, sequence) = (pushed + 1, sequence + 1);
+                let push = QPushRequest { queue_id, item: pushed, request: None };
+                let answer = client.q_push(push).await.unwrap().into_inner();
+                assert_eq!(answer.sequence, sequence, "something else was executed");
             }
+        }
+        for replica in &cluster.replicas {
+            until("the junk has arrived", || replica.log().contains("dropped=")).await;
+        }
+        for (item, id) in (1..=pushed).map(Some).chain([None]).zip((0..size).cycle()) {
+            let pop = QPopRequest { queue_id, request: None };
+            assert_eq!(clients[id].q_pop(pop).await.unwrap().into_inner().item, item);
         }
     }
 }
