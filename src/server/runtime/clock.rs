@@ -1,5 +1,6 @@
 //! The clocks that the runtime reads for the replica.
 
+use std::sync::LazyLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::model::types::Instant;
@@ -7,8 +8,14 @@ use crate::model::types::Instant;
 /// The wall clock, in milliseconds since 1970.
 pub(crate) fn wall_clock() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX).saturating_sub(*BEHIND)
 }
+
+/// By how many milliseconds a test sets the wall clock back, so that the jobs in released files never age.
+static BEHIND: LazyLock<u64> = LazyLock::new(|| {
+    let set = std::env::var("FTQ_CLOCK_BEHIND").ok().filter(|_| cfg!(feature = "planted-bugs"));
+    set.and_then(|text| text.parse().ok()).unwrap_or(0)
+});
 
 /// The monotonic clock. It counts from its creation.
 #[derive(Clone, Copy)]

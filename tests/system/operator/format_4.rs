@@ -1,54 +1,26 @@
 //! What release 0.3.0 stored opens whole: options, policies, schedules, files of bodies and a changed list of replicas.
 
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{Batch, CommitRequest, NewItem, ReceiveRequest, RequestName};
 use serde_json::{Value, json};
 
 use super::contents::{assert_has, assert_leases_count, contents_of, queues};
-use super::released::{SETTINGS, released, restored};
+use super::released::{RESTORED, SETTINGS, released, restore, time_since};
 use crate::cluster::{Cluster, LIMIT};
 use crate::support::files::copy_folder;
 
 /// The directories remember these addresses.
 const LIST: &str = "0=127.0.0.1:26140,1=127.0.0.1:26141,3=127.0.0.1:26143";
-/// The ids of the items that expire and come due on 2027-12-26, in the queues that have a schedule.
-const TIMED: [u64; 2] = [10, 12];
-
-/// From the day before that date, these items change by themselves. Two months later the schedules fire.
-fn has_aged() -> bool {
-    SystemTime::now() > humantime::parse_rfc3339("2027-12-25T00:00:00Z").unwrap()
-}
-
-/// Removes from the queues what the calendar changes.
-fn ignore_calendar(queues: &mut Value) {
-    let remove = |object: &mut Value, keys: &[&str]| {
-        object.as_object_mut().unwrap().retain(|key, _| !keys.contains(&key.as_str()));
-    };
-    for queue in queues.as_array_mut().unwrap().iter_mut().filter(|it| it["schedules"] != json!([]))
-    {
-        remove(queue, &["ready", "delayed", "dead", "bytes"]);
-        remove(&mut queue["schedules"][0], &["nextTime"]);
-        let items = queue["items"].as_array_mut().unwrap();
-        items.retain(|item| item["key"] != "leap");
-        let is_timed =
-            |item: &&mut Value| TIMED.contains(&item["id"].as_str().unwrap().parse().unwrap());
-        items.iter_mut().filter(is_timed).for_each(|item| remove(item, &["state", "dueTime"]));
-    }
-}
+/// The replicas' clocks show this. A year later, items would expire or come due.
+const THEN: &str = "2026-12-28T00:00:00Z";
 
 /// Each replica has every queue, item, body and schedule. Keys, request names, the order and leases still count.
 async fn holds_all(cluster: &Cluster) {
-    let (mut held, has_aged) = (contents_of("format-4"), has_aged());
-    if has_aged {
-        ignore_calendar(&mut held["queues"]);
-    }
+    let held = contents_of("format-4");
     for replica in &cluster.replicas {
-        let mut found = queues(&mut QueuesClient::new(replica.channel().await)).await;
-        if has_aged {
-            ignore_calendar(&mut found);
-        }
+        let found = queues(&mut QueuesClient::new(replica.channel().await)).await;
         assert_has(&found, &held["queues"], "queues");
     }
 
@@ -70,22 +42,16 @@ async fn holds_all(cluster: &Cluster) {
         let all =
             ReceiveRequest { queues: vec![queue.clone()], max_items: 100, ..Default::default() };
         let items = client.receive(all).await.unwrap().into_inner().items;
-        let found = items.iter().filter(|item| item.key != "leap").map(|item| item.id);
-        let held = order.as_array().unwrap().iter().map(|id| id.as_u64().unwrap());
-        let mut orders: [Vec<u64>; 2] = [found.collect(), held.collect()];
-        // Without the expired item, the groups take their turns in another order.
-        for order in orders.iter_mut().filter(|_| has_aged) {
-            order.retain(|id| !TIMED.contains(id));
-            order.sort_unstable();
-        }
-        assert_eq!(orders[0], orders[1], "{queue}");
+        assert_eq!(&Value::from_iter(items.iter().map(|item| item.id)), order, "{queue}");
     }
     assert_leases_count(&mut client, &held).await;
 }
 
 /// Starts all replicas. Their ports are fixed, so another test can have one for a moment.
 async fn start(cluster: &mut Cluster) {
-    let settings = [&SETTINGS[..], &[("FTQUEUE_MEMORY", "64MiB")]].concat();
+    let behind = time_since(THEN);
+    let settings =
+        [&SETTINGS[..], &[("FTQUEUE_MEMORY", "64MiB"), ("FTQ_CLOCK_BEHIND", &behind)]].concat();
     let began = Instant::now();
     cluster.start_all_with(&settings);
     while !cluster.all_serve().await {
@@ -117,5 +83,9 @@ async fn directories_open_whole() {
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    holds_all(&restored("format-4", 3).await).await;
+    let mut cluster = Cluster::start_some(3, &[]);
+    restore("format-4", &cluster);
+    cluster.start_all_with(&[RESTORED[0], ("FTQ_CLOCK_BEHIND", &time_since(THEN))]);
+    assert!(cluster.all_serve().await, "a port is in use");
+    holds_all(&cluster).await;
 }

@@ -1,48 +1,31 @@
 //! What release 0.4.0 stored opens whole: topics, shared bodies, dead letters, an SQS queue and the journal.
 
-use std::fs;
-use std::path::Path;
-use std::time::UNIX_EPOCH;
-
 use ftqueue::testing::proto::monitor_client::MonitorClient;
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::{
     ListEventsRequest, ListSubscriptionsRequest, NewItem, PublishRequest, PushRequest,
     ReceiveRequest, RequestName,
 };
-use prost::encoding::{decode_varint, encode_varint};
 use serde_json::{Value, json};
-use twox_hash::XxHash3_64;
 
 use super::contents::{as_json, assert_has, assert_leases_count, contents_of, queues};
-use super::released::{RESTORED, SETTINGS, released, restore, until_the_format_has_changed};
+use super::released::{
+    RESTORED, SETTINGS, released, restore, time_since, until_the_format_has_changed,
+};
 use crate::cluster::{Cluster, free_ports};
 use crate::http::port::Port;
 use crate::http::sqs;
 use crate::support::files::copy_folder;
 
 const OWN: [(&str, &str); 2] = [("FTQUEUE_MEMORY", "64MiB"), ("FTQUEUE_JOURNAL_KEEP", "1h")];
-
-/// A segment of the journal is deleted once its latest time is too old. This sets that time to now, in the span of the first
-/// frame, and leaves all events as they are. `docs/internals/journal.md` has the format.
-fn keep_young(segment: &Path) {
-    let file = fs::read(segment).unwrap();
-    let length = u32::from_le_bytes(*file.first_chunk().unwrap());
-    let (first, others) = file[12..].split_at(length as usize);
-    let (mut frame, mut rest) = (vec![first[0]], &first[1..]);
-    let mut span = [(); 8].map(|()| decode_varint(&mut rest).unwrap());
-    span[7] = UNIX_EPOCH.elapsed().unwrap().as_secs() * 1_000;
-    span.into_iter().for_each(|number| encode_varint(number, &mut frame));
-    frame.extend_from_slice(rest);
-    let length = u32::try_from(frame.len()).unwrap().to_le_bytes();
-    let check = XxHash3_64::oneshot(&frame).to_le_bytes();
-    fs::write(segment, [&length[..], &check, &frame, others].concat()).unwrap();
-}
+/// The replicas' clocks show this. An hour later, the journal would drop its events.
+const THEN: &str = "2026-12-29T02:10:00Z";
 
 /// Starts all replicas, and gives the SQS port of the first.
 async fn start(cluster: &mut Cluster, settings: &[(&str, &str)]) -> Port {
     let address = format!("127.0.0.1:{}", free_ports(1)[0]);
-    let settings = [settings, &OWN].concat();
+    let behind = time_since(THEN);
+    let settings = [settings, &OWN, &[("FTQ_CLOCK_BEHIND", &behind)]].concat();
     cluster.replicas[0].start_with(&[&settings[..], &[("FTQUEUE_SQS", &address)]].concat());
     cluster.replicas[1..].iter_mut().for_each(|replica| replica.start_with(&settings));
     assert!(cluster.all_serve().await, "a port is in use");
@@ -109,7 +92,6 @@ async fn directories_open_whole() {
     let mut cluster = Cluster::start_some(3, &[]);
     for replica in &cluster.replicas {
         copy_folder(&released(&format!("format-5/r{}", replica.id)), &replica.data);
-        keep_young(&replica.data.join("journal/events-0000000001"));
     }
     // The second start reads what this release has written, too.
     start(&mut cluster, &SETTINGS).await;

@@ -29,6 +29,11 @@ pub(super) fn released(what: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(what)
 }
 
+/// The value of `FTQ_CLOCK_BEHIND` that sets a replica's clock to this time.
+pub(super) fn time_since(then: &str) -> String {
+    humantime::parse_rfc3339(then).unwrap().elapsed().unwrap_or_default().as_millis().to_string()
+}
+
 /// The result of a call at a replica.
 fn answer(cluster: &Cluster, id: usize, arguments: &[&str]) -> Value {
     let (exit, object) = call(cluster, id, arguments);
@@ -127,7 +132,7 @@ async fn opened(format: &str) -> Cluster {
 }
 
 /// The same from its backup.
-pub(super) async fn restored(format: &str, replicas: usize) -> Cluster {
+async fn restored(format: &str, replicas: usize) -> Cluster {
     let mut cluster = Cluster::start_some(replicas, &[]);
     restore(format, &cluster);
     cluster.start_all_with(&RESTORED);
