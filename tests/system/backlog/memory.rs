@@ -78,7 +78,6 @@ async fn a_backlog_in_which_every_job_fails() {
 }
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn one_small_memory_does_not_stop_the_others() {
     let mut site = Site::small(3);
     site.caps[..2].fill(16 * MEMORY);

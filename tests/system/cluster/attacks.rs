@@ -277,7 +277,6 @@ async fn endless_headers_are_cut_off() {
 
 /// Callers who take all places and read no answer are cut off, sooner than for their silence; then others have the places.
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn a_caller_that_reads_no_answer_is_cut_off() {
     let cluster = Cluster::start(1).await;
     let calls: Vec<u8> = (0..1_024).flat_map(empty_call).collect();

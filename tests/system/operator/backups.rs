@@ -192,7 +192,6 @@ async fn until_snapshot(data: PathBuf) {
 }
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn a_new_cluster_goes_on_from_a_backup_under_load() {
     let directory = TempDir::new().unwrap();
     let file = directory.path().join("backup");

@@ -242,7 +242,6 @@ async fn leases_that_are_lost_are_never_given_out_again() {
 
 /// What cannot be read at all is no reason not to go on without it, where an operator says so.
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn one_that_is_alone_goes_on_without_what_cannot_be_read() {
     let mut cluster = Cluster::start(1).await;
     assert_eq!(call(&cluster, 0, &["create", "7"]).0, 0);

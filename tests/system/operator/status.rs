@@ -193,7 +193,6 @@ async fn a_disk_is_lost_while_another_replica_is_down() {
 }
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn a_person_is_warned_before_pushes_are_refused() {
     let cluster = Cluster::start_with(1, &[("FTQUEUE_MEMORY", "64MiB")]).await;
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);

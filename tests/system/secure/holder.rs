@@ -9,7 +9,6 @@ use crate::cluster::LIMIT;
 use crate::tool::until;
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn a_refusal_names_the_dead_queue_only_to_callers_with_a_right_on_it() {
     let site = Site::new();
     site.add_caller("other", "push = ['own']");

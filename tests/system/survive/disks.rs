@@ -127,7 +127,6 @@ async fn bytes_are_others_in_a_file_of_each_kind() {
 
 /// A disk that says of a file's bytes that they cannot be read (EIO), as this one does of the process's first.
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn a_file_of_each_kind_cannot_be_read() {
     let mut cluster = Cluster::start_with(SIZE, &SETTINGS).await;
     let mut load = Load::start(&cluster).await;
@@ -165,7 +164,6 @@ fn change_last_whole_segment(data: &Path) -> Option<PathBuf> {
 
 /// A running replica that finds damage in its log rewrites the whole log, and loses nothing.
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn what_cannot_be_read_back_is_written_anew() {
     for size in [1, SIZE] {
         let mut cluster = Cluster::start_with(size, &SETTINGS).await;

@@ -167,7 +167,6 @@ async fn kill_replicas(cluster: &mut Cluster, mut random: Random, is_over: &Cell
 }
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn a_pipeline_its_groups_and_a_schedule_outlive_kills() {
     let mut cluster = Cluster::start(3).await;
     let endpoints = endpoints(&cluster);

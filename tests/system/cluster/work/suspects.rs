@@ -37,7 +37,6 @@ async fn a_worker_that_stops_gives_a_waiting_suspect_back() {
 }
 
 #[tokio::test]
-#[ignore = "slow: .ci/run --all"]
 async fn a_suspect_keeps_its_lease_and_starts_beside_a_job_that_does_not_end() {
     let begun = Instant::now();
     let (cluster, worker) = waiting().await;
