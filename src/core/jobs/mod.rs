@@ -4,3 +4,4 @@ pub(crate) mod cron;
 pub(crate) mod packed;
 pub(crate) mod queue;
 pub(crate) mod service;
+pub(crate) mod tree;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Bound::{Excluded, Included};
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use super::Queues;
 use super::items::fresh::Value;
 use crate::core::jobs::packed::Table;
+use crate::core::jobs::tree::Tree;
 use crate::core::planted::{PlantedBug, planted};
 use crate::model::codec::Malformed;
 use crate::model::operation::work::Content;
@@ -49,13 +51,13 @@ pub struct Bodies {
     /// The last number that was given out. Only this is a part of the replicated state.
     pub(super) last: u64,
     /// The numbers of the live bodies: a bit for each, in words by number / 64.
-    live: BTreeMap<u64, u64>,
+    live: Tree<u64, u64>,
     /// For each body of several items, how many there are besides the first. Only publishing makes those.
     sharers: Table<u64, u32>,
     /// The bytes that those would take with bodies of their own.
     pub(super) saved_bytes: u64,
     bytes: u64,
-    loose: BTreeMap<u64, (Stub, Content)>,
+    loose: Tree<u64, (Stub, Content)>,
     loose_bytes: u64,
     missing: BTreeMap<u64, Stub>,
     missing_bytes: u64,
@@ -162,7 +164,8 @@ impl Bodies {
 
     /// All runs of numbers from `from` on that are garbage, in order.
     pub(crate) fn garbage_from(&self, from: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
-        let live = self.live.range(from / 64..).flat_map(|(index, word)| runs_in(*index, *word));
+        let words = self.live.iter_from(Included(&(from / 64)));
+        let live = words.flat_map(|(index, word)| runs_in(*index, *word));
         let (end, mut next) = (self.last + 1, from);
         live.chain(std::iter::once(end..end)).filter_map(move |live| {
             let first = next;
@@ -223,7 +226,9 @@ impl Bodies {
     /// Frees the bodies that came since the last call and are in files already. So reading a log takes no more memory than
     /// writing it did.
     pub(crate) fn drop_stored(&mut self, stored: &Stored) {
-        while let Some((&number, &(stub, _))) = self.loose.range(self.sifted + 1..).next() {
+        loop {
+            let next = self.loose.iter_from(Excluded(&self.sifted)).next();
+            let Some((&number, &(stub, _))) = next else { return };
             self.sifted = number;
             if stored.has(stub) {
                 self.drop_loose(stub);
@@ -275,8 +280,8 @@ impl Bodies {
     /// Moves the loose bodies that `other` misses there, and frees the rest.
     pub(crate) fn hand_over(&mut self, other: &mut Self) {
         self.loose_bytes = 0;
-        for (stub, content) in std::mem::take(&mut self.loose).into_values() {
-            other.supply(stub, &content);
+        for (stub, content) in std::mem::take(&mut self.loose).values() {
+            other.supply(*stub, content);
         }
     }
 
@@ -295,8 +300,8 @@ fn bit(number: u64) -> u64 {
 }
 
 /// False if it was set before.
-fn set_bit(words: &mut BTreeMap<u64, u64>, number: u64) -> bool {
-    let word = words.entry(number / 64).or_default();
+fn set_bit(words: &mut Tree<u64, u64>, number: u64) -> bool {
+    let word = words.get_or_default(&(number / 64));
     std::mem::replace(word, *word | bit(number)) != *word
 }
 
@@ -322,7 +327,7 @@ impl Queues {
 
     /// The stub of each live body, once. It reads every item.
     pub fn stubs(&self) -> impl Iterator<Item = Stub> {
-        let (all, mut seen) = (self.queues.values().flat_map(|it| it.stubs()), BTreeMap::new());
+        let (all, mut seen) = (self.queues.values().flat_map(|it| it.stubs()), Tree::default());
         all.filter(move |it| {
             self.bodies.others_with(it.number) == 0 || set_bit(&mut seen, it.number)
         })

@@ -13,8 +13,8 @@ mod observe;
 mod operations;
 mod parts;
 mod requests;
+mod table;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use bodies::{Bodies, Stored};
@@ -22,7 +22,7 @@ use digest::Digest;
 use items::StoredQueue;
 use items::leases::Leases;
 pub(crate) use items::slots::Taken;
-use memory::rankings::Rankings;
+use memory::rankings::{Ranking, Rankings};
 use memory::size::Size;
 use memory::totals::Tally;
 use observe::activity::Noted;
@@ -37,7 +37,9 @@ use operations::subscriptions::Subscriptions;
 pub(crate) use operations::uploads::check_of;
 pub(crate) use parts::{MAX_STATE_PART, body_part};
 use requests::Requests;
+use table::QueueTable;
 
+use crate::core::jobs::tree::Tree;
 use crate::core::planted::PlantedBug;
 use crate::model::codec::Malformed;
 use crate::model::operation::{Name, Operation, QueueId, Rejection, RequestName, integer};
@@ -99,10 +101,10 @@ pub struct Queues {
     /// The replicas' memory, from which the limits follow; none until they have told it.
     memory: Option<u64>,
     bodies: Bodies,
-    queues: BTreeMap<QueueId, StoredQueue>,
+    queues: QueueTable,
     /// The queue of each name: the inverse of `StoredQueue::name`. Those that are labels, and the others.
-    labels: BTreeMap<i64, QueueId>,
-    names: BTreeMap<Arc<str>, QueueId>,
+    labels: Tree<i64, QueueId>,
+    names: Tree<Arc<str>, QueueId>,
 
     /// The replicated clock, in seconds. It stands still while nothing waits for a tick.
     clock: u64,
@@ -111,9 +113,11 @@ pub struct Queues {
     /// The leases of a deleted queue go in steps.
     leases: Leases,
     /// The next tick that each queue waits for, its next time of the calendar, and when `max_age` removes its next item.
-    due: BTreeSet<(u64, QueueId)>,
-    timers: BTreeSet<(u64, QueueId)>,
-    removals: BTreeSet<(u64, QueueId)>,
+    due: Ranking,
+    timers: Ranking,
+    removals: Ranking,
+    /// The tick of each queue's next cleaning, which `due` leaves out.
+    cleanings: Ranking,
     rankings: Rankings,
     schedules: Schedules,
     subscriptions: Subscriptions,
@@ -133,7 +137,7 @@ pub struct Queues {
     uploads: operations::uploads::Uploads,
     unreadable: Option<Malformed>,
     /// Deleted queues whose memory is given back in steps. No part of the state.
-    deleted: Vec<StoredQueue>,
+    deleted: QueueTable,
     /// See [`Self::steps`]. No part of the state.
     steps: u64,
     /// The queues that may have more to hand out than before, for whoever asks. No part of the state.
@@ -167,15 +171,16 @@ impl Queues {
             size: Size::default(),
             memory: None,
             bodies: Bodies::default(),
-            queues: BTreeMap::new(),
-            labels: BTreeMap::new(),
-            names: BTreeMap::new(),
+            queues: QueueTable::default(),
+            labels: Tree::default(),
+            names: Tree::default(),
             clock: 0,
             last_lease: 0,
             leases: Leases::default(),
-            due: BTreeSet::new(),
-            timers: BTreeSet::new(),
-            removals: BTreeSet::new(),
+            due: Ranking::default(),
+            timers: Ranking::default(),
+            removals: Ranking::default(),
+            cleanings: Ranking::default(),
             rankings: Rankings::default(),
             schedules: Schedules::default(),
             subscriptions: Subscriptions::default(),
@@ -186,7 +191,7 @@ impl Queues {
             round: 0,
             uploads: operations::uploads::Uploads::default(),
             unreadable: None,
-            deleted: Vec::new(),
+            deleted: QueueTable::default(),
             steps: 0,
             woken: None,
             events: ItemEvents::default(),
@@ -200,8 +205,9 @@ impl Queues {
         }
     }
 
-    /// A second state that goes on from here. It shares the items with this one, page by page, until either changes a page.
-    /// So it takes time for each queue, client, lease and loose body, but hardly any for items that wait.
+    /// A second state that goes on from here. The two share their memory until either changes a part of it.
+    ///
+    /// Calls wait for this. So each table that can grow must be a `Tree` or a packed `Table`, whose clones copy no entries.
     pub fn fork(&self) -> Self {
         Self {
             bodies: self.bodies.fork(),
@@ -212,6 +218,7 @@ impl Queues {
             due: self.due.clone(),
             timers: self.timers.clone(),
             removals: self.removals.clone(),
+            cleanings: self.cleanings.clone(),
             rankings: self.rankings.clone(),
             schedules: self.schedules.clone(),
             subscriptions: self.subscriptions.clone(),
@@ -257,9 +264,7 @@ impl Queues {
         self.has_worked = true;
         self.level = self.level.max(Level::WORK);
         self.first_id = 1;
-        for queue in self.queues.values_mut() {
-            queue.renumber();
-        }
+        self.queues.change_all(StoredQueue::renumber);
         self.begin_numbers();
     }
 
@@ -293,7 +298,7 @@ impl Queues {
         let mut digest = Digest::new();
         digest.add(self.sequence);
         digest.add(self.last_id.cast_unsigned());
-        for (id, queue) in &self.queues {
+        for (id, queue) in self.queues.iter() {
             digest.add(id.cast_unsigned());
             queue.add_to(&mut digest, self.has_worked);
         }
@@ -376,7 +381,7 @@ impl Queues {
         self.steps =
             steps + self.schedules.remove_all_of(id) + self.subscriptions.remove_all_of(id);
         self.first_id = self.first_id.max(queue.line().next_id());
-        self.deleted.push(queue);
+        self.deleted.insert(id, queue);
         true
     }
 }

@@ -1,12 +1,13 @@
 //! The items of a queue that have no options and were never handed out, by their ids. Integers take eight bytes each: only the first of a run of
 //! ids is written down.
 
-use std::collections::BTreeMap;
+use std::ops::Bound::Included;
 use std::ops::Range;
 
 use crate::core::blocks::Blocks;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::tree::Tree;
 use crate::model::operation::integer;
 use crate::model::operation::work::Content;
 use crate::model::types::Stub;
@@ -151,14 +152,13 @@ pub(in crate::core::jobs::queue) struct Fresh {
     /// Empty only where there are no others.
     head: Run,
     /// The runs after it, by their first ids. None of them is empty.
-    #[expect(clippy::box_collection, reason = "few queues have any, and all pay for its size")]
-    more: Option<Box<BTreeMap<u64, Run>>>,
+    more: Tree<u64, Run>,
 }
 
 impl Default for Fresh {
     fn default() -> Self {
         let head = Run { first: 0, values: Values::Integers(Blocks::default()) };
-        Self { count: 0, head, more: None }
+        Self { count: 0, head, more: Tree::default() }
     }
 }
 
@@ -166,8 +166,7 @@ impl Fresh {
     /// Appends an item whose id is above all others.
     pub(in crate::core::jobs::queue) fn push(&mut self, id: u64, value: Value) {
         self.count += 1;
-        let last = self.more.as_mut().and_then(|more| more.last_entry());
-        let last = last.map_or(&mut self.head, |last| last.into_mut());
+        let last = self.run_for(id);
         if last.len() == 0 {
             *last = Run::of(id, value);
             return;
@@ -175,13 +174,13 @@ impl Fresh {
         let follows = last.first + last.len() == id;
         let value = if follows { last.push(value).err() } else { Some(value) };
         if let Some(value) = value {
-            self.more.get_or_insert_default().insert(id, Run::of(id, value));
+            self.more.insert(id, Run::of(id, value));
         }
     }
 
     /// Whether a content with this id would begin a further run.
     pub(in crate::core::jobs::queue) fn would_begin_run(&self, id: u64) -> bool {
-        let last = self.more.as_ref().and_then(|more| more.last_key_value());
+        let last = self.more.last_key_value();
         let last = last.map_or(&self.head, |(_, last)| last);
         last.len() > 0
             && (last.first + last.len() != id || matches!(last.values, Values::Integers(_)))
@@ -193,7 +192,7 @@ impl Fresh {
         id: u64,
         most: u64,
     ) -> Option<Range<u64>> {
-        let (_, run) = self.more.as_ref()?.range(..=id).next_back()?;
+        let (_, run) = self.more.last_through(&id)?;
         let is_short = matches!(run.values, Values::Contents(_)) && run.len() <= most;
         Some(run.first..run.first + run.len()).filter(|ids| is_short && ids.contains(&id))
     }
@@ -211,12 +210,12 @@ impl Fresh {
 
     /// How many runs there are after the first.
     pub(in crate::core::jobs::queue) fn further_runs(&self) -> u64 {
-        self.more.as_ref().map_or(0, |more| more.len() as u64)
+        self.more.len() as u64
     }
 
     /// The ids of the first run begin with 1: the only one, where no item ever left but the first.
     pub(in crate::core::jobs::queue) fn renumber(&mut self) {
-        debug_assert!(self.more.is_none(), "no item has left from the middle");
+        debug_assert!(self.more.is_empty(), "no item has left from the middle");
         self.head.first = 1;
     }
 
@@ -227,7 +226,7 @@ impl Fresh {
 
     /// The last item's id.
     pub(in crate::core::jobs::queue) fn last_id(&self) -> Option<u64> {
-        let last = self.more.as_ref().and_then(|more| more.last_key_value());
+        let last = self.more.last_key_value();
         let last = last.map_or(&self.head, |(_, last)| last);
         (last.len() > 0).then(|| last.first + last.len() - 1)
     }
@@ -239,7 +238,7 @@ impl Fresh {
 
     /// The item of this id.
     pub(in crate::core::jobs::queue) fn get(&self, id: u64) -> Option<Value> {
-        let after = self.more.as_ref().and_then(|more| more.range(..=id).next_back());
+        let after = self.more.last_through(&id);
         let run = after.map_or(&self.head, |(_, run)| run);
         run.get(run.place_of(id)?)
     }
@@ -258,19 +257,17 @@ impl Fresh {
         if self.first_id() == Some(id) {
             return self.pop_front().map(|(_, value)| value);
         }
-        let after = self.more.as_mut().and_then(|more| more.range_mut(..=id).next_back());
-        let run = after.map_or(&mut self.head, |(_, run)| run);
+        let run = self.run_for(id);
         let mut rest = run.split_off(run.place_of(id)?);
         let value = rest.pop_front();
         // The head is never empty now: its first item was looked at before.
         let empty = (run.len() == 0).then_some(run.first);
         self.count -= u64::from(value.is_some());
-        let more = self.more.get_or_insert_default();
         if let Some(first) = empty {
-            more.remove(&first);
+            self.more.remove(&first);
         }
         if rest.len() > 0 {
-            more.insert(rest.first, rest);
+            self.more.insert(rest.first, rest);
         }
         self.tidy();
         value
@@ -283,10 +280,8 @@ impl Fresh {
     ) -> impl Iterator<Item = (u64, Value)> {
         let from = after.saturating_add(1);
         // The last run that begins before them may have some; those before it have none.
-        let more = self.more.iter().flat_map(move |more| {
-            let begin = more.range(..=from).next_back().map_or(from, |(first, _)| *first);
-            more.range(begin..).map(|(_, run)| run)
-        });
+        let begin = self.more.last_through(&from).map_or(from, |(first, _)| *first);
+        let more = self.more.iter_from(Included(&begin)).map(|(_, run)| run);
         let runs = std::iter::once(&self.head).chain(more);
         runs.flat_map(move |run| {
             let skipped = from.saturating_sub(run.first).min(run.len());
@@ -307,22 +302,22 @@ impl Fresh {
 
     /// The runs, in the order of their ids; the first may be empty.
     pub(in crate::core::jobs::queue) fn runs(&self) -> impl Iterator<Item = &Run> {
-        std::iter::once(&self.head).chain(self.more.iter().flat_map(|more| more.values()))
+        std::iter::once(&self.head).chain(self.more.values())
     }
 
     /// Where the head has become empty the next run takes its place.
     fn tidy(&mut self) {
-        let Some(more) = &mut self.more else {
-            return;
-        };
         if self.head.len() == 0
-            && let Some((_, next)) = more.pop_first()
+            && let Some((_, next)) = self.more.pop_first()
         {
             self.head = next;
         }
-        if more.is_empty() {
-            self.more = None;
-        }
+    }
+
+    /// The last run that begins at this id or before it, or else the head.
+    fn run_for(&mut self, id: u64) -> &mut Run {
+        let first = self.more.last_through(&id).map(|(first, _)| *first);
+        first.and_then(|first| self.more.get_mut(&first)).unwrap_or(&mut self.head)
     }
 }
 

@@ -1,6 +1,5 @@
 //! The lists in which a queue's records stand. They follow from the records: [`Lists::shift`] is told of every move.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::dead::Dead;
@@ -9,11 +8,12 @@ use super::keys::Keys;
 use super::line::{Place, ReadyList};
 use super::record::{ItemState, Record};
 use crate::core::jobs::packed::{Pack, Table};
+use crate::core::jobs::tree::TreeSet;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Lists {
     /// The items that are leased, and those whose retry is delayed: by the tick at which that ends, and id.
-    pub(in crate::core::jobs::queue) leased: BTreeSet<(u64, u64)>,
+    pub(in crate::core::jobs::queue) leased: TreeSet<(u64, u64)>,
     pub(in crate::core::jobs::queue) delayed: Table<(u64, u64)>,
     pub(in crate::core::jobs::queue) dead: Dead,
     /// The items that have notes, by their last leases: the oldest come first.
@@ -89,10 +89,6 @@ impl Lists {
             Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
             Some((ItemState::Dead { since }, _)) => drop(self.dead.remove(since, id)),
             _ => {}
-        }
-        if self.leased.is_empty() {
-            // An empty tree keeps its last node.
-            self.leased = BTreeSet::new();
         }
         if record.has_options() {
             self.indexes.get_or_insert_default().shift(id, record, positions);

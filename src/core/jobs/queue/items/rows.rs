@@ -9,7 +9,7 @@
 //! The flags say which of these a row has. Like the keys of tables, rows never leave the memory.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use super::details::Details;
@@ -17,6 +17,7 @@ use super::error::Error;
 use super::fresh::Value;
 use super::record::{ItemState, Record};
 use crate::core::jobs::packed::{Pages, packed, unpacked};
+use crate::core::jobs::tree::Tree;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::{Content, Past, State};
 use crate::model::types::Stub;
@@ -33,7 +34,7 @@ const PAST_FOLLOWS: u8 = STATE;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Rows {
-    leased: BTreeMap<u64, Record>,
+    leased: Tree<u64, Record>,
     waiting: Pages,
 }
 
@@ -66,7 +67,7 @@ impl Rows {
         &self,
         id: u64,
     ) -> impl Iterator<Item = (u64, &Record)> {
-        self.leased.range(id.saturating_add(1)..).map(|(id, record)| (*id, record))
+        self.leased.iter_from(Excluded(&id)).map(|(id, record)| (*id, record))
     }
 
     /// What an item holds.
@@ -118,7 +119,7 @@ impl Rows {
     }
 
     pub(in crate::core::jobs::queue) fn take(&mut self, id: u64) -> Option<Record> {
-        self.take_leased(id).or_else(|| {
+        self.leased.remove(&id).or_else(|| {
             let record = Row::of(self.row(id)?).record();
             self.waiting.remove(&packed(&id));
             Some(record)
@@ -135,7 +136,7 @@ impl Rows {
         if let Some(record) = self.leased.get_mut(&id) {
             let changed = change(record);
             if !is_leased(record) {
-                let record = self.take_leased(id)?;
+                let record = self.leased.remove(&id)?;
                 self.put(id, record);
             }
             return Some(changed);
@@ -175,7 +176,7 @@ impl Rows {
         of_record: impl Fn(&'a Record) -> T,
         of_row: impl Fn(Row<'a>) -> T,
     ) -> impl Iterator<Item = (u64, T)> {
-        let mut leased = self.leased.range(from..).peekable();
+        let mut leased = self.leased.iter_from(Included(&from)).peekable();
         let mut rows = self
             .waiting
             .iter_from(&packed(&from))
@@ -191,15 +192,6 @@ impl Rows {
 
     fn row(&self, id: u64) -> Option<&[u8]> {
         if self.waiting.len() == 0 { None } else { self.waiting.get(&packed(&id)) }
-    }
-
-    fn take_leased(&mut self, id: u64) -> Option<Record> {
-        let record = self.leased.remove(&id)?;
-        if self.leased.is_empty() {
-            // An empty tree keeps its last node.
-            self.leased = BTreeMap::new();
-        }
-        Some(record)
     }
 }
 

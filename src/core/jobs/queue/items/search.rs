@@ -20,7 +20,7 @@ impl StoredQueue {
                 first(&mut self.line().ids().map(|(_, id)| id).chain(grouped))
             }
             State::Leased => {
-                first(&mut lists.into_iter().flat_map(|it| &it.leased).map(|(_, id)| *id))
+                first(&mut lists.into_iter().flat_map(|it| it.leased.iter()).map(|(_, id)| *id))
             }
             State::Delayed => {
                 let not_due = indexes.into_iter().flat_map(|indexes| indexes.due_times.keys());

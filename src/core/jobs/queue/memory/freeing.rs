@@ -26,14 +26,15 @@ impl Queues {
 
     /// Frees an item, a kept key or an empty queue, and gives its bytes. None if nothing is left.
     fn free_one(&mut self) -> Option<u64> {
-        let queue = self.deleted.last_mut()?;
+        let id = *self.deleted.last_key_value()?.0;
+        let queue = self.deleted.get_mut(&id)?;
         self.steps += 1;
         let before = queue.size();
         if queue.free_any(&mut self.leases, &mut self.bodies) {
             let freed = before.beyond(queue.size());
             return Some(self.memory_of(freed));
         }
-        self.deleted.pop();
+        self.deleted.remove(&id);
         Some(self.memory_of(Size::QUEUE))
     }
 }

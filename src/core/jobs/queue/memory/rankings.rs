@@ -1,8 +1,9 @@
 //! Which queues hold the most. Sizes are rounded, so that most operations change nothing here.
 
-use std::collections::BTreeSet;
+use std::ops::Bound::Included;
 
 use super::size::{Measure, Size};
+use crate::core::jobs::tree::TreeSet;
 use crate::model::operation::QueueId;
 
 /// A queue that holds less memory or payload is not ranked, in bytes.
@@ -11,7 +12,7 @@ const STEP: u64 = 64 << 10;
 const STEP_OF_NOTES: u64 = 1 << 10;
 
 /// Queues by some number, rising.
-pub(in crate::core::jobs::queue) type Ranking = BTreeSet<(u64, QueueId)>;
+pub(in crate::core::jobs::queue) type Ranking = TreeSet<(u64, QueueId)>;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Rankings {
@@ -37,7 +38,7 @@ impl Rankings {
         &self,
         id: QueueId,
     ) -> impl Iterator<Item = QueueId> {
-        self.leasing.range((0, id)..).map(|(_, id)| *id)
+        self.leasing.iter_from(Included(&(0, id))).map(|(_, id)| *id)
     }
 
     pub(in crate::core::jobs::queue) fn most_memory(&self) -> Option<QueueId> {
@@ -63,6 +64,8 @@ pub(in crate::core::jobs::queue) fn shift(
         if let Some(number) = before {
             ranking.remove(&(number, id));
         }
-        ranking.extend(after.map(|number| (number, id)));
+        if let Some(number) = after {
+            ranking.insert((number, id));
+        }
     }
 }

@@ -26,6 +26,7 @@ pub(in crate::core::jobs::queue) struct Tally {
     records: u64,
     size: Size,
     due: Option<u64>,
+    cleaning: Option<u64>,
     timer: Option<u64>,
     removal: Option<u64>,
     /// None if counting would take a look at groups.
@@ -42,6 +43,7 @@ impl Tally {
             records: work.map_or(0, Records::handed_out_memory),
             size: queue.size(),
             due: work.and_then(Records::next_end).map(|(tick, _)| tick),
+            cleaning: work.and_then(Records::next_cleaning).map(|(tick, _)| tick),
             timer: work.and_then(Records::next_timer).map(|(time, ..)| time),
             removal: queue.next_removal().map(|(time, _)| time),
             available: queue.available_at_a_glance(),
@@ -89,6 +91,7 @@ impl Queues {
             self.note(id, |events| events.died += after.dead - before.dead);
         }
         shift(&mut self.due, id, [before.due, after.due]);
+        shift(&mut self.cleanings, id, [before.cleaning, after.cleaning]);
         shift(&mut self.timers, id, [before.timer, after.timer]);
         shift(&mut self.removals, id, [before.removal, after.removal]);
         let may_have_more = match after.available {

@@ -2,7 +2,7 @@
 //!
 //! It goes through the leases at each scrape. An index would cost every hand-out time and memory.
 
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::Excluded;
 
 use crate::core::jobs::queue::items::record::{ItemState, short};
 use crate::core::jobs::queue::items::records::Records;
@@ -27,8 +27,7 @@ impl HeldSearch {
     ) -> bool {
         // A renewed lease comes up again further on. That must not keep the search going for ever.
         let most = (2 * records.lists.leased.len()).saturating_sub(self.seen);
-        for &(until, id) in records.lists.leased.range((Excluded(self.last), Unbounded)).take(most)
-        {
+        for &(until, id) in records.lists.leased.iter_from(Excluded(&self.last)).take(most) {
             if *budget == 0 {
                 return false;
             }

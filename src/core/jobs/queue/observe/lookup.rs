@@ -95,13 +95,13 @@ impl Queues {
             Some(Name::Label(label)) => (Unbounded, Some(*label)),
             _ => (Included(prefix), None),
         };
-        let texts = self.names.range::<str, _>((from, Unbounded));
+        let texts = self.names.iter_from::<str>(from);
         let texts =
             texts.take_while(move |(text, _)| after_label.is_none() && text.starts_with(prefix));
         let labels = labels_beginning_with(prefix).into_iter().flat_map(move |range| {
             let within = after_label.filter(|after| after >= range.start());
             let from = within.map_or_else(|| Included(*range.start()), Excluded);
-            self.labels.range((from, Unbounded)).take_while(move |(label, _)| *label <= range.end())
+            self.labels.iter_from(from.as_ref()).take_while(move |(label, _)| *label <= range.end())
         });
         let texts = texts.map(|(text, id)| (Name::Text(text.clone()), *id));
         texts.chain(labels.map(|(label, id)| (Name::Label(*label), *id)))

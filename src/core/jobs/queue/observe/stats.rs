@@ -176,10 +176,9 @@ impl StoredQueue {
 impl Queues {
     /// Looks at some more queues; true once that were all. What changes meanwhile is seen or not.
     pub(crate) fn look(&self, stats: &mut QueueStats) -> bool {
-        use std::ops::Bound::{Excluded, Unbounded};
         (stats.bytes, stats.most_bytes) = self.fill();
         let mut budget = STEP;
-        for (id, queue) in self.queues.range((Excluded(stats.last), Unbounded)) {
+        for (id, queue) in self.queues.after(stats.last) {
             let begun = stats.search.take().filter(|(of, _)| of == id);
             let mut search = begun.map(|(_, search)| search).unwrap_or_default();
             let is_over =

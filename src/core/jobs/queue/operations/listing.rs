@@ -51,7 +51,7 @@ impl Queues {
             _ => Included(prefix),
         };
         let is_past_texts = matches!(after, Some(Name::Label(_)));
-        let texts = self.names.range::<str, _>((from, Unbounded));
+        let texts = self.names.iter_from::<str>(from);
         let texts = texts.take_while(|(text, _)| text.starts_with(prefix) && !is_past_texts);
         let from = match after {
             Some(Name::Label(label)) => Excluded(label),
@@ -60,7 +60,7 @@ impl Queues {
         // Labels are in the order of their values, so those with the prefix are among others.
         let mut last_seen = None;
         let labels =
-            self.labels.range((from, Unbounded)).take(MAX_TOUCHED).inspect(|(label, _)| {
+            self.labels.iter_from(from.as_ref()).take(MAX_TOUCHED).inspect(|(label, _)| {
                 last_seen = Some(Name::Label(**label));
             });
         let labels = labels.filter(|(label, _)| label.to_string().starts_with(prefix));
@@ -79,8 +79,8 @@ impl Queues {
         match last {
             Name::Label(label) => last_label.is_some_and(|last| *label < last),
             Name::Text(text) => {
-                use std::ops::Bound::{Excluded, Unbounded};
-                let mut next = self.names.range::<str, _>((Excluded(&**text), Unbounded));
+                use std::ops::Bound::Excluded;
+                let mut next = self.names.iter_from::<str>(Excluded(&**text));
                 next.next().is_some_and(|(next, _)| next.starts_with(prefix))
                     || last_label.is_some()
             }

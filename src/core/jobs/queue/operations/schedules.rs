@@ -1,12 +1,12 @@
 //! Schedules. Replicas find their times and send them in `Fire`; the state only makes sure that each time fires once.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::Excluded;
 use std::sync::Arc;
 
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::tree::{Tree, TreeSet};
 use crate::model::codec::Writer;
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
 use crate::model::operation::work::{Content, ItemOptions, JobReply, Occurrence, Schedule, Skips};
@@ -20,10 +20,10 @@ type Key = (QueueId, Arc<str>);
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Schedules {
-    all: BTreeMap<Key, Stored>,
-    by_version: BTreeMap<u64, Key>,
+    all: Tree<Key, Stored>,
+    by_version: Tree<u64, Key>,
     /// When each is tried next, and its version.
-    by_try: BTreeSet<(u64, u64)>,
+    by_try: TreeSet<(u64, u64)>,
     pub(in crate::core::jobs::queue) last_version: u64,
     size: Size,
 }
@@ -48,7 +48,7 @@ impl Schedules {
         queue: QueueId,
         after: &str,
     ) -> impl Iterator<Item = &Stored> {
-        let later = self.all.range((Excluded((queue, after.into())), Unbounded));
+        let later = self.all.iter_from::<Key>(Excluded(&(queue, after.into())));
         later.take_while(move |((of, _), _)| *of == queue).map(|(_, stored)| stored)
     }
 
@@ -93,7 +93,7 @@ impl Schedules {
         if self.last_version > 0 {
             digest.add(self.last_version);
         }
-        for ((queue, _), Stored { schedule, version, next_try }) in &self.all {
+        for ((queue, _), Stored { schedule, version, next_try }) in self.all.iter() {
             [queue.cast_unsigned(), *version, *next_try].into_iter().for_each(|it| digest.add(it));
             let mut bytes = Vec::new();
             schedule.encode(&mut Writer::new(&mut bytes));

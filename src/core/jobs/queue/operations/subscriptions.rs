@@ -1,11 +1,12 @@
 //! Which queues subscribe to which topics.
 
 use std::collections::BTreeMap;
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::Excluded;
 
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::memory::size::Size;
+use crate::core::jobs::tree::Tree;
 use crate::model::operation::work::limits::MAX_SUBSCRIPTIONS;
 use crate::model::operation::work::{JobReply, Subscription, TopicPattern};
 use crate::model::operation::{Name, QueueId, Rejection};
@@ -16,10 +17,10 @@ pub(in crate::core::jobs::queue) type Subscribers = BTreeMap<QueueId, bool>;
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Subscriptions {
     /// Whether each is lossy.
-    all: BTreeMap<(QueueId, TopicPattern), bool>,
+    all: Tree<(QueueId, TopicPattern), bool>,
     /// The same by the names of topics, and by what they begin with.
-    by_name: BTreeMap<Box<str>, Subscribers>,
-    by_prefix: BTreeMap<Box<str>, Subscribers>,
+    by_name: Tree<Box<str>, Subscribers>,
+    by_prefix: Tree<Box<str>, Subscribers>,
     size: Size,
 }
 
@@ -37,7 +38,7 @@ impl Subscriptions {
         &self,
         after: (QueueId, TopicPattern),
     ) -> impl Iterator<Item = (QueueId, &TopicPattern, bool)> {
-        let later = self.all.range((Excluded(after), Unbounded));
+        let later = self.all.iter_from(Excluded(&after));
         later.map(|((queue, pattern), lossy)| (*queue, pattern, *lossy))
     }
 
@@ -69,7 +70,7 @@ impl Subscriptions {
         lossy: bool,
     ) -> bool {
         let (index, key) = self.index_of(pattern);
-        index.entry(key.into()).or_default().insert(id, lossy);
+        index.get_or_default(&key.into()).insert(id, lossy);
         let is_new = self.all.insert((id, pattern.clone()), lossy).is_none();
         if is_new {
             self.size += Size::of_subscription(pattern);
@@ -99,7 +100,7 @@ impl Subscriptions {
     fn index_of<'a>(
         &mut self,
         pattern: &'a TopicPattern,
-    ) -> (&mut BTreeMap<Box<str>, Subscribers>, &'a str) {
+    ) -> (&mut Tree<Box<str>, Subscribers>, &'a str) {
         match pattern.prefix() {
             Some(prefix) => (&mut self.by_prefix, prefix),
             None => (&mut self.by_name, pattern.as_str()),
@@ -108,7 +109,7 @@ impl Subscriptions {
 
     /// Adds nothing if there are none.
     pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
-        for ((queue, pattern), lossy) in &self.all {
+        for ((queue, pattern), lossy) in self.all.iter() {
             digest.add(queue.cast_unsigned() << 1 | u64::from(*lossy));
             digest.add_bytes(pattern.as_str().as_bytes());
         }

@@ -2,17 +2,20 @@
 //!
 //! The replicated clock counts ticks. It ends leases, retry delays, debts, slots, kept keys, dead items and idle queues. The
 //! calendar ends due times, times to live and `max_age`. One operation ends at most [`MAX_TOUCHED`] things.
-
-use std::collections::BTreeSet;
+//!
+//! The removal of kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
+//! So from [`Level::SNOOZE`] on, cleaning has a budget of its own, and the clock does not wait for it.
 
 use crate::core::jobs::queue::items::line::ReadyList;
 use crate::core::jobs::queue::items::record::end_of;
 use crate::core::jobs::queue::items::records::{Records, Wait};
+use crate::core::jobs::queue::memory::rankings::Ranking;
 use crate::core::jobs::queue::{Now, Queues, StoredQueue};
 use crate::core::planted::planted;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{Name, QueueId};
+use crate::model::types::Level;
 
 /// What a tick ends, with the item's id. At the same tick they end in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -33,26 +36,47 @@ pub(in crate::core::jobs::queue) enum Timer {
     Expiry,
 }
 
+/// How much more one operation can do.
+struct Budget {
+    ends: usize,
+    cleanings: usize,
+}
+
 impl Records {
-    /// What the clock ends next, and at which tick.
+    /// What the clock ends next, and at which tick. Cleaning is left out.
     pub(in crate::core::jobs::queue) fn next_end(&self) -> Option<(u64, End)> {
         let (lists, settings) = (&self.lists, &self.settings);
-        let key = lists.keys().and_then(|keys| keys.oldest_tick());
-        let dead = if settings.keep_dead > 0 { lists.dead.oldest() } else { None };
-        let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
         let ends = [
             lists.leased.first().map(|&(until, id)| (until, End::Lease(id))),
             lists.delayed.first().map(|((until, id), ())| (until, End::Delay(id))),
             self.debt.next_payment(settings.max_per_period).map(|tick| (tick, End::Debt)),
             self.slots.next_end().map(|tick| (tick, End::Slots)),
-            key.map(|tick| (end_of(tick, settings.key_time()), End::KeptKey)),
-            dead.map(|(died, id)| (removal(died), End::Dead(id))),
-            (settings.max_idle > 0).then(|| (end_of(self.used_at, settings.max_idle), End::Idle)),
+            // This only starts the time again. If it came late, the lease could be gone, and the queue would be deleted.
+            self.idle_end().filter(|_| !lists.leased.is_empty()),
         ];
         ends.into_iter().flatten().min()
     }
 
-    /// Ends what [`Self::next_end`] gave, unless that removes a dead item or the queue: the caller does that.
+    /// What is cleaned next, and from which tick on.
+    pub(in crate::core::jobs::queue) fn next_cleaning(&self) -> Option<(u64, End)> {
+        let (lists, settings) = (&self.lists, &self.settings);
+        let key = lists.keys().and_then(|keys| keys.oldest_tick());
+        let dead = if settings.keep_dead > 0 { lists.dead.oldest() } else { None };
+        let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
+        let ends = [
+            key.map(|tick| (end_of(tick, settings.key_time()), End::KeptKey)),
+            dead.map(|(died, id)| (removal(died), End::Dead(id))),
+            self.idle_end().filter(|_| lists.leased.is_empty()),
+        ];
+        ends.into_iter().flatten().min()
+    }
+
+    fn idle_end(&self) -> Option<(u64, End)> {
+        let seconds = self.settings.max_idle;
+        (seconds > 0).then(|| (end_of(self.used_at, seconds), End::Idle))
+    }
+
+    /// Ends what is due, unless that removes a dead item or the queue: the caller does that.
     pub(in crate::core::jobs::queue) fn end(
         &mut self,
         line: &mut ReadyList,
@@ -143,15 +167,27 @@ impl Queues {
         }
     }
 
+    /// The first thing that is due and that the budget allows: by tick, queue and kind. Takes it from the budget.
+    fn next_due(&self, clock: u64, budget: &mut Budget) -> Option<(QueueId, (u64, End))> {
+        let first = |ticks: &Ranking, left: usize, next: fn(&Records) -> Option<(u64, End)>| {
+            let id = first_until(ticks, clock).filter(|_| left > 0)?;
+            next(self.queues.get(&id)?.records()?).map(|(tick, end)| (tick, id, end))
+        };
+        let other = first(&self.due, budget.ends, Records::next_end);
+        let cleaning = first(&self.cleanings, budget.cleanings, Records::next_cleaning);
+        let next @ (tick, id, end) = other.into_iter().chain(cleaning).min()?;
+        let (is_cleaning, is_shared) = (cleaning == Some(next), self.level < Level::SNOOZE);
+        budget.ends -= usize::from(is_shared || !is_cleaning);
+        budget.cleanings -= usize::from(is_shared || is_cleaning);
+        Some((id, (tick, end)))
+    }
+
     fn end_due(&mut self) {
         let clock = self.clock + u64::from(planted!(in self.planted, LeaseEndsEarly));
         let now = Now { clock, ..self.now() };
-        for _ in 0..MAX_TOUCHED {
-            let Some((_, id)) = self.due.first().copied().filter(|(due, _)| *due <= clock) else {
-                return;
-            };
+        let mut budget = Budget { ends: MAX_TOUCHED, cleanings: MAX_TOUCHED };
+        while let Some((id, next)) = self.next_due(clock, &mut budget) {
             let Some(work) = self.queues.get(&id).and_then(StoredQueue::records) else { return };
-            let Some(next) = work.next_end() else { return };
             if let (_, End::Dead(item)) = next {
                 self.remove_items(id, &[item], EventKind::Removed);
             } else if matches!(next, (_, End::Idle))
@@ -210,12 +246,18 @@ impl Queues {
 
     /// Whether anything waits for a tick: only then does the clock go on.
     pub fn needs_clock(&self) -> bool {
-        !self.due.is_empty()
+        !self.due.is_empty() || !self.cleanings.is_empty()
     }
 
     /// Whether the tick of something has come that no operation has ended yet.
     pub(crate) fn is_overdue(&self) -> bool {
-        self.due.first().is_some_and(|(due, _)| *due <= self.clock)
+        [&self.due, &self.cleanings].into_iter().any(|it| first_until(it, self.clock).is_some())
+    }
+
+    /// Whether the next tick has to wait for some of that.
+    pub(crate) fn holds_clock(&self) -> bool {
+        first_until(&self.due, self.clock).is_some()
+            || self.level < Level::SNOOZE && self.is_overdue()
     }
 
     /// The first due time, expiry or removal of any item, in milliseconds since 1970.
@@ -238,6 +280,6 @@ impl Queues {
 }
 
 /// The queue with the first time, unless that is later.
-fn first_until(times: &BTreeSet<(u64, QueueId)>, until: u64) -> Option<QueueId> {
+fn first_until(times: &Ranking, until: u64) -> Option<QueueId> {
     times.first().filter(|(time, _)| *time <= until).map(|(_, id)| *id)
 }

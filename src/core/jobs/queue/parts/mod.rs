@@ -140,7 +140,7 @@ impl Queues {
             unsigned(LAST_VERSION, self.schedules.last_version, &mut Writer::new(&mut part));
             each(&part)?;
         }
-        for (id, queue) in &self.queues {
+        for (id, queue) in self.queues.iter() {
             part.clear();
             let mut writer = Writer::new(&mut part);
             writer.u8(QUEUE);

@@ -20,12 +20,12 @@ mod one_time;
 
 pub(super) use self::kept::{Asked, CachedReply};
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::kept::Kept;
 use self::one_time::OneTime;
 use super::{Digest, Limits};
+use crate::core::jobs::tree::Tree;
 use crate::core::planted::{PlantedBug, planted};
 use crate::model::codec::Malformed;
 use crate::model::operation::work::NewIds;
@@ -47,15 +47,15 @@ pub(super) struct Requests {
     limits: Limits,
     planted: Option<PlantedBug>,
     /// The clients by the sequence at which each was last used: when a request of it was executed, or answered again.
-    clients: BTreeMap<u64, Client>,
+    clients: Tree<u64, Client>,
     /// When each client was last used: the way to it.
-    last_used: BTreeMap<Arc<str>, u64>,
+    last_used: Tree<Arc<str>, u64>,
     /// All clients that were forgotten as a whole were last used up to this sequence; 0 for none.
     forgotten_through: u64,
     /// How many answers are kept in all.
     answers: u64,
     /// The ids that do not fit into their answers, by the sequences of those.
-    ids: BTreeMap<u64, NewIds>,
+    ids: Tree<u64, NewIds>,
     /// The sum of the clients' digests.
     digest: u64,
     /// How much memory the table can take, in bytes.
@@ -122,11 +122,11 @@ impl Requests {
         Self {
             limits,
             planted: None,
-            clients: BTreeMap::new(),
-            last_used: BTreeMap::new(),
+            clients: Tree::default(),
+            last_used: Tree::default(),
             forgotten_through: 0,
             answers: 0,
-            ids: BTreeMap::new(),
+            ids: Tree::default(),
             digest: 0,
             budget: u64::MAX,
             one_time: OneTime::default(),

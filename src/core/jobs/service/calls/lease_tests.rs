@@ -7,7 +7,7 @@ use crate::core::messages::event::{CallId, Effect, Event, Readiness};
 use crate::core::messages::wire::{ClusterId, ClusterKey};
 use crate::core::replica::Replica;
 use crate::model::operation::Operation;
-use crate::model::operation::work::{Content, JobOp};
+use crate::model::operation::work::{Content, ItemOptions, JobOp, SettingChanges};
 use crate::model::types::{Incarnation, Instant, ReplicaId};
 
 /// A replica without others, whose disk is as fast as it is told.
@@ -101,4 +101,42 @@ fn an_answer_tells_how_long_ago_its_leases_can_have_begun() {
     alone.call(push());
     let [age] = alone.pass(second, true)[..] else { panic!("no lease") };
     assert!(age < second / 100, "{age:?}");
+}
+
+/// A slow disk stands for a busy machine here: it lets only a few sweeps pass in a second.
+#[test]
+fn the_clock_of_leases_goes_on_while_kept_keys_are_cleaned() {
+    let (mut alone, second) = (Alone::start(), Duration::from_secs(1));
+    let window = |seconds| JobOp::Set {
+        queue: "keys".into(),
+        changes: SettingChanges { key_window: Some(seconds), ..Default::default() },
+        texts: Default::default(),
+    };
+    let item = |key: u32| {
+        let options = ItemOptions { key: Some(key.to_string().into()), ..Default::default() };
+        Content::with_options(1, &options, Vec::new(), b"")
+    };
+    alone.call(window(3_600));
+    alone.call(JobOp::Push { queue: "mail".into(), items: vec![item(0)] });
+    for first in (0..50_000).step_by(100) {
+        alone.pass(Duration::ZERO, true);
+        let items = (first..first + 100).map(item).collect();
+        alone.call(JobOp::Push { queue: "keys".into(), items });
+    }
+    alone.pass(3 * second, true);
+    let (queues, extras) = (vec!["mail".into()], Default::default());
+    alone.call(JobOp::Receive { queues, most: 1, lease: Some(2), extras });
+    assert_eq!(alone.pass(second / 100, true).len(), 1);
+
+    alone.call(window(1));
+    for _ in 0..40 {
+        alone.pass(second * 9 / 100, false);
+        let synced = Event::Synced { writes: alone.writes };
+        alone.replica.handle(alone.now, synced, &mut Vec::new());
+    }
+    let queues = alone.replica.service().queues();
+    assert!(queues.is_overdue(), "keys are left after 3.6 s");
+    assert_eq!(queues.summary("mail").unwrap().counts, [1, 0, 0, 0]);
+    alone.pass(2 * second, true);
+    assert!(!alone.replica.service().queues().needs_clock(), "cleaning does not wait for ticks");
 }

@@ -20,6 +20,8 @@ pub(crate) struct Ticks {
     /// What the clock shows here, and since when.
     shows: u64,
     since: Instant,
+    /// When the last tick or sweep was executed.
+    progress: Instant,
     /// When the next tick is sent at the earliest.
     not_before: Instant,
     /// Whether a sweep has ended some overdue leases or delays since.
@@ -33,13 +35,15 @@ impl Service {
     fn watch_clock(&mut self, now: Instant) {
         let shows = self.state.queues.clock();
         if shows != self.ticks.shows || self.ticks.swept {
-            self.ticks = Ticks { shows, since: now, not_before: now, swept: false, ..self.ticks };
+            let since = if shows == self.ticks.shows { self.ticks.since } else { now };
+            self.ticks =
+                Ticks { shows, since, progress: now, not_before: now, swept: false, ..self.ticks };
         }
     }
 
     /// This replica was paused, or its clock jumped. So it does not know how much of a second has passed.
     pub(in crate::core::jobs::service) fn count_second_again(&mut self, now: Instant) {
-        self.ticks.since = now;
+        (self.ticks.since, self.ticks.progress) = (now, now);
         self.refills = Refills::default();
     }
 
@@ -61,8 +65,9 @@ impl Service {
             return None;
         }
         let later = RANK * u32::try_from(rank).unwrap_or(u32::MAX);
-        let wait = if self.state.queues.is_overdue() { Duration::ZERO } else { SECOND };
-        Some((self.ticks.since + wait + later).max(self.ticks.not_before))
+        let Ticks { since, progress, not_before, .. } = self.ticks;
+        let due = if self.state.queues.is_overdue() { progress } else { since + SECOND };
+        Some((due + later).max(not_before))
     }
 
     /// Sends a tick if it is due. It may get lost with a view, so it is sent again until the clock goes on.
@@ -73,15 +78,16 @@ impl Service {
             return;
         }
         let shows = self.state.queues.clock();
-        let is_overdue = self.state.queues.is_overdue();
+        // Cleaning gets only the time between two ticks.
+        let sweeps = self.state.queues.holds_clock() || now < self.ticks.since + SECOND;
         // While nothing can be multicast, only one tick waits, not one for each second.
         if !self.calls.unsent.has_internal() && !cluster.waits_for_slice(self.ticks.sent_in) {
             self.ticks.sent_in = cluster.next_message();
-            self.calls.unsent.add_internal(match is_overdue {
+            self.calls.unsent.add_internal(match sweeps {
                 true => InternalOp::Sweep { at: shows },
                 false => InternalOp::Tick { from: shows },
             });
         }
-        self.ticks.not_before = now + if is_overdue { RANK } else { SECOND };
+        self.ticks.not_before = now + if sweeps { RANK } else { SECOND };
     }
 }

@@ -147,7 +147,7 @@ fn pushes_free_as_much_of_deleted_queues_as_they_add() {
     call(&mut queues, JobOp::Delete { queue: "old".into() }).unwrap();
     let mut deliver = |work: JobOp| {
         call(&mut queues, work).unwrap();
-        queues.deleted.first().map(|queue| queue.counts()[0])
+        queues.deleted.last_key_value().map(|(_, queue)| queue.counts()[0])
     };
     assert_eq!(deliver(JobOp::Ack { leases: vec![1] }), Some(100), "other calls do not wait");
     let items = |count| vec![content(&body); count];

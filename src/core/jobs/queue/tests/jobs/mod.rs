@@ -4,8 +4,10 @@
 
 mod backlog;
 mod by_id;
+mod cleaning;
 mod encoding;
 mod footprint;
+mod images;
 mod lean;
 mod levels;
 mod memory;
@@ -391,7 +393,9 @@ fn again(queues: &Queues) -> Queues {
     built.parts_end().unwrap();
     assert_eq!(built.digest(), queues.digest());
     assert_eq!(built.size, queues.size, "else one of them has room that the other has not");
-    assert_eq!((built.items, &built.due), (queues.items, &queues.due));
+    assert_eq!(built.items, queues.items);
+    assert!(built.due.iter().eq(queues.due.iter()));
+    assert!(built.cleanings.iter().eq(queues.cleanings.iter()));
     assert_eq!(built.take_events().died, 0);
     built
 }

@@ -2,6 +2,8 @@
 //!
 //! The expected hashes come from running this file on those releases. If one differs, old logs replay differently.
 
+use std::collections::BTreeSet;
+
 use super::*;
 use crate::core::jobs::queue::digest::Digest;
 use crate::model::operation::{Command, decode_operations};
@@ -138,7 +140,7 @@ fn hashes_of(random_command: fn(&mut Random, &Queues) -> Command) -> [String; 5]
             let mut bytes = Vec::new();
             operation.encode(&mut bytes);
             log.add_bytes(&bytes);
-            let existed: Vec<_> = queues.queues.keys().copied().collect();
+            let existed: Vec<_> = queues.queues.iter().map(|(id, _)| *id).collect();
             if let Some(executed) = queues.deliver(ORIGIN, &operation) {
                 answers.add_bytes(in_words(&executed.result).as_bytes());
             }
@@ -148,7 +150,10 @@ fn hashes_of(random_command: fn(&mut Random, &Queues) -> Command) -> [String; 5]
             // That release freed a deleted queue, with its leases, before the next operation.
             let leases = queues.leases.queues().filter(|queue| existed.contains(queue));
             let sums = [queues.items, queues.size.prepaid, leases.count() as u64];
-            let due = queues.due.iter().map(|(due, _)| *due);
+            // It had one tick for each queue: the first of both kinds.
+            let due: BTreeSet<_> = queues.due.iter().chain(queues.cleanings.iter()).collect();
+            let mut seen = BTreeSet::new();
+            let due = due.into_iter().filter(|(_, id)| seen.insert(*id)).map(|(due, _)| *due);
             events.into_iter().chain(sums).chain(due).for_each(|word| totals.add(word));
             if step % 10 == 9 {
                 digests.add(again(&queues).digest());
